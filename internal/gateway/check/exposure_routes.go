@@ -22,7 +22,7 @@ type endpoint struct {
 	host  router.HostKey
 }
 
-// endpoints yields those of a route.
+// endpoints yields the endpoints of a route.
 func endpoints(route *router.Route) iter.Seq[endpoint] {
 	return func(yield func(endpoint) bool) {
 		for _, host := range route.HostKeys() {
@@ -48,7 +48,7 @@ func (ep endpoint) compare(other endpoint) int {
 	)
 }
 
-// takeover is a pair of endpoints. A request that goes from the one to the other loses a guard.
+// takeover is a pair of endpoints. A request that moves from the first to the second loses a guard.
 type takeover struct {
 	from, to endpoint
 	loss
@@ -63,7 +63,7 @@ type takeovers struct {
 	moved          map[*router.Route]bool   // stored routes whose patterns are removed
 	contenders     map[string]*router.Route // new routes that can get the requests in question
 	pairs          []takeover
-	gets           *overlap.Index[endpoint] // built by findShadowedHEAD
+	gets           *overlap.Index[endpoint] // the endpoints of GET routes; built by findShadowedHEAD
 }
 
 // newTakeovers pairs the removed endpoints with the added ones.
@@ -74,6 +74,7 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 		moved:      map[*router.Route]bool{},
 		contenders: map[string]*router.Route{},
 	}
+
 	for _, route := range added {
 		t.contenders[route.Resource.Name] = route
 		t.fund(route)
@@ -81,11 +82,13 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 			t.added.Add(to.key(nil), to)
 		}
 	}
+
 	for _, route := range removed {
 		t.moved[route] = true
 		if len(route.Protections) == 0 && !denies(route) && !e.anyMove {
-			continue
+			continue // it has nothing to lose
 		}
+
 		t.fund(route)
 		for from := range endpoints(route) {
 			key := from.key(nil)
@@ -98,39 +101,47 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 	return t
 }
 
-// fund adds the share of a route to the budget, once. Meeting the route again, for another host, costs instead.
+// fund adds the allowance for a route's patterns to the budget, once. Examining the route again, for another host,
+// costs a little instead.
 func (e *exposure) fund(route *router.Route) {
 	count := len(route.Patterns) * len(route.HostKeys())
 	if e.funded[route] {
 		e.budget.Spend(count * patternBudget / 100)
 		return
 	}
+
 	e.funded[route] = true
 	e.budget.Grant(count * patternBudget)
 }
 
-// pairWithUnmoved pairs the removed and the added endpoints with those that stay. moved has their routes.
+// pairWithUnmoved pairs the removed and the added endpoints with those that stay. moved holds the routes of the removed
+// and added ones.
 func (t *takeovers) pairWithUnmoved(d *draft, moved []*router.Route) {
 	t.budget.Grant(len(t.stored.Routes) * patternBudget)
+
 	var key overlap.Key
 	var found []endpoint
-	var getRoutes []string // whatever their rank, their guards decide where HEAD goes
+	var getRoutes []string // whatever their rank, the guards of these routes decide where HEAD goes
+
 	visit := func(entry *router.Entry) {
 		route := entry.Route
 		staying := endpoint{route: entry.Route, index: entry.Index, host: entry.Host}
 		key = staying.key(key)
 		found = t.removed.Overlapping(found[:0], key, &t.budget)
-		removedCount := len(found)
+		removedCount := len(found) // found has the removed endpoints first, then the added ones
 		found = t.added.Overlapping(found, key, &t.budget)
+
 		if len(found) > 0 && servesHEADThroughGET(route) && !t.moved[route] {
 			getRoutes = append(getRoutes, route.Resource.Name)
 		}
+
 		for n, other := range found {
 			order := staying.host.Compare(other.host)
 			alwaysWins := order < 0 || (order == 0 && outranks(staying.pattern(), other.pattern()))
 			if alwaysWins || t.moved[route] {
 				continue
 			}
+
 			next := d.route(route.Resource.Name)
 			t.contenders[route.Resource.Name] = next
 			if n < removedCount {
@@ -140,6 +151,7 @@ func (t *takeovers) pairWithUnmoved(d *draft, moved []*router.Route) {
 			}
 		}
 	}
+
 	t.stored.Router.VisitPrefix(moved, commonPrefix(moved), visit)
 
 	servesHEAD := func(pair takeover) bool { return pair.from.route.Resource.Answers(http.MethodHead) }
@@ -172,15 +184,19 @@ func outranks(a, b resource.Pattern) bool {
 	if a.Fixed || b.Fixed {
 		return !b.Fixed
 	}
+
 	i := 0
 	for i < len(a.Text) && i < len(b.Text) && a.Text[i] == b.Text[i] && a.Text[i] != ':' {
 		i++
 	}
+
+	// Where the patterns first differ, a literal segment wins over a parameter or wildcard.
 	isVariable := func(c byte) bool { return c == '{' || c == '*' }
 	atSegmentStart := i < min(len(a.Text), len(b.Text)) && strings.HasSuffix(b.Text[:i], "/")
 	return atSegmentStart && isVariable(b.Text[i]) && !isVariable(a.Text[i])
 }
 
+// addPair keeps a pair of endpoints for confirm, if moving between them loses a guard and the budget allows it.
 func (t *takeovers) addPair(from, to endpoint) {
 	how := handover{
 		acknowledged: t.isAcknowledged(from, to),
@@ -192,8 +208,9 @@ func (t *takeovers) addPair(from, to endpoint) {
 	}
 }
 
-// isAcknowledged reports whether the field public of a route covers the requests that it takes. It does not cover those
-// that fall to it because another route or a domain changes, unless the change declares these very paths public.
+// isAcknowledged reports whether the field public of a route covers the requests that the route takes over. It does not
+// cover those that fall to it because another route or a domain changes, unless the change declares these very paths
+// public.
 func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 	old := from.route.Resource
 	next := to.route.Resource
@@ -212,12 +229,13 @@ func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 	}
 }
 
-// confirm records an opening for each pair that a request really moves between. hosts returns those to try for the
-// narrower host of a pair.
+// confirm records an opening for each pair that a request really moves between. hosts returns the hosts to try, given
+// the narrower host of a pair.
 func (t *takeovers) confirm(hosts func(router.HostKey) []router.HostKey) {
 	if len(t.pairs) == 0 {
 		return
 	}
+
 	after := routerOf(t.contenders)
 	slices.SortFunc(t.pairs, func(a, b takeover) int { return cmp.Or(a.to.compare(b.to), a.from.compare(b.from)) })
 	for _, pair := range t.pairs {
@@ -240,10 +258,12 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 	to := overlap.Path(pair.to.pattern())
 	o := opening{loss: pair.loss, host: host.String(), from: pair.from.route, to: pair.to.route}
 	probe := router.Probe{Host: host, When: [2]string{o.from.Resource.When, o.to.Resource.When}}
+
 	for _, method := range commonMethods(o.from.Resource, o.to.Resource) {
 		if method == http.MethodHead && slices.Contains(o.methods, http.MethodGet) {
-			continue
+			continue // GET implies HEAD
 		}
+
 		headGoesToGETRoute := false
 		isGETRoute := func(entry *router.Entry) bool { return entry != nil && servesHEADThroughGET(entry.Route) }
 		rival := func(path string) *overlap.Set {
@@ -254,6 +274,7 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 			}
 			return cmp.Or(pair.from.rival(t.stored.Router, probe, method, path), pair.to.rival(after, probe, method, path))
 		}
+
 		example, ok := overlap.Find(from, to, &t.budget, rival)
 		if !ok && headGoesToGETRoute {
 			example, ok = t.findShadowedHEAD(pair, rival, func(path string) bool {
@@ -265,19 +286,22 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 			o.paths = func() string { return pair.describePaths(example) }
 		}
 	}
+
 	if o.methods != nil {
 		t.openings = append(t.openings, o)
 	}
 	return o.methods != nil
 }
 
-// rival returns nil if the router sends a request to the endpoint, and otherwise the paths that go elsewhere with it.
+// rival returns nil if the router sends a request to the endpoint. Otherwise it returns a set of paths, including this
+// one, that go elsewhere, so that a search can exclude them together.
 func (ep endpoint) rival(rt *router.Router, probe router.Probe, method, path string) *overlap.Set {
 	if method == http.MethodHead && !ep.route.Resource.Answers(method) { // it gets HEAD only where it gets GET
 		if other := ep.rival(rt, probe, http.MethodGet, path); other != nil {
 			return other
 		}
 	}
+
 	switch entry := rt.Find(probe, method, path); {
 	case entry == nil:
 		return overlap.Path(resource.Pattern{Text: path, Fixed: true})
@@ -294,6 +318,7 @@ func commonMethods(a, b *resource.Route) []string {
 	if slices.Contains(methods, http.MethodGet) {
 		methods = append(methods, http.MethodHead)
 	}
+
 	serves := func(r *resource.Route, m string) bool {
 		return r.Answers(m) || (m == http.MethodHead && r.Answers(http.MethodGet))
 	}

@@ -12,13 +12,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// bypassWarning reports the first guard that a spelling avoids after the change, but not before it, on the way to the
-// same upstream. One warning is enough, because strictPaths fixes all. It is about the namespace, so that accepting it
-// for one route cannot hide the others.
+// bypassWarning reports the first guard that another spelling of a path avoids after the change, but not before it, on
+// the way to the same upstream. One warning is enough, because strictPaths fixes all of them. Its subject is the
+// namespace, so that accepting it for one route cannot hide the others.
 func (c *checker) bypassWarning(d *draft, near *neighborhood) {
 	if d.res.StrictPaths || (d.base != nil && d.base.Resource.StrictPaths) { // turning it off has its own warning
 		return
 	}
+
 	find := func(rt *router.Router, route *router.Route, i int) *audit.Bypass {
 		return findBypass(rt, route, i, d.avoidsGuard)
 	}
@@ -33,7 +34,8 @@ func (c *checker) bypassWarning(d *draft, near *neighborhood) {
 	}
 }
 
-// neighborhood has the routes of a draft that begin like a changed one. Only they can take part in a new bypass.
+// neighborhood holds the routes of a draft whose paths begin like those of a changed route. Only they can take part in
+// a new bypass.
 type neighborhood struct {
 	draft   *draft
 	prefix  string
@@ -50,15 +52,18 @@ func (d *draft) neighborhood() *neighborhood {
 		if to == nil || !to.Resource.Proxies() {
 			continue
 		}
+
 		rerouted := from == nil || !router.SameRequests(from.Resource, to.Resource) ||
 			!slices.EqualFunc(from.Ways(), to.Ways(), sameService)
 		if rerouted || d.gainsGuard(to) {
 			changed = append(changed, to)
 		}
 	}
+
 	if changed == nil {
 		return nil
 	}
+
 	n := &neighborhood{draft: d, prefix: laxPrefix(commonPrefix(changed))}
 	names := d.affected()
 	if d.base != nil {
@@ -67,12 +72,14 @@ func (d *draft) neighborhood() *neighborhood {
 		})
 	}
 	slices.Sort(names)
+
 	var near []*router.Route
 	for _, name := range slices.Compact(names) {
 		if p := d.route(name); p != nil && prefixesOverlap(n.prefix, laxPrefix(commonPrefix([]*router.Route{p}))) {
 			near = append(near, p)
 		}
 	}
+
 	n.guarded = exposedBy(near, near)
 	if n.guarded == nil {
 		return nil
@@ -93,6 +100,7 @@ func (d *draft) laxRouter() *router.Router {
 			after[name] = p
 		}
 	}
+
 	if d.base == nil {
 		return routerOf(after)
 	}
@@ -116,6 +124,7 @@ func (n *neighborhood) newBypasses(
 		return old != nil && slices.Contains(old.Resource.Paths, path) &&
 			find(n.draft.base.Router, old, slices.Index(old.Resource.Paths, path)) != nil
 	}
+
 	return func(yield func(routePath, *audit.Bypass) bool) {
 		for _, route := range n.guarded {
 			if !slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return n.draft.classes.admits(route, g) }) {
@@ -132,7 +141,7 @@ func (n *neighborhood) newBypasses(
 	}
 }
 
-// avoidsGuard reports whether another route leads to the upstream of p without one of its guards.
+// avoidsGuard reports whether other leads to the upstream of route without one of its guards.
 func (d *draft) avoidsGuard(route, other *router.Route) bool {
 	return route != other && slices.ContainsFunc(route.Ways(), func(share *router.Route) bool {
 		return slices.ContainsFunc(other.Ways(), func(otherShare *router.Route) bool { return d.shareAvoidsGuard(share, otherShare) })
@@ -141,12 +150,14 @@ func (d *draft) avoidsGuard(route, other *router.Route) bool {
 
 func sameService(a, b *router.Route) bool { return a.Resource.Service == b.Resource.Service }
 
+// shareAvoidsGuard is avoidsGuard for two shares, or for routes without a split.
 func (d *draft) shareAvoidsGuard(route, other *router.Route) bool {
 	service := d.service(route.Resource.Service)
 	otherService := d.service(other.Resource.Service)
 	if service == nil || otherService == nil || d.classes.closed(other) {
 		return false
 	}
+
 	sameList := service.Instances != "" && service.Instances == otherService.Instances
 	sameUpstream := service == otherService || sameList ||
 		slices.ContainsFunc(service.URLs, func(u string) bool { return slices.Contains(otherService.URLs, u) })
@@ -154,8 +165,8 @@ func (d *draft) shareAvoidsGuard(route, other *router.Route) bool {
 		slices.ContainsFunc(d.classes.admitting(route), func(g router.Guard) bool { return !other.Enforces(g) })
 }
 
-// findBypass looks for a spelling of a route's i-th path that only strictPaths keeps from a route which avoids its
-// guards.
+// findBypass looks for another spelling of a route's i-th path that goes to a route which avoids its guards, unless
+// strictPaths is on. It returns nil if there is none.
 func findBypass(rt *router.Router, route *router.Route, i int, avoids func(route, other *router.Route) bool) *audit.Bypass {
 	for probe, example := range examples(rt, route, i) {
 		for _, spelling := range laxSpellings(example.path) {
@@ -187,6 +198,7 @@ func examples(rt *router.Router, route *router.Route, i int) iter.Seq2[router.Pr
 				path, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set {
 					return ep.rival(rt, probe, method, path)
 				})
+
 				methods := []string{method}
 				if route.Resource.AnyMethod() {
 					methods = slices.Concat(resource.Methods, rt.Methods)
@@ -199,7 +211,8 @@ func examples(rt *router.Router, route *router.Route, i int) iter.Seq2[router.Pr
 	}
 }
 
-// laxSpellings returns paths that some frameworks treat as the given one.
+// laxSpellings returns paths that some frameworks treat as the given one: with a segment in another case or with a
+// ;parameter, and with or without a trailing slash.
 func laxSpellings(path string) (all []string) {
 	segments := strings.Split(path, "/")
 	for i, segment := range segments[1:] {
@@ -211,6 +224,7 @@ func laxSpellings(path string) (all []string) {
 		}
 		segments[i+1] = segment
 	}
+
 	if trimmed, ok := strings.CutSuffix(path, "/"); !ok {
 		all = append(all, path+"/")
 	} else if trimmed != "" {

@@ -16,8 +16,8 @@ import (
 
 // denial says which requests of a route denyByDefault rejects, whatever their credentials. The zero value is none.
 type denial struct {
-	all    bool
-	reason string // with the fix
+	all    bool   // every request is rejected
+	reason string // includes the fix
 }
 
 // denialOf judges a route as if its namespace had denyByDefault.
@@ -25,9 +25,10 @@ func (c classes) denialOf(route *router.Route, program programOf) (d denial) {
 	if route.Resource.Public {
 		return d
 	}
+
 	hasHandler := func(module string) bool { return module != "" && hasHook(program(route, module), hook.RequestHandler) }
 	hasConditionalGuard := false
-	firstPossibleGuard := ""
+	firstPossibleGuard := "" // a step that may be a guard, but is not declared as one
 	for i, step := range route.Steps {
 		g := asGuard(step)
 		traits := c.traitsOf(g).Declared(step.Guard)
@@ -53,6 +54,7 @@ func (c classes) denialOf(route *router.Route, program programOf) (d denial) {
 			firstPossibleGuard = g.String()
 		}
 	}
+
 	login := unusedLogin(route, program)
 	switch exempt := c.exemptAddresses(route); {
 	case hasConditionalGuard && d.reason != "":
@@ -110,7 +112,7 @@ func (c classes) skippedStep(p *router.Route) string {
 	return ""
 }
 
-// shareNote follows the name of a route in a message about one share of its split.
+// shareNote returns the text that follows the name of a route in a message about one share of its split, or "".
 func shareNote(p *router.Route) string {
 	if p.Resource.Split == nil {
 		return ""
@@ -118,10 +120,11 @@ func shareNote(p *router.Route) string {
 	return " (the share of " + cmp.Or(p.Resource.Service, "no service") + ")"
 }
 
+// hasHook reports whether a program, which may be nil, has the hook with an index in [hook.Hooks].
 func hasHook(prog *js.Program, index int) bool { return prog != nil && prog.Has(index) }
 
-// checkDenials rejects the changed routes that denyByDefault would close. It warns of those that it closes in part, and
-// of unchanged routes that it begins to close.
+// checkDenials rejects the changed routes all of whose requests denyByDefault would reject. It warns of those that
+// would get 403 for some requests, and of unchanged routes that denyByDefault begins to affect.
 func (c *checker) checkDenials() {
 	e := c.exposure
 	warnings := 0
@@ -129,6 +132,7 @@ func (c *checker) checkDenials() {
 		if !d.res.DenyByDefault {
 			continue
 		}
+
 		for _, to := range d.expandSplits(d.affected()) {
 			from := d.storedCounterpart(to)
 			name := to.Resource.Name + shareNote(to)
@@ -138,6 +142,7 @@ func (c *checker) checkDenials() {
 			if len(c.errs) > 0 && slices.ContainsFunc(to.Steps, c.invalidStep) { // once corrected, it may be a guard
 				continue
 			}
+
 			key := to.Resource.Key()
 			denied := e.denialOf(to, e.programs.after)
 			edited := c.changed[key] || from == nil
@@ -177,6 +182,7 @@ func (c *checker) checkDenials() {
 			}
 		}
 	}
+
 	if warnings > maxOpenings {
 		c.warn(lint.DeniedByDefault.New(
 			"and %d more routes that denyByDefault affects; audit lists those that get 403", warnings-maxOpenings,

@@ -18,6 +18,7 @@ func (c *checker) detourWarnings() {
 			c.detourWarning(run.of.Key(), run.steps, ref)
 		}
 	}
+
 	for _, d := range c.exposure.drafts() {
 		if len(d.services) == 0 {
 			continue
@@ -39,11 +40,13 @@ func (c *checker) detourWarnings() {
 	}
 }
 
+// detourWarning reports the protective steps of the service that ref names, unless the holder's steps have them too.
 func (c *checker) detourWarning(holder resource.Key, steps []resource.Step, ref resource.Reference) {
 	service := c.exposure.draft(ref.Target.Namespace).service(ref.Target.Name)
 	if service == nil {
 		return
 	}
+
 	for _, step := range service.Steps() {
 		traits := c.exposure.traitsOf(asGuard(step))
 		mayGuard := traits.Guard != policyinfo.NoGuard && !step.NeverGuards

@@ -29,6 +29,7 @@ func (c *checker) lateGuardWarnings() {
 	if len(c.errs) > 0 {
 		return
 	}
+
 	var found lint.Findings
 	for _, d := range c.exposure.drafts() {
 		for _, route := range d.expandSplits(d.affected()) {
@@ -46,7 +47,7 @@ func (c *checker) lateGuardWarnings() {
 // avoidedServiceGuards reports the modules that get around a guard of the route's service or share. Those guards run
 // after all steps of the route, an order that the user has not chosen.
 func (c classes) avoidedServiceGuards(route *router.Route, n *resource.Namespace, program programOf) (found lint.Findings) {
-	common := route.Steps[:min(len(route.Steps), len(n.Steps())+len(route.Resource.Steps()))]
+	common := route.Steps[:min(len(route.Steps), len(n.Steps())+len(route.Resource.Steps()))] // those of the namespace and the route
 	for _, late := range route.Steps[len(common):] {
 		guard := asGuard(late)
 		traits := c.traitsOf(guard).Declared(late.Guard)
@@ -54,6 +55,7 @@ func (c classes) avoidedServiceGuards(route *router.Route, n *resource.Namespace
 		if repeated || (!traits.Admits && traits.Guard != policyinfo.PartialGuard) {
 			continue
 		}
+
 		for i, step := range common {
 			if step.Module == "" {
 				continue
@@ -76,7 +78,7 @@ func (c classes) avoidedServiceGuards(route *router.Route, n *resource.Namespace
 	return found
 }
 
-// anonymousQuota reports a quota of each user that precedes all authentication.
+// anonymousQuota reports a per-user quota that runs before all authentication.
 func (c classes) anonymousQuota(route *router.Route, isQuota func(resource.Step) bool) (found lint.Findings) {
 	login := slices.IndexFunc(route.Steps, func(step resource.Step) bool { return c.traitsOf(asGuard(step)).Identifies })
 	if login > 0 && slices.ContainsFunc(route.Steps[:login], isQuota) {
@@ -128,6 +130,7 @@ func (c classes) servesContent(route *router.Route, step resource.Step, program 
 	if reads := when.Reads(step.When); reads.May(policyinfo.Method) && !reads.May(policyinfo.Path) {
 		return false // probably for CORS preflight requests, which pass
 	}
+
 	return c.traitsOf(asGuard(step)).Serves || slices.ContainsFunc(step.Modules(), func(m resource.StepModule) bool {
 		switch prog := program(route, m.Name); {
 		case prog == nil:

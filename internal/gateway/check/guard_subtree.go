@@ -23,6 +23,7 @@ func (c *checker) subtreeWarnings(d *draft, near *neighborhood) {
 			guarded.route.Resource.Name, guarded.path, found.Path, found.Route, strings.TrimSuffix(guarded.path, "/"),
 		))
 	}
+
 	if count > maxOpenings {
 		c.warn(lint.UnguardedSubtree.New("and %d more guarded paths with unguarded ones below", count-maxOpenings))
 	}
@@ -34,8 +35,9 @@ func (d *draft) findOpenSubtree(rt *router.Router, route *router.Route, i int) *
 	if path == "" || strings.HasSuffix(path, "*") {
 		return nil
 	}
+
 	for probe, example := range examples(rt, route, i) {
-		below := strings.TrimSuffix(example.path, "/") + "/users"
+		below := strings.TrimSuffix(example.path, "/") + "/users" // an arbitrary segment
 		for _, method := range example.methods {
 			other := rt.Find(probe, method, below)
 			if other != nil && isWider(other.Pattern().Text, path) && d.avoidsGuard(route, other.Route) {
@@ -46,8 +48,8 @@ func (d *draft) findOpenSubtree(rt *router.Router, route *router.Route, i int) *
 	return nil
 }
 
-// isWider reports whether a pattern that matches below a path has its wildcard above that. Others, such as /admin/* or
-// /admin/{id} for /admin, were written for those requests.
+// isWider reports whether a pattern that matches below a path has its wildcard above that path. Other patterns, such as
+// /admin/* or /admin/{id} for /admin, were written for those requests.
 func isWider(pattern, path string) bool {
 	return strings.Count(pattern, "/") <= strings.Count(path, "/")
 }

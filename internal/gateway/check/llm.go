@@ -14,6 +14,7 @@ func (c *checker) llmWarnings() {
 			c.llmRouteWarnings(route, run.steps)
 		}
 	}
+
 	for _, d := range c.exposure.drafts() {
 		if d.res == nil || (!d.stepsChanged && len(d.services) == 0) {
 			continue

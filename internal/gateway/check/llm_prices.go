@@ -17,8 +17,8 @@ import (
 )
 
 // checkPrices returns an error if a route would send a model without a price through a cost budget, and the changed
-// resource to which it belongs. Where that depends on different conditions or on hooks, the budget decides for each
-// request.
+// resource to which the error belongs. Where that depends on different conditions or on hooks, the budget decides for
+// each request.
 func (u *usageCheck) checkPrices(route *resource.Route) (culprit resource.Key, err error) {
 	if route.Split == nil {
 		return u.checkSharePrices(route, nil)
@@ -32,9 +32,11 @@ func (u *usageCheck) checkPrices(route *resource.Route) (culprit resource.Key, e
 	return culprit, err
 }
 
-// checkSharePrices is unpriced for one service, with the steps of its share.
+// checkSharePrices is checkPrices for one service, with the steps of its share.
 func (u *usageCheck) checkSharePrices(route *resource.Route, share []resource.Step) (culprit resource.Key, _ error) {
 	culprit = route.Key()
+
+	// stepsOf also makes the resource the culprit, unless a changed one has been found.
 	stepsOf := func(kind, namespace, name string) []resource.Step {
 		holder := u.holder(resource.Key{Kind: kind, Namespace: namespace, Name: name})
 		if holder == nil {
@@ -45,9 +47,12 @@ func (u *usageCheck) checkSharePrices(route *resource.Route, share []resource.St
 		}
 		return holder.Steps()
 	}
+
 	own := slices.Concat(route.Steps(), share)
 	inherited := stepsOf("namespace", "", route.Namespace)
-	seenConditions := map[string]bool{} // the conditions of earlier llm steps, of which only the first that applies runs
+
+	// Only the first llm step that applies runs, so one whose condition an earlier step covers is skipped.
+	seenConditions := map[string]bool{}
 	for _, step := range slices.Concat(own, stepsOf("service", route.Namespace, route.Service), inherited) {
 		if step.Policy != "llm" || seenConditions[""] || seenConditions[step.When] {
 			continue
@@ -74,6 +79,7 @@ func unpricedEntries(llm resource.Step) iter.Seq2[string, string] {
 		}
 	}
 	_ = json.Unmarshal(llm.Options, &options) // the policy reports invalid options
+
 	return func(yield func(service, fix string) bool) {
 		if options.Models == nil {
 			yield("", "list the models in llm.models, and give each entry one")

@@ -29,6 +29,7 @@ func (c *checker) checkUsage() {
 	}
 	var routes []*resource.Route
 	namespaces := map[string]bool{}
+
 	for _, ch := range c.changes {
 		holder, ok := ch.Object.(resource.PolicyHolder)
 		if ok && !c.isValid(holder) {
@@ -41,6 +42,7 @@ func (c *checker) checkUsage() {
 			namespaces[namespaceOf(ch.Target())] = true
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(namespaces)) {
 		if c.table.Namespaces[name] == nil {
 			continue
@@ -51,6 +53,7 @@ func (c *checker) checkUsage() {
 			}
 		}
 	}
+
 	slices.SortFunc(routes, func(a, b *resource.Route) int { return strings.Compare(a.Name, b.Name) })
 	reported := 0
 	for _, route := range routes {
@@ -84,8 +87,8 @@ func (u *usageCheck) mayAffectRoutes(key resource.Key) bool {
 	return u.stepsOf(key, nil) != usageSteps{} || usageOf(storedHolder(u.stored, key)).reports
 }
 
-// lacksUsageReport reports whether a route has the problem, and returns the changed resource to which the error
-// belongs.
+// lacksUsageReport reports whether a route has a limit of tokens but no step that counts them, and returns the changed
+// resource to which the error belongs.
 func (u *usageCheck) lacksUsageReport(route *resource.Route) (culprit resource.Key, _ bool) {
 	if route.Split == nil {
 		return u.shareLacksUsageReport(route, usageSteps{})
@@ -98,7 +101,7 @@ func (u *usageCheck) lacksUsageReport(route *resource.Route) (culprit resource.K
 	return culprit, false
 }
 
-// shareLacksUsageReport is unreported for one service. all describes the steps of a share.
+// shareLacksUsageReport is lacksUsageReport for one service. all describes the steps of the share, if there is one.
 func (u *usageCheck) shareLacksUsageReport(route *resource.Route, all usageSteps) (culprit resource.Key, _ bool) {
 	for _, key := range []resource.Key{
 		{Kind: "namespace", Name: route.Namespace},
@@ -141,6 +144,7 @@ func storedHolder(stored *gateway.Table, key resource.Key) resource.PolicyHolder
 	if stored.Namespaces[namespaceOf(key)] == nil {
 		return nil
 	}
+
 	n := stored.Namespaces[namespaceOf(key)]
 	if key.Kind == "namespace" {
 		return n.Resource

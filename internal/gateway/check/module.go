@@ -23,9 +23,10 @@ type routeEntry struct {
 type moduleUse struct {
 	resource.StepModule
 	step      resource.Step
-	stepField string // the field of the step
+	stepField string // the path of the step in its resource
 }
 
+// field returns the path of one of the module's fields, for errors.
 func (u moduleUse) field(name string) string {
 	return u.stepField + u.Path + "." + name
 }
@@ -65,6 +66,7 @@ func (c *checker) compileModules() {
 			c.invalidModules[m.Key()] = true // reported elsewhere
 			continue
 		}
+
 		c.reject(m.Key(), c.options.MaxLimits.Check(resource.LimitsOf(m)))
 		warnings, err := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), c.secretsOf(m))
 		if err != nil {
@@ -103,20 +105,24 @@ func (c *checker) compileShared() {
 	}
 }
 
+// compileSharedModule checks one module that a namespace or service runs. Errors belong to the holder if that changes,
+// and otherwise to the module that does.
 func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 	module := resource.Key{Kind: "module", Namespace: namespaceOf(holder), Name: use.Name}
 	modules := c.withImports(module.Namespace, use.Name)
 	if modules == nil {
 		return
 	}
+
 	prog, err := c.compile(modules)
 	if err == nil {
 		c.checkBundleEditions(holder, modules, prog)
 		c.sharedPrograms[module] = prog
 		err = use.checkHooks(prog)
 	}
+
 	switch culprit := c.culprit(holder, modules); {
-	case !c.changed[holder] && culprit == holder:
+	case !c.changed[holder] && culprit == holder: // neither the holder nor its modules change
 	case err == nil:
 		c.checkModuleStep(holder, culprit, use, prog)
 	case c.changed[holder]:
@@ -139,6 +145,7 @@ func (c *checker) compileRoutes() {
 				}
 			}
 		}
+
 		if len(route.Modules) > 0 {
 			if modules, prog := c.compileBundle(route, "modules", route.Modules[0]); prog != nil {
 				c.routeWarnings(route, modules, prog)
@@ -147,13 +154,14 @@ func (c *checker) compileRoutes() {
 	}
 }
 
-// compileBundle compiles an entry of a route with what it can import. After an error, also an earlier one, it returns
-// nil.
+// compileBundle compiles an entry module of a route with what it can import. It returns nil if that fails, or if one of
+// the modules has had an error before.
 func (c *checker) compileBundle(route *resource.Route, field, entry string) ([]*resource.Module, *js.Program) {
 	modules := c.withImports(route.Namespace, route.Bundle(entry)...)
 	if modules == nil {
 		return nil, nil
 	}
+
 	prog, err := c.compile(modules)
 	switch {
 	case err == nil:
@@ -189,9 +197,11 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 		}
 		c.reject(key, resource.Invalid(field, "", "%s", problem))
 	}
+
 	if !use.Authenticates && prog.Has(hook.FetchUpstream) {
 		c.changes[0].Level = state.LevelSteps
 	}
+
 	if use.Authenticates && !prog.Has(hook.Authenticate) {
 		reject("module", "needs the hook authenticate: export a function of that name from module "+use.Name)
 	}
@@ -206,11 +216,13 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 		reject("servesRefused", "needs a hook that sees refusals: export errorHandler or responseModifier from module "+
 			use.Name+", or remove servesRefused")
 	}
+
 	_, err := script.FillOptions(prog, use.Options)
 	if _, invalidSchema := errors.AsType[script.SchemaError](err); invalidSchema {
 		reject("module", "exports options, which must be a JSON Schema: "+err.Error())
 		return
 	}
+
 	fields := resource.FieldErrors(err)
 	if err != nil && len(fields) == 0 {
 		reject("options", "cannot be checked: "+err.Error())

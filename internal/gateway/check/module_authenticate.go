@@ -39,12 +39,14 @@ type skippedHook struct {
 	hook   int
 }
 
+// skippedHooks returns the hooks that a route does not call because it runs their module in only one of the two ways.
 func skippedHooks(route *router.Route, program programOf) (skipped []skippedHook) {
 	runs := moduleRuns(route)
 	for _, run := range runs {
 		if slices.Contains(runs, moduleRun{run.name, !run.authenticates}) {
 			continue
 		}
+
 		prog := program(route, run.name)
 		for index := range hook.Hooks {
 			called := (index == hook.Authenticate) == run.authenticates
@@ -66,7 +68,8 @@ func unusedLogin(p *router.Route, program programOf) string {
 	return ""
 }
 
-// falseGuard returns such a module that has guard: true, or "". It counts as a guard, but may admit everyone.
+// falseGuard returns a module with guard: true whose hook authenticate the route skips, or "". It counts as a guard,
+// but may admit everyone.
 func falseGuard(p *router.Route, program programOf) string {
 	for _, step := range p.Steps {
 		if !step.Guard || step.Module == "" {
@@ -91,6 +94,7 @@ func (c *checker) checkLoginHooks() {
 		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: module}
 		return cmp.Or(c.programs[routeEntry{p.Resource.Key(), module}], c.sharedPrograms[key])
 	}
+
 	c.warnOfRoutes(func(d *draft, route *router.Route) (f lint.Finding, found bool) {
 		key := route.Resource.Key()
 		if module := falseGuard(route, c.exposure.programs.after); module != "" {
@@ -106,6 +110,7 @@ func (c *checker) checkLoginHooks() {
 			}
 			return lint.UnusedAuthenticate.At(key, "use", "%s", problem), true
 		}
+
 		for _, skipped := range skippedHooks(route, compiled) {
 			isLogin := skipped.hook == hook.Authenticate
 			decidesAdmission := skipped.hook == hook.RequestModifier || (isLogin && !route.Resource.Public)

@@ -20,6 +20,7 @@ func (c *checker) gatherEditions(r *state.Reader) error {
 			return err
 		}
 		c.warn(lint.EditionChange(old, m)...)
+
 		if err := c.loadModule(r, m.Key()); err != nil {
 			return err
 		}
