@@ -248,8 +248,8 @@ func (e *exposure) compareNamespace(d *draft) {
 		e.checkCondition(from, to)
 		if from != nil && to != nil && router.SameRequests(from.Resource, to.Resource) {
 			how := handover{acknowledged: d.publishes(to) && !e.unattended}
-			if compareGuards := e.lost(from, to, how); compareGuards.reasons != nil {
-				e.openRoute(compareGuards, to)
+			if lost := e.compareGuards(from, to, how); lost.reasons != nil {
+				e.openRoute(lost, to)
 			}
 			continue
 		}

@@ -53,7 +53,7 @@ type handover struct {
 // compareGuards compares the guards of a stored route with those of a draft's route. If none is lost, it also compares
 // their authentication: the service still trusts identity headers, which clients could forge once no step sets them.
 // For a split, it returns the first loss of a share.
-func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
+func (e *exposure) compareGuards(from, to *router.Route, how handover) (l loss) {
 	for _, next := range to.Ways() {
 		for _, before := range predecessors(from, next) {
 			l = e.compareShareGuards(before, next, how)

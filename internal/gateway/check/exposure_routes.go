@@ -202,7 +202,7 @@ func (t *takeovers) addPair(from, to endpoint) {
 		acknowledged: t.isAcknowledged(from, to),
 		vacated:      t.moved[from.route] && from.route.Resource.Key() != to.route.Resource.Key(),
 	}
-	lost := t.lost(from.route, to.route, how)
+	lost := t.compareGuards(from.route, to.route, how)
 	if (lost.reasons != nil || t.anyMove) && t.budget.Spend(pairCost) {
 		t.pairs = append(t.pairs, takeover{from: from, to: to, loss: lost})
 	}
