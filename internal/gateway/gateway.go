@@ -152,7 +152,7 @@ func (g *Gateway) Configure(options Options) {
 		Logger:    options.Logger,
 		Started:   options.Started,
 	})
-	options.keep(g.table.Load())
+	options.keepChains(g.table.Load())
 	g.Scripts.Configure(script.Options{
 		Limits:    options.Limits,
 		MaxLimits: options.MaxLimits,

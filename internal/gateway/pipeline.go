@@ -42,34 +42,34 @@ func (g *Gateway) Serve(
 	w http.ResponseWriter, r *http.Request, m Match, client string, trace *Trace, fw upstream.Forwarder,
 	steps ServiceSteps,
 ) (err error) {
-	p, decided := m.Route, trace.Script.Decisions()
+	route, decided := m.Route, trace.Script.Decisions()
 	trace.Script.Admission.EndChecks()
 	if m.Routing.Rejection != nil {
 		return m.Routing.Rejection
 	}
-	trace.Names = p.Names
+	trace.Names = route.Names
 	if err := m.Denied(trace); err != nil {
 		return err
 	}
-	to := destination{gateway: g, match: m, trace: trace, fw: fw, steps: steps, traced: telemetry.Traced(r.Context())}
-	if to.traced && !decided.PastLast {
+	dest := destination{gateway: g, match: m, trace: trace, fw: fw, steps: steps, traced: telemetry.Traced(r.Context())}
+	if dest.traced && !decided.PastLast {
 		ctx, span := telemetry.StartSpan(
-			r.Context(), "dgate.route", oteltrace.SpanKindInternal, p.Names.Attributes()...,
+			r.Context(), "dgate.route", oteltrace.SpanKindInternal, route.Names.Attributes()...,
 		)
 		defer func() { telemetry.EndSpan(span, err) }()
 		r = r.WithContext(ctx)
 	}
-	if p.Chain == nil && !decided.PastLast { // a chain has done so, and its steps may have set them since
+	if route.Chain == nil && !decided.PastLast { // a chain has done so, and its steps may have set them since
 		m.DropReservedHeaders(r.Header, nil)
 	}
-	if p.Last == nil || decided.PastLast {
-		return to.Forward(w, r, nil)
+	if route.Last == nil || decided.PastLast {
+		return dest.Forward(w, r, nil)
 	}
-	if p.Chain == nil { // which has done so
+	if route.Chain == nil { // which has done so
 		m.DropIdentityHeaders(r.Header, nil)
 	}
 	defer trace.Script.Restore(decided) // llm may run the module again, for another service
-	return p.Last.ServeLast(w, r, m.HookInfo(client, trace), &trace.Record, new(to))
+	return route.Last.ServeLast(w, r, m.HookInfo(client, trace), &trace.Record, new(dest))
 }
 
 // destination is the end of a route.
@@ -98,8 +98,8 @@ func (d *destination) request(r *http.Request) upstream.Request {
 		req.Elsewhere = func(host, path string) bool { return routes.LeadsElsewhere(own, host, path) }
 		req.ForeignRedirects = m.Route.Resource.ForeignRedirects
 	}
-	mayDiffer := m.Route.Chain != nil
-	req.OwnPath = decided.OwnPath || (mayDiffer && r.URL.EscapedPath() != m.Routing.Path)
+	stepsMayRewrite := m.Route.Chain != nil
+	req.OwnPath = decided.OwnPath || (stepsMayRewrite && r.URL.EscapedPath() != m.Routing.Path)
 	req.Attempts, req.Steps, req.Traced = &d.trace.Attempts, &d.trace.Script, d.traced
 	if t := d.gateway.table.Load(); t.Candidates() != nil {
 		req.Canary = canaryOf(r.Context())
@@ -120,24 +120,24 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	case decided.URL != nil:
 		req.Service = d.match.namespace.variants.unnamed()
 	default:
-		return d.match.Route.unanswered(r.Context())
+		return d.match.Route.noResponderError(r.Context())
 	}
 	req.Replaced = decided.Headers
 	if req.Replaced != nil {
 		req.Header = w.Header()
 		req.OnReplace = decided.OnReplace
 	}
-	x := d.gateway.pools.NewExchange(r.Context(), req)
-	if err := x.Redirect(decided.URL); err != nil {
+	exchange := d.gateway.pools.NewExchange(r.Context(), req)
+	if err := exchange.Redirect(decided.URL); err != nil {
 		return err
 	}
 	if hooks != nil {
-		x.Hooks, x.Readable = hooks, hooks.Reads()
+		exchange.Hooks, exchange.Readable = hooks, hooks.Reads()
 		if hooks.MayRepeat() {
-			hooks.RepeatWith(func(w http.ResponseWriter, r *http.Request) error { return x.Again().Forward(w, r, fw) })
+			hooks.RepeatWith(func(w http.ResponseWriter, r *http.Request) error { return exchange.Again().Forward(w, r, fw) })
 		}
 	}
-	return d.gateway.forward(w, r, d.match.Route, x, fw)
+	return d.gateway.forward(w, r, d.match.Route, exchange, fw)
 }
 
 // Detour implements [script.Destination].
@@ -208,8 +208,8 @@ func (m Match) HookInfo(client string, trace *Trace) hook.Info {
 	return info
 }
 
-// unanswered returns the error for a request that has passed all steps of a route without a service.
-func (rt *Route) unanswered(ctx context.Context) error {
+// noResponderError returns the error for a request that has passed all steps of a route without a service.
+func (rt *Route) noResponderError(ctx context.Context) error {
 	problem := "has neither a service nor a module"
 	switch {
 	case rt.Last != nil:

@@ -23,7 +23,7 @@ type Policies interface {
 	Try(field string, step resource.Step) error
 	// Describe returns what the lint rules need to know about a step. leads reports whether a path has a route; it is
 	// nil unless the step runs on a route that is being checked.
-	Describe(step resource.Step, leads func(path string) bool) *lint.Step
+	Describe(step resource.Step, routed func(path string) bool) *lint.Step
 	// Keep compiles some chains and retires all others, in which requests in flight finish. Calls do not overlap.
 	Keep([]*Chain)
 }
@@ -60,23 +60,23 @@ type Chain struct {
 }
 
 // newChain is the chain of a route, or nil if nothing uses policies. p has its condition, share and service.
-func newChain(objs *namespaceObjects, route *resource.Route, p *Route, bundles script.Bundles) (*Chain, error) {
+func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bundles script.Bundles) (*Chain, error) {
 	users := []resource.PolicyHolder{objs.namespace, route}
-	if p.Share != nil {
-		users = append(users, p.Share)
+	if compiled.Share != nil {
+		users = append(users, compiled.Share)
 	}
-	if p.Service != nil {
-		users = append(users, p.Service.Resource)
+	if compiled.Service != nil {
+		users = append(users, compiled.Service.Resource)
 	}
 	var steps []resource.Step
 	var ids []string
-	var of []resource.Key
+	var owners []resource.Key
 	var ends [4]int // of the steps of each user
 	for i, user := range users {
 		own := user.Steps()
 		steps = append(steps, own...)
 		ids = append(ids, stepIDs(user, own)...)
-		of = append(of, slices.Repeat([]resource.Key{user.Key()}, len(own))...)
+		owners = append(owners, slices.Repeat([]resource.Key{user.Key()}, len(own))...)
 		ends[i] = len(steps)
 	}
 	if len(steps) == 0 {
@@ -92,46 +92,46 @@ func newChain(objs *namespaceObjects, route *resource.Route, p *Route, bundles s
 			if policyinfo.TraitsOf(own[i].Policy, own[i].Options).NeedsUsage {
 				steps = append(steps, own[i])
 				ids = append(ids, id)
-				of = append(of, entry.Key())
+				owners = append(owners, entry.Key())
 			}
 		}
 	}
-	var data []byte
+	var keyData []byte
 	for _, step := range steps {
 		digest := step.Digest()
-		data = append(data, digest[:]...)
+		keyData = append(keyData, digest[:]...)
 	}
 	var captures *Chain
 	if when.Reads(route.When).SetsCaptures {
-		captures, data = p.When, append(data, route.When...)
+		captures, keyData = compiled.When, append(keyData, route.When...)
 	}
 	open := len(route.Modules) > 0 || slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Module != "" })
 	chain := &Chain{
-		Key:       sha256.Sum256(strconv.AppendBool(append(data, byte(ends[0])), open)),
+		Key:       sha256.Sum256(strconv.AppendBool(append(keyData, byte(ends[0])), open)),
 		Common:    ends[1],
 		Open:      open,
 		Captures:  captures,
 		Steps:     steps,
 		Inherited: ends[0],
 		IDs:       ids,
-		Users:     of,
+		Users:     owners,
 		entries:   entries,
 		Scripts:   make([]*script.Step, len(steps)),
 	}
 	for i, step := range steps {
 		for _, m := range step.Modules() {
 			chain.scripted = true
-			modules, err := objs.bundle(route, bundleOf(of[i], route, m.Name))
+			modules, err := objs.bundle(route, bundleOf(owners[i], route, m.Name))
 			if err != nil {
 				return nil, err
 			}
 			names := telemetry.Names{
 				Namespace: route.Namespace, Route: route.Name, Service: route.Service, Module: m.Name,
 			}
-			if run := bundles.NewStep(modules, names, m.Options); m.Authenticates {
-				chain.addAuthenticator(i, run)
+			if moduleStep := bundles.NewStep(modules, names, m.Options); m.Authenticates {
+				chain.addAuthenticator(i, moduleStep)
 			} else {
-				chain.Scripts[i] = run
+				chain.Scripts[i] = moduleStep
 			}
 		}
 	}
@@ -166,15 +166,15 @@ func corsChain(n *resource.Namespace) *Chain {
 
 // stepIDs names the steps of a resource: the first cors, the second cors and so on.
 func stepIDs(holder resource.PolicyHolder, steps []resource.Step) []string {
-	of := holder.Key().String()
+	prefix := holder.Key().String()
 	if share, ok := holder.(*resource.Share); ok {
-		of += fmt.Sprintf(" split[%d]", share.Index)
+		prefix += fmt.Sprintf(" split[%d]", share.Index)
 	}
 	ids := make([]string, len(steps))
 	count := map[string]int{}
 	for i, step := range steps {
 		count[step.Policy]++
-		ids[i] = fmt.Sprintf("%s %s %d", of, step.Policy, count[step.Policy])
+		ids[i] = fmt.Sprintf("%s %s %d", prefix, step.Policy, count[step.Policy])
 	}
 	return ids
 }
@@ -198,16 +198,16 @@ func (m Match) Chain() *Chain { return m.Route.Chain }
 
 // Chains lists those of all routes, also of a canary, and the conditions of routes, also of a rehearsal.
 func (t *Table) Chains() (all []*Chain) {
-	for n := range t.compiled() {
+	for n := range t.allNamespaces() {
 		all = append(all, n.conditions...)
 	}
-	for n := range t.served() {
+	for n := range t.servingNamespaces() {
 		if n.cors != nil {
 			all = append(all, n.cors)
 		}
 		all = append(all, n.chains...)
-		for _, p := range n.compiledVariants() {
-			all = p.appendChains(all)
+		for _, variant := range n.compiledVariants() {
+			all = variant.appendChains(all)
 		}
 	}
 	return all
@@ -236,7 +236,7 @@ func bundleOf(holder resource.Key, route *resource.Route, entry string) []string
 // Conditions evaluates the conditions of routes. Each is kept as a [Chain] without steps.
 type Conditions interface {
 	// Holds evaluates a condition, as a [router.Evaluator] does.
-	Holds(condition *Chain, r *http.Request, as router.Reading) (holds bool, repeats int, _ error)
+	Holds(condition *Chain, r *http.Request, reading router.Reading) (holds bool, repeats int, _ error)
 	// TryCondition compiles a condition. Its error is a *resource.FieldError, and each warning follows the word "when".
 	TryCondition(when string) (warnings []string, err error)
 	// LiveInput names something that a condition reads and only a real request has, or returns "".

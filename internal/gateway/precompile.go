@@ -26,8 +26,8 @@ func bundlesOf(namespaces iter.Seq[*Namespace]) map[*script.Bundle]bool {
 		for _, s := range n.scheduled {
 			used[s.code] = true
 		}
-		for _, p := range n.Routes {
-			for _, s := range p.Scripts() {
+		for _, route := range n.Routes {
+			for _, s := range route.Scripts() {
 				used[s.Bundle] = true
 			}
 		}
@@ -37,10 +37,10 @@ func bundlesOf(namespaces iter.Seq[*Namespace]) map[*script.Bundle]bool {
 
 // bundlesInUse returns the bundles that must stay open for a table: also those of rehearsals and of variants.
 func bundlesInUse(t *Table) map[*script.Bundle]bool {
-	used := bundlesOf(t.compiled())
-	for n := range t.compiled() {
-		for _, p := range n.compiledVariants() {
-			for _, s := range p.Scripts() {
+	used := bundlesOf(t.allNamespaces())
+	for n := range t.allNamespaces() {
+		for _, variant := range n.compiledVariants() {
+			for _, s := range variant.Scripts() {
 				used[s.Bundle] = true
 			}
 		}
@@ -54,20 +54,20 @@ func (g *Gateway) precompile(ctx context.Context) {
 	retry := time.NewTicker(moduleRetry)
 	defer retry.Stop()
 	for {
-		again := false
+		retryFailed := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-g.swapped:
 		case <-retry.C:
-			again = true
+			retryFailed = true
 		}
 		if !g.Options().Precompile {
 			continue
 		}
-		for b := range bundlesOf(g.Table().served()) {
+		for b := range bundlesOf(g.Table().servingNamespaces()) {
 			tried, err := b.Loaded()
-			due := !tried || (again && err != nil)
+			due := !tried || (retryFailed && err != nil)
 			if ctx.Err() == nil && due {
 				b.Precompile(ctx)
 				g.reportLoad(ctx, b)
@@ -80,9 +80,9 @@ func (g *Gateway) precompile(ctx context.Context) {
 // reportLoad adds an event if a bundle has failed to load. The self-check reports it for as long as that lasts.
 func (g *Gateway) reportLoad(ctx context.Context, b *script.Bundle) {
 	_, err := b.Loaded()
-	if failed, ok := errors.AsType[*js.Error](err); ok && ctx.Err() == nil {
+	if scriptErr, ok := errors.AsType[*js.Error](err); ok && ctx.Err() == nil {
 		subject := event.Subject{Namespace: b.Modules[0].Namespace, Task: "module", Name: b.Modules[0].Name}
-		g.Scripts.Events.Warn(subject, "cannot be loaded", script.Reason(failed, b.Modules))
+		g.Scripts.Events.Warn(subject, "cannot be loaded", script.Reason(scriptErr, b.Modules))
 	}
 }
 
@@ -94,9 +94,9 @@ func (g *Gateway) wakePrecompile() {
 	}
 }
 
-// pending reports whether a module waits for [Gateway.precompile].
-func (g *Gateway) pending() bool {
-	for b := range bundlesOf(g.Table().served()) {
+// hasPendingModules reports whether a module waits for [Gateway.precompile].
+func (g *Gateway) hasPendingModules() bool {
+	for b := range bundlesOf(g.Table().servingNamespaces()) {
 		if tried, _ := b.Loaded(); !tried {
 			return g.Options().Precompile
 		}
@@ -107,7 +107,7 @@ func (g *Gateway) pending() bool {
 // Compiling reports whether a starting node still compiles its modules. Call it only when the table has the cluster's
 // resources: once false, it stays false, because a later change must not take all nodes out of service together.
 func (g *Gateway) Compiling() bool {
-	if !g.started.Load() && g.Table() != nil && !g.pending() {
+	if !g.started.Load() && g.Table() != nil && !g.hasPendingModules() {
 		g.started.Store(true)
 	}
 	return !g.started.Load()
@@ -119,7 +119,7 @@ func (g *Gateway) AwaitModules(ctx context.Context) error {
 		g.precompiled.mu.Lock()
 		changed := g.precompiled.changed
 		g.precompiled.mu.Unlock()
-		if !g.pending() {
+		if !g.hasPendingModules() {
 			return nil
 		}
 		select {

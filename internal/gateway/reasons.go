@@ -10,7 +10,7 @@ import (
 
 // ScheduledReason is [script.Reason] for an error of [Gateway.RunScheduled].
 func (g *Gateway) ScheduledReason(key resource.Key, err error) string {
-	failed, ok := errors.AsType[*js.Error](err)
+	scriptErr, ok := errors.AsType[*js.Error](err)
 	if !ok {
 		return err.Error()
 	}
@@ -18,5 +18,5 @@ func (g *Gateway) ScheduledReason(key resource.Key, err error) string {
 	if n, err := g.scheduledIn(key); err == nil {
 		modules = n.scheduled[key.Name].modules
 	}
-	return script.Reason(failed, modules)
+	return script.Reason(scriptErr, modules)
 }

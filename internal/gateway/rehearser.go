@@ -12,8 +12,8 @@ import (
 
 // Rehearser replays requests on an engine whose host modules have no effect. It has no metrics and no log.
 type Rehearser struct {
-	live *Gateway
-	own  *Gateway
+	live   *Gateway
+	replay *Gateway
 
 	mu        sync.Mutex
 	options   *Options // of live
@@ -31,8 +31,8 @@ func (g *Gateway) Rehearser(id string) *Rehearser {
 		g.rehearsers = map[string]*Rehearser{}
 	}
 	if g.rehearsers[id] == nil {
-		own := g.NewReplayGateway()
-		g.rehearsers[id] = &Rehearser{live: g, own: own, routes: map[*Route]*Route{}, bundles: own.Scripts.NewBundles()}
+		replay := g.NewReplayGateway()
+		g.rehearsers[id] = &Rehearser{live: g, replay: replay, routes: map[*Route]*Route{}, bundles: replay.Scripts.NewBundles()}
 	}
 	return g.rehearsers[id]
 }
@@ -63,70 +63,70 @@ func (r *Rehearser) After(f func()) {
 }
 
 // Match is m for [Rehearser.Serve].
-func (r *Rehearser) Match(t *Candidate, m Match) Match {
+func (r *Rehearser) Match(cand *Candidate, m Match) Match {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now := r.live.options.Load(); r.options != now {
-		r.options = now
-		options := *now
+	if current := r.live.options.Load(); r.options != current {
+		r.options = current
+		options := *current
 		options.Logger = zap.NewNop()
 		options.Proxies = nil
 		options.Policies = nil
 		options.Scripted = nil
-		r.own.Configure(options)
+		r.replay.Configure(options)
 	}
-	if r.candidate != t {
-		r.candidate = t
+	if r.candidate != cand {
+		r.candidate = cand
 		clear(r.routes)
 	}
-	m.Route = r.route(m.Route)
+	m.Route = r.replayRoute(m.Route)
 	return m
 }
 
 // variant is route for the result of [Match.Via].
-func (r *Rehearser) variant(p *Route) *Route {
+func (r *Rehearser) variant(route *Route) *Route {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.route(p)
+	return r.replayRoute(route)
 }
 
-// route returns a copy whose scripts, services and counters are those of the rehearser. r.mu must be held.
-func (r *Rehearser) route(p *Route) *Route {
-	if own := r.routes[p]; own != nil {
-		return own
+// replayRoute returns a copy whose scripts, services and counters are those of the rehearser. r.mu must be held.
+func (r *Rehearser) replayRoute(route *Route) *Route {
+	if copied := r.routes[route]; copied != nil {
+		return copied
 	}
-	own := *p
-	r.routes[p] = &own
-	own.stats = new(RouteStats)
-	own.rehearser = r
-	if p.Service != nil {
-		own.Service = p.Service.ForReplay()
+	copied := *route
+	r.routes[route] = &copied
+	copied.stats = new(RouteStats)
+	copied.rehearser = r
+	if route.Service != nil {
+		copied.Service = route.Service.ForReplay()
 	}
-	if p.Last != nil {
-		own.Last = p.Last.With(r.bundles)
+	if route.Last != nil {
+		copied.Last = route.Last.With(r.bundles)
 	}
-	if p.Chain != nil {
-		chain := *p.Chain
+	if route.Chain != nil {
+		chain := *route.Chain
 		chain.Scripts = slices.Clone(chain.Scripts)
 		chain.Authenticators = nil
 		for i, s := range chain.Scripts {
 			if s != nil {
 				chain.Scripts[i] = s.With(r.bundles)
 			}
-			for _, authenticator := range p.Chain.Authenticators[i] {
+			for _, authenticator := range route.Chain.Authenticators[i] {
 				chain.addAuthenticator(i, authenticator.With(r.bundles))
 			}
 		}
-		own.Chain = &chain
+		copied.Chain = &chain
 	}
-	return &own
+	return &copied
 }
 
 // Gateway returns the gateway that serves the matches of this rehearser.
-func (r *Rehearser) Gateway() *Gateway { return r.own }
+func (r *Rehearser) Gateway() *Gateway { return r.replay }
 
 // Settle waits for the ctx.waitUntil tasks of replays, and reports whether they have ended before ctx.
-func (r *Rehearser) Settle(ctx context.Context) bool { return r.own.Scripts.Wait(ctx) == 0 }
+func (r *Rehearser) Settle(ctx context.Context) bool { return r.replay.Scripts.Wait(ctx) == 0 }
 
 // SameCode reports whether two matches run the same modules.
 func (m Match) SameCode(other Match) bool {

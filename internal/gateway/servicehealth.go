@@ -31,7 +31,7 @@ func (g *Gateway) Upstreams() iter.Seq2[telemetry.Names, upstream.TargetHealth] 
 				if !s.Watched() {
 					continue
 				}
-				for up := range distinct(s.Health()) {
+				for up := range distinctUpstreams(s.Health()) {
 					if !yield(telemetry.Names{Namespace: n.Resource.Name, Service: name}, up) {
 						return
 					}
@@ -45,13 +45,13 @@ func (g *Gateway) Upstreams() iter.Seq2[telemetry.Names, upstream.TargetHealth] 
 func (g *Gateway) Addresses() iter.Seq[upstream.TargetHealth] {
 	return func(yield func(upstream.TargetHealth) bool) {
 		seen := map[*upstream.Service]bool{}
-		for n := range g.table.Load().served() {
+		for n := range g.table.Load().servingNamespaces() {
 			for _, s := range n.Services {
 				if seen[s] || (!s.Watched() && s.Resource.Proxy == nil) {
 					continue
 				}
 				seen[s] = true
-				for up := range distinct(s.Health()) {
+				for up := range distinctUpstreams(s.Health()) {
 					if !yield(up) {
 						return
 					}
@@ -61,8 +61,9 @@ func (g *Gateway) Addresses() iter.Seq[upstream.TargetHealth] {
 	}
 }
 
-// distinct yields the upstreams of a service once each. URLs that differ only in their queries share their state.
-func distinct(h upstream.Health) iter.Seq[upstream.TargetHealth] {
+// distinctUpstreams yields the upstreams of a service once each. URLs that differ only in their queries share their
+// state.
+func distinctUpstreams(h upstream.Health) iter.Seq[upstream.TargetHealth] {
 	return func(yield func(upstream.TargetHealth) bool) {
 		seen := map[[2]string]bool{}
 		for _, up := range h.Upstreams {
@@ -80,20 +81,20 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 	var secrets, lookups, upstreams []string
 	for _, n := range g.namespaces() {
 		for name, s := range n.Services {
-			about := fmt.Sprintf("service %s/%s: ", n.Resource.Name, name)
+			prefix := fmt.Sprintf("service %s/%s: ", n.Resource.Name, name)
 			if problem := s.SecretsProblem(ctx); problem != "" {
-				secrets = append(secrets, about+problem)
+				secrets = append(secrets, prefix+problem)
 			}
 			h := s.Health()
 			if h.Discovery != "" {
 				lookups = append(lookups, fmt.Sprintf(
-					"%sdiscovery: %s; %d addresses are in use", about, h.Discovery, len(h.Upstreams),
+					"%sdiscovery: %s; %d addresses are in use", prefix, h.Discovery, len(h.Upstreams),
 				))
 			}
 			for _, up := range h.Upstreams {
 				if !up.Healthy {
 					upstreams = append(
-						upstreams, fmt.Sprintf("%supstream %s is unhealthy: %s", about, up.Address, up.Error),
+						upstreams, fmt.Sprintf("%supstream %s is unhealthy: %s", prefix, up.Address, up.Error),
 					)
 				}
 			}
@@ -110,7 +111,7 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 func (g *Gateway) UnhealthyUpstreams(selected func(namespace string) bool) iter.Seq[traffic.Upstream] {
 	return func(yield func(traffic.Upstream) bool) {
 		seen := map[*upstream.Service]bool{}
-		for n := range g.table.Load().served() {
+		for n := range g.table.Load().servingNamespaces() {
 			if !selected(n.Resource.Name) {
 				continue
 			}

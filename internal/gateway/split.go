@@ -18,7 +18,7 @@ import (
 func (n *Namespace) compileSplit(
 	route *resource.Route, before *Route, stats *RouteStats, objs *namespaceObjects, bundles script.Bundles,
 ) (_ *Route, err error) {
-	p := &Route{namespace: n.Resource}
+	split := &Route{namespace: n.Resource}
 	var routed []*router.Route
 	for i, share := range route.Shares() {
 		var compiled *Route
@@ -29,13 +29,13 @@ func (n *Namespace) compileSplit(
 		} else {
 			compiled.stats = stats
 		}
-		p.shares, routed = append(p.shares, compiled), append(routed, compiled.Route)
+		split.shares, routed = append(split.shares, compiled), append(routed, compiled.Route)
 	}
-	p.Route, p.When = router.NewSplit(route, routed), p.shares[0].When
-	p.Owner = p
-	p.Names.Namespace = route.Namespace
-	p.Names.Route = route.Name
-	return p, nil
+	split.Route, split.When = router.NewSplit(route, routed), split.shares[0].When
+	split.Owner = split
+	split.Names.Namespace = route.Namespace
+	split.Names.Route = route.Name
+	return split, nil
 }
 
 // Draw moves a match of a split to the share whose turn it is. If live is not nil, it is the same request's match in
@@ -53,9 +53,9 @@ func (m *Match) Draw(r *http.Request, live *Match) {
 		m.turn = m.Route.stats.turns.Add(1)
 	}
 	rest := percentile(m.turn)
-	for _, p := range m.tableRoute().shares {
-		if p.Share.Weight > 0 && rest >= 0 {
-			m.Route, m.Routing.Route, rest = p, p.Route, rest-p.Share.Percent
+	for _, share := range m.tableRoute().shares {
+		if share.Share.Weight > 0 && rest >= 0 {
+			m.Route, m.Routing.Route, rest = share, share.Route, rest-share.Share.Percent
 		}
 	}
 }
@@ -76,8 +76,8 @@ func (m Match) tableRoute() *Route { return m.namespace.Routes[m.Route.Names.Rou
 
 // Shares returns a match for each entry of the route's split, or nil.
 func (m Match) Shares() (all []Match) {
-	for _, p := range m.tableRoute().shares {
-		m.Route, m.Routing.Route = p, p.Route
+	for _, share := range m.tableRoute().shares {
+		m.Route, m.Routing.Route = share, share.Route
 		all = append(all, m)
 	}
 	return all

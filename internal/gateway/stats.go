@@ -119,8 +119,8 @@ func (g *Gateway) CountUnmatched(m *Match, status int, took time.Duration) {
 func (g *Gateway) Routes() iter.Seq2[telemetry.Names, *RouteStats] {
 	return func(yield func(telemetry.Names, *RouteStats) bool) {
 		for _, n := range g.namespaces() {
-			for _, p := range n.Routes {
-				if !yield(telemetry.Names{Namespace: p.Names.Namespace, Route: p.Names.Route}, p.stats) {
+			for _, route := range n.Routes {
+				if !yield(telemetry.Names{Namespace: route.Names.Namespace, Route: route.Names.Route}, route.stats) {
 					return
 				}
 			}

@@ -16,17 +16,17 @@ func (g *Gateway) swap(next *Table) {
 	before := g.table.Load()
 	publish := func() {
 		options := g.options.Load()
-		options.keep(before, next)
+		options.keepChains(before, next)
 		next.supersede(before)
 		g.table.Store(next)
-		options.keep(next)
+		options.keepChains(next)
 	}
 	if next.hasServicesOf(before) {
 		publish()
 		return
 	}
 	var services []*upstream.Service
-	for n := range next.served() {
+	for n := range next.servingNamespaces() {
 		services = slices.AppendSeq(services, maps.Values(n.Services))
 	}
 	g.pools.Swap(services, publish)
@@ -42,8 +42,8 @@ func (t *Table) hasServicesOf(prev *Table) bool {
 	})
 }
 
-// keep compiles the chains of some tables, and releases all others.
-func (o *Options) keep(tables ...*Table) {
+// keepChains compiles the chains of some tables, and releases all others.
+func (o *Options) keepChains(tables ...*Table) {
 	if o.Policies == nil {
 		return
 	}

@@ -23,18 +23,19 @@ type Table struct {
 	candidates *tableCandidates // nil without candidates, so that requests pay for a look at a pointer
 }
 
-// served are the namespaces that requests are served by. The table can be nil.
-func (t *Table) served() iter.Seq[*Namespace] {
-	return t.with(func(c *candidate.Record) bool { return c.Mode == candidate.Canary })
+// servingNamespaces are the namespaces that requests are served by. The table can be nil.
+func (t *Table) servingNamespaces() iter.Seq[*Namespace] {
+	return t.namespacesWith(func(c *candidate.Record) bool { return c.Mode == candidate.Canary })
 }
 
-// compiled are the namespaces of the table, and those of the candidates that differ from them. The table can be nil.
-func (t *Table) compiled() iter.Seq[*Namespace] {
-	return t.with(func(*candidate.Record) bool { return true })
+// allNamespaces are the namespaces of the table, and those of the candidates that differ from them. The table can be
+// nil.
+func (t *Table) allNamespaces() iter.Seq[*Namespace] {
+	return t.namespacesWith(func(*candidate.Record) bool { return true })
 }
 
-// with yields the namespaces of the table, and those of the selected candidates that differ from them.
-func (t *Table) with(selected func(*candidate.Record) bool) iter.Seq[*Namespace] {
+// namespacesWith yields the namespaces of the table, and those of the selected candidates that differ from them.
+func (t *Table) namespacesWith(selected func(*candidate.Record) bool) iter.Seq[*Namespace] {
 	return func(yield func(*Namespace) bool) {
 		if t == nil {
 			return

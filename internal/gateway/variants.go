@@ -44,9 +44,9 @@ func (b *builder) compile(objs *namespaceObjects, prev *Namespace) (*Namespace, 
 		},
 		unnamed: sync.OnceValue(func() *upstream.Service { return upstream.Unnamed(name) }),
 	}
-	for _, p := range prev.compiledVariants() {
-		if p.base == n.Routes[p.Names.Route] && p.upToDate(p.Resource, n, objs) {
-			n.variants.routes[variantKey{p.Names.Route, p.Names.Service}] = p
+	for _, variant := range prev.compiledVariants() {
+		if variant.base == n.Routes[variant.Names.Route] && variant.upToDate(variant.Resource, n, objs) {
+			n.variants.routes[variantKey{variant.Names.Route, variant.Names.Service}] = variant
 		}
 	}
 	return n, nil
@@ -78,28 +78,28 @@ func (n *Namespace) variant(base *Route, service string) (*Route, error) {
 	}
 	v := n.variants
 	key := variantKey{base.Resource.Name, service}
-	if p := v.find(key); p != nil {
-		return p, nil
+	if found := v.find(key); found != nil {
+		return found, nil
 	}
 	v.building.Lock()
 	defer v.building.Unlock()
-	if p := v.find(key); p != nil {
-		return p, nil
+	if found := v.find(key); found != nil {
+		return found, nil
 	}
 	route := *base.Resource
 	route.Service = service
-	p, err := n.compileRoute(&route, nil, v.objs, v.bundles)
+	compiled, err := n.compileRoute(&route, nil, v.objs, v.bundles)
 	if err != nil {
 		return nil, err
 	}
-	p.base, p.stats = base, base.stats
-	if p.Chain != nil {
-		p.Chain.OnDemand = true
+	compiled.base, compiled.stats = base, base.stats
+	if compiled.Chain != nil {
+		compiled.Chain.OnDemand = true
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.routes[key] = p
-	return p, nil
+	v.routes[key] = compiled
+	return compiled, nil
 }
 
 // Via returns m as it would be if its route named another service of the namespace. The caller decides whether the
@@ -112,14 +112,14 @@ func (m Match) Via(ctx context.Context, service string) (Match, error) {
 	if service == from.Names.Service { // several shares may have it
 		return m, nil
 	}
-	p, err := m.namespace.variant(m.tableRoute(), service)
+	variant, err := m.namespace.variant(m.tableRoute(), service)
 	if err != nil {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
 	}
 	if from.rehearser != nil {
-		p = from.rehearser.variant(p)
+		variant = from.rehearser.variant(variant)
 	}
-	m.Route, m.Routing.Route = p, p.Route
+	m.Route, m.Routing.Route = variant, variant.Route
 	return m, nil
 }
 
