@@ -42,7 +42,8 @@ func (g *Gateway) Serve(
 	w http.ResponseWriter, r *http.Request, m Match, client string, trace *Trace, fw upstream.Forwarder,
 	steps ServiceSteps,
 ) (err error) {
-	route, decided := m.Route, trace.Script.Decisions()
+	route := m.Route
+	decided := trace.Script.Decisions()
 	trace.Script.Admission.EndChecks()
 	if m.Routing.Rejection != nil {
 		return m.Routing.Rejection
@@ -84,7 +85,8 @@ type destination struct {
 
 // request describes what the service gets, after the steps and the hooks.
 func (d *destination) request(r *http.Request) upstream.Request {
-	m, decided := &d.match, d.trace.Script.Decisions()
+	m := &d.match
+	decided := d.trace.Script.Decisions()
 	req := m.UpstreamRequest()
 	req.Preferred = decided.Preferred
 	req.ClientHost = r.Host
@@ -100,7 +102,9 @@ func (d *destination) request(r *http.Request) upstream.Request {
 	}
 	stepsMayRewrite := m.Route.Chain != nil
 	req.OwnPath = decided.OwnPath || (stepsMayRewrite && r.URL.EscapedPath() != m.Routing.Path)
-	req.Attempts, req.Steps, req.Traced = &d.trace.Attempts, &d.trace.Script, d.traced
+	req.Attempts = &d.trace.Attempts
+	req.Steps = &d.trace.Script
+	req.Traced = d.traced
 	if t := d.gateway.table.Load(); t.Candidates() != nil {
 		req.Canary = canaryOf(r.Context())
 	}
@@ -132,9 +136,12 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 		return err
 	}
 	if hooks != nil {
-		exchange.Hooks, exchange.Readable = hooks, hooks.Reads()
+		exchange.Hooks = hooks
+		exchange.Readable = hooks.Reads()
 		if hooks.MayRepeat() {
-			hooks.RepeatWith(func(w http.ResponseWriter, r *http.Request) error { return exchange.Again().Forward(w, r, fw) })
+			hooks.RepeatWith(func(w http.ResponseWriter, r *http.Request) error {
+				return exchange.Again().Forward(w, r, fw)
+			})
 		}
 	}
 	return d.gateway.forward(w, r, d.match.Route, exchange, fw)
@@ -175,11 +182,15 @@ func (rt *Route) StrictGuards() bool { return rt.namespace != nil && rt.namespac
 // UpstreamRequest describes what the route sends to its service, unless steps or hooks change it.
 func (m Match) UpstreamRequest() upstream.Request {
 	req := upstream.Request{
-		Service: m.Route.Service, Route: m.Route.header, Dots: m.Routing.Dots,
-		RouteHost: m.Route.Resource.PreserveHost, NamespaceHost: m.Route.namespace.PreserveHost,
+		Service:       m.Route.Service,
+		Route:         m.Route.header,
+		Dots:          m.Routing.Dots,
+		RouteHost:     m.Route.Resource.PreserveHost,
+		NamespaceHost: m.Route.namespace.PreserveHost,
 	}
 	if m.Route.Resource.ForwardPrefix {
-		req.ForwardPrefix, req.Stripped = true, m.Routing.Stripped()
+		req.ForwardPrefix = true
+		req.Stripped = m.Routing.Stripped()
 	}
 	req.Path, req.Slash = m.Routing.UpstreamPath()
 	return req
@@ -195,7 +206,8 @@ func (m Match) HookInfo(client string, trace *Trace) hook.Info {
 		Namespace:  m.Route.namespace,
 	}
 	path, _ := m.Routing.UpstreamPath()
-	info.Path, info.ServicePath = m.Routing.Path, cmp.Or(path, "/")
+	info.Path = m.Routing.Path
+	info.ServicePath = cmp.Or(path, "/")
 	if m.Route.Resource.ForwardPrefix {
 		info.Stripped = m.Routing.Stripped()
 	}

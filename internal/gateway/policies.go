@@ -103,7 +103,8 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 	}
 	var captures *Chain
 	if when.Reads(route.When).SetsCaptures {
-		captures, keyData = compiled.When, append(keyData, route.When...)
+		captures = compiled.When
+		keyData = append(keyData, route.When...)
 	}
 	open := len(route.Modules) > 0 || slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Module != "" })
 	chain := &Chain{
@@ -128,7 +129,8 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 			names := telemetry.Names{
 				Namespace: route.Namespace, Route: route.Name, Service: route.Service, Module: m.Name,
 			}
-			if moduleStep := bundles.NewStep(modules, names, m.Options); m.Authenticates {
+			moduleStep := bundles.NewStep(modules, names, m.Options)
+			if m.Authenticates {
 				chain.addAuthenticator(i, moduleStep)
 			} else {
 				chain.Scripts[i] = moduleStep
@@ -158,9 +160,12 @@ func corsChain(n *resource.Namespace) *Chain {
 		return nil
 	}
 	return &Chain{
-		Key: sha256.Sum256(append([]byte("cors "), n.Use...)), Steps: steps, Inherited: len(steps),
-		IDs:   stepIDs(n, steps),
-		Users: slices.Repeat([]resource.Key{n.Key()}, len(steps)), Scripts: make([]*script.Step, len(steps)),
+		Key:       sha256.Sum256(append([]byte("cors "), n.Use...)),
+		Steps:     steps,
+		Inherited: len(steps),
+		IDs:       stepIDs(n, steps),
+		Users:     slices.Repeat([]resource.Key{n.Key()}, len(steps)),
+		Scripts:   make([]*script.Step, len(steps)),
 	}
 }
 

@@ -32,7 +32,12 @@ func (g *Gateway) Rehearser(id string) *Rehearser {
 	}
 	if g.rehearsers[id] == nil {
 		replay := g.NewReplayGateway()
-		g.rehearsers[id] = &Rehearser{live: g, replay: replay, routes: map[*Route]*Route{}, bundles: replay.Scripts.NewBundles()}
+		g.rehearsers[id] = &Rehearser{
+			live:    g,
+			replay:  replay,
+			routes:  map[*Route]*Route{},
+			bundles: replay.Scripts.NewBundles(),
+		}
 	}
 	return g.rehearsers[id]
 }

@@ -29,7 +29,7 @@ func scheduledOf(objs *namespaceObjects, prev *Namespace, bundles script.Bundles
 			all[name] = prev.scheduled[name]
 			continue
 		}
-		all[name] = &scheduled{bundles.Get(modules), modules}
+		all[name] = &scheduled{code: bundles.Get(modules), modules: modules}
 	}
 	return all
 }

@@ -19,7 +19,8 @@ func (g *Gateway) Health(ctx context.Context, namespace, name string) (upstream.
 		return upstream.Health{}, err
 	}
 	h := s.Health()
-	h.Secrets, h.Draining = s.SecretsProblem(ctx), g.pools.Draining(s)
+	h.Secrets = s.SecretsProblem(ctx)
+	h.Draining = g.pools.Draining(s)
 	return h, nil
 }
 
@@ -145,7 +146,9 @@ func problemsOf(h upstream.Health) (all []traffic.Upstream) {
 		all = append(all, traffic.Upstream{Error: "discovery: " + h.Discovery})
 	}
 	for i := range all {
-		all[i].Healthy, all[i].Total, all[i].Error = healthy, len(h.Upstreams), traffic.Redact(all[i].Error, "", nil)
+		all[i].Healthy = healthy
+		all[i].Total = len(h.Upstreams)
+		all[i].Error = traffic.Redact(all[i].Error, "", nil)
 	}
 	return all
 }

@@ -24,14 +24,18 @@ func (n *Namespace) compileSplit(
 		var compiled *Route
 		if before != nil && before.Resource == route && before.shares[i].upToDate(before.shares[i].Resource, n, objs) {
 			compiled = before.shares[i]
-		} else if compiled, err = n.compileRoute(share.Route, share, objs, bundles); err != nil {
-			return nil, err
 		} else {
+			if compiled, err = n.compileRoute(share.Route, share, objs, bundles); err != nil {
+				return nil, err
+			}
 			compiled.stats = stats
 		}
-		split.shares, routed = append(split.shares, compiled), append(routed, compiled.Route)
+		split.shares = append(split.shares, compiled)
+		routed = append(routed, compiled.Route)
 	}
-	split.Route, split.When = router.NewSplit(route, routed), split.shares[0].When
+
+	split.Route = router.NewSplit(route, routed)
+	split.When = split.shares[0].When
 	split.Owner = split
 	split.Names.Namespace = route.Namespace
 	split.Names.Route = route.Name
@@ -55,7 +59,9 @@ func (m *Match) Draw(r *http.Request, live *Match) {
 	rest := percentile(m.turn)
 	for _, share := range m.tableRoute().shares {
 		if share.Share.Weight > 0 && rest >= 0 {
-			m.Route, m.Routing.Route, rest = share, share.Route, rest-share.Share.Percent
+			m.Route = share
+			m.Routing.Route = share.Route
+			rest -= share.Share.Percent
 		}
 	}
 }
@@ -77,7 +83,8 @@ func (m Match) tableRoute() *Route { return m.namespace.Routes[m.Route.Names.Rou
 // Shares returns a match for each entry of the route's split, or nil.
 func (m Match) Shares() (all []Match) {
 	for _, share := range m.tableRoute().shares {
-		m.Route, m.Routing.Route = share, share.Route
+		m.Route = share
+		m.Routing.Route = share.Route
 		all = append(all, m)
 	}
 	return all

@@ -52,7 +52,8 @@ func (s *RouteStats) Add(counter, label string, n uint64) {
 		if series == (Series{counter, label}) {
 			s.labeled.Of(series).Add(n)
 			return
-		} else if series.Counter == counter {
+		}
+		if series.Counter == counter {
 			labels++
 		}
 	}
@@ -81,10 +82,8 @@ func (s *RouteStats) Counters() iter.Seq2[Series, uint64] { return s.labeled.All
 func (g *Gateway) Count(m *Match, status int, took time.Duration) {
 	s := m.Route.stats
 	s.observe(status, took)
-	g.Traffic.Count(
-		traffic.Key{Kind: traffic.Route, Namespace: m.Route.Names.Namespace, Name: m.Route.Names.Route}, &s.meter,
-		status, took,
-	)
+	key := traffic.Key{Kind: traffic.Route, Namespace: m.Route.Names.Namespace, Name: m.Route.Names.Route}
+	g.Traffic.Count(key, &s.meter, status, took)
 }
 
 // CountConsumer counts a request of a route for its consumer. service is the one that it has reached, or "".
@@ -99,7 +98,7 @@ func (m Match) Stats() *RouteStats { return m.Route.stats }
 // CountPolicy counts a response that a policy has sent itself, unless name is empty.
 func (m Match) CountPolicy(name string, status int) {
 	if name != "" {
-		m.Route.stats.policies.Add(Response{name, status})
+		m.Route.stats.policies.Add(Response{Policy: name, Status: status})
 	}
 }
 

@@ -38,7 +38,9 @@ func (b *builder) compile(objs *namespaceObjects, prev *Namespace) (*Namespace, 
 	}
 	name := objs.namespace.Name
 	n.variants = &variants{
-		building: &b.gateway.building, bundles: b.bundles, routes: map[variantKey]*Route{},
+		building: &b.gateway.building,
+		bundles:  b.bundles,
+		routes:   map[variantKey]*Route{},
 		objs: &namespaceObjects{
 			namespace: objs.namespace, services: maps.Clone(objs.services), modules: maps.Clone(objs.modules),
 		},
@@ -92,7 +94,8 @@ func (n *Namespace) variant(base *Route, service string) (*Route, error) {
 	if err != nil {
 		return nil, err
 	}
-	compiled.base, compiled.stats = base, base.stats
+	compiled.base = base
+	compiled.stats = base.stats
 	if compiled.Chain != nil {
 		compiled.Chain.OnDemand = true
 	}
@@ -119,7 +122,8 @@ func (m Match) Via(ctx context.Context, service string) (Match, error) {
 	if from.rehearser != nil {
 		variant = from.rehearser.variant(variant)
 	}
-	m.Route, m.Routing.Route = variant, variant.Route
+	m.Route = variant
+	m.Routing.Route = variant.Route
 	return m, nil
 }
 
