@@ -35,9 +35,9 @@ type ServiceSteps interface {
 	ServeService(m Match, w http.ResponseWriter, r *http.Request) error
 }
 
-// Serve runs the last module of a request's route and proxies it, after its chain. client is the client's IP address.
-// steps may be nil if the route has no modules. An error is a *StatusError or that of a step, and nothing has been
-// written to w.
+// Serve finishes a request that has passed its chain: it runs the last module of the route, and proxies the request.
+// client is the client's IP address. steps may be nil if the route has no modules. An error is a *StatusError or that
+// of a step, and means that nothing has been written to w.
 func (g *Gateway) Serve(
 	w http.ResponseWriter, r *http.Request, m Match, client string, trace *Trace, fw upstream.Forwarder,
 	steps ServiceSteps,
@@ -45,13 +45,16 @@ func (g *Gateway) Serve(
 	route := m.Route
 	decided := trace.Script.Decisions()
 	trace.Script.Admission.EndChecks()
+
 	if m.Routing.Rejection != nil {
 		return m.Routing.Rejection
 	}
+
 	trace.Names = route.Names
 	if err := m.Denied(trace); err != nil {
 		return err
 	}
+
 	dest := destination{gateway: g, match: m, trace: trace, fw: fw, steps: steps, traced: telemetry.Traced(r.Context())}
 	if dest.traced && !decided.PastLast {
 		ctx, span := telemetry.StartSpan(
@@ -60,20 +63,24 @@ func (g *Gateway) Serve(
 		defer func() { telemetry.EndSpan(span, err) }()
 		r = r.WithContext(ctx)
 	}
-	if route.Chain == nil && !decided.PastLast { // a chain has done so, and its steps may have set them since
+
+	// A chain has dropped these headers already, and its steps may have set them since.
+	if route.Chain == nil && !decided.PastLast {
 		m.DropReservedHeaders(r.Header, nil)
 	}
+
 	if route.Last == nil || decided.PastLast {
 		return dest.Forward(w, r, nil)
 	}
-	if route.Chain == nil { // which has done so
+
+	if route.Chain == nil { // a chain has dropped them already
 		m.DropIdentityHeaders(r.Header, nil)
 	}
 	defer trace.Script.Restore(decided) // llm may run the module again, for another service
 	return route.Last.ServeLast(w, r, m.HookInfo(client, trace), &trace.Record, new(dest))
 }
 
-// destination is the end of a route.
+// destination is where a request goes after the route's last module: to its service, or to one that a hook chooses.
 type destination struct {
 	gateway *Gateway
 	match   Match
@@ -94,14 +101,17 @@ func (d *destination) request(r *http.Request) upstream.Request {
 		req.Host = r.Host
 		req.ClientHost = decided.ClientHost
 	}
+
 	if req.ForwardPrefix && !m.Route.Resource.OwnRedirects {
 		routes := m.namespace.Router
 		own := m.Route.Route
 		req.Elsewhere = func(host, path string) bool { return routes.LeadsElsewhere(own, host, path) }
 		req.ForeignRedirects = m.Route.Resource.ForeignRedirects
 	}
+
 	stepsMayRewrite := m.Route.Chain != nil
 	req.OwnPath = decided.OwnPath || (stepsMayRewrite && r.URL.EscapedPath() != m.Routing.Path)
+
 	req.Attempts = &d.trace.Attempts
 	req.Steps = &d.trace.Script
 	req.Traced = d.traced
@@ -116,25 +126,29 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	if err := d.trace.Script.Veto(r); err != nil {
 		return err
 	}
+
 	req := d.request(r)
 	decided := d.trace.Script.Decisions()
 	fw := d.fw
 	switch {
 	case req.Service != nil:
-	case decided.URL != nil:
+	case decided.URL != nil: // a hook has chosen a URL on a route without a service
 		req.Service = d.match.namespace.variants.unnamed()
 	default:
 		return d.match.Route.noResponderError(r.Context())
 	}
+
 	req.Replaced = decided.Headers
 	if req.Replaced != nil {
 		req.Header = w.Header()
 		req.OnReplace = decided.OnReplace
 	}
+
 	exchange := d.gateway.pools.NewExchange(r.Context(), req)
 	if err := exchange.Redirect(decided.URL); err != nil {
 		return err
 	}
+
 	if hooks != nil {
 		exchange.Hooks = hooks
 		exchange.Readable = hooks.Reads()
@@ -152,6 +166,7 @@ func (d *destination) Detour(w http.ResponseWriter, r *http.Request) error {
 	state := &d.trace.Script
 	state.Decide().PastLast = true
 	state.Admission.GuardsUnknown()
+
 	m, err := d.match.Via(r.Context(), state.Decisions().Service)
 	if err != nil {
 		return err
@@ -205,12 +220,14 @@ func (m Match) HookInfo(client string, trace *Trace) hook.Info {
 		Route:      m.Route.Resource,
 		Namespace:  m.Route.namespace,
 	}
+
 	path, _ := m.Routing.UpstreamPath()
 	info.Path = m.Routing.Path
 	info.ServicePath = cmp.Or(path, "/")
 	if m.Route.Resource.ForwardPrefix {
 		info.Stripped = m.Routing.Stripped()
 	}
+
 	if m.namespace != nil {
 		info.Services = m.namespace
 	}

@@ -21,17 +21,18 @@ type Policies interface {
 	Conditions
 	// Try checks a step, which is at field in its resource. An invalid option is a *resource.FieldError.
 	Try(field string, step resource.Step) error
-	// Describe returns what the lint rules need to know about a step. leads reports whether a path has a route; it is
+	// Describe returns what the lint rules need to know about a step. routed reports whether a path has a route; it is
 	// nil unless the step runs on a route that is being checked.
 	Describe(step resource.Step, routed func(path string) bool) *lint.Step
-	// Keep compiles some chains and retires all others, in which requests in flight finish. Calls do not overlap.
+	// Keep compiles the given chains and retires all others. Requests in flight finish in a retired chain. Calls do not
+	// overlap.
 	Keep([]*Chain)
 }
 
 // Chain lists the steps of a route: those of its namespace, its own, those of its share and its service, and the token
 // limits of the other services in the models of llm.
 type Chain struct {
-	// Key is that of all chains that are the same.
+	// Key is equal for chains that have the same steps.
 	Key [sha256.Size]byte
 	// When is set in the chain that stands for the condition of a route.
 	When string
@@ -39,27 +40,29 @@ type Chain struct {
 	Steps []resource.Step
 	// Captures is the condition of the route if it has regular expressions, whose groups the steps can read.
 	Captures *Chain
+
 	// Inherited is the number of leading steps that come from the namespace, and Common the number of those that come
 	// from the namespace or the route. These stay the same if a hook chooses another service.
 	Inherited, Common int
 	// Open is true if the route has a module, so that the steps of another service may follow.
 	Open bool
-	// OnDemand is true for a route with a service that it does not name. No request may ever run such a chain.
+	// OnDemand is true if the chain is for a service that the route does not name. Possibly no request ever runs it.
 	OnDemand bool
-	// IDs are names of the steps, which stay when their options change.
+
+	// IDs name the steps. An ID stays the same when the options of its step change.
 	IDs []string
-	// Users are the resources that the steps are of.
+	// Users has, for each step, the resource that lists it.
 	Users []resource.Key
 	// Scripts are the modules of steps that have one, at the same index; nil for the others.
 	Scripts []*script.Step
 	// Authenticators are the modules whose hook authenticate a step calls, by the index of the step.
 	Authenticators map[int][]*script.Step
 
-	entries  []*resource.Service // those other services
+	entries  []*resource.Service // the other services in the models of llm
 	scripted bool                // whether any step runs a module
 }
 
-// newChain is the chain of a route, or nil if nothing uses policies. p has its condition, share and service.
+// newChain returns the chain of a route, or nil if it has no steps. compiled supplies its condition, share and service.
 func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bundles script.Bundles) (*Chain, error) {
 	users := []resource.PolicyHolder{objs.namespace, route}
 	if compiled.Share != nil {
@@ -68,10 +71,11 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 	if compiled.Service != nil {
 		users = append(users, compiled.Service.Resource)
 	}
+
 	var steps []resource.Step
 	var ids []string
 	var owners []resource.Key
-	var ends [4]int // of the steps of each user
+	var ends [4]int // where the steps of each user end: namespace, route, and so on
 	for i, user := range users {
 		own := user.Steps()
 		steps = append(steps, own...)
@@ -82,6 +86,8 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 	if len(steps) == 0 {
 		return nil, nil
 	}
+
+	// Of the other services that llm may use, only the steps that need token usage apply.
 	var entries []*resource.Service
 	if slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Policy == "llm" }) {
 		entries = objs.entryServices(route, users)
@@ -96,16 +102,20 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 			}
 		}
 	}
+
+	// The key covers the steps, the route's condition if it sets captures, and the fields Inherited and Open.
 	var keyData []byte
 	for _, step := range steps {
 		digest := step.Digest()
 		keyData = append(keyData, digest[:]...)
 	}
+
 	var captures *Chain
 	if when.Reads(route.When).SetsCaptures {
 		captures = compiled.When
 		keyData = append(keyData, route.When...)
 	}
+
 	open := len(route.Modules) > 0 || slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Module != "" })
 	chain := &Chain{
 		Key:       sha256.Sum256(strconv.AppendBool(append(keyData, byte(ends[0])), open)),
@@ -119,6 +129,7 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 		entries:   entries,
 		Scripts:   make([]*script.Step, len(steps)),
 	}
+
 	for i, step := range steps {
 		for _, m := range step.Modules() {
 			chain.scripted = true
@@ -126,6 +137,7 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 			if err != nil {
 				return nil, err
 			}
+
 			names := telemetry.Names{
 				Namespace: route.Namespace, Route: route.Name, Service: route.Service, Module: m.Name,
 			}
@@ -153,12 +165,14 @@ func corsChain(n *resource.Namespace) *Chain {
 	if n.Errors != resource.ErrorsJSON {
 		return nil
 	}
+
 	steps := slices.DeleteFunc(n.Steps(), func(s resource.Step) bool {
 		return !policyinfo.TraitsOf(s.Policy, s.Options).Preflights
 	})
 	if len(steps) == 0 {
 		return nil
 	}
+
 	return &Chain{
 		Key:       sha256.Sum256(append([]byte("cors "), n.Use...)),
 		Steps:     steps,
@@ -175,6 +189,7 @@ func stepIDs(holder resource.PolicyHolder, steps []resource.Step) []string {
 	if share, ok := holder.(*resource.Share); ok {
 		prefix += fmt.Sprintf(" split[%d]", share.Index)
 	}
+
 	ids := make([]string, len(steps))
 	count := map[string]int{}
 	for i, step := range steps {
@@ -184,7 +199,7 @@ func stepIDs(holder resource.PolicyHolder, steps []resource.Step) []string {
 	return ids
 }
 
-// ScriptSteps are the modules that a chain, which can be nil, runs.
+// ScriptSteps returns the modules that the chain runs. c may be nil.
 func (c *Chain) ScriptSteps() (all []*script.Step) {
 	if c == nil || !c.scripted {
 		return nil
@@ -201,7 +216,8 @@ func (c *Chain) ScriptSteps() (all []*script.Step) {
 // Chain returns the steps of the route, or nil.
 func (m Match) Chain() *Chain { return m.Route.Chain }
 
-// Chains lists those of all routes, also of a canary, and the conditions of routes, also of a rehearsal.
+// Chains returns the chains of all routes, including those of canaries, and the conditions of routes, including those
+// of any candidate.
 func (t *Table) Chains() (all []*Chain) {
 	for n := range t.allNamespaces() {
 		all = append(all, n.conditions...)

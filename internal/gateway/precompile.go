@@ -48,8 +48,8 @@ func bundlesInUse(t *Table) map[*script.Bundle]bool {
 	return used
 }
 
-// precompile compiles the modules of each table, until ctx is done. It takes one at a time, which leaves processors
-// and memory to requests. A request that needs a module earlier compiles it itself.
+// precompile compiles the modules of each table, until ctx is done. It compiles one at a time, which leaves processors
+// and memory for requests. A request that needs a module earlier compiles it itself.
 func (g *Gateway) precompile(ctx context.Context) {
 	retry := time.NewTicker(moduleRetry)
 	defer retry.Stop()
@@ -62,9 +62,11 @@ func (g *Gateway) precompile(ctx context.Context) {
 		case <-retry.C:
 			retryFailed = true
 		}
+
 		if !g.Options().Precompile {
 			continue
 		}
+
 		for b := range bundlesOf(g.Table().servingNamespaces()) {
 			tried, err := b.Loaded()
 			due := !tried || (retryFailed && err != nil)
@@ -119,6 +121,7 @@ func (g *Gateway) AwaitModules(ctx context.Context) error {
 		g.precompiled.mu.Lock()
 		changed := g.precompiled.changed
 		g.precompiled.mu.Unlock()
+
 		if !g.hasPendingModules() {
 			return nil
 		}

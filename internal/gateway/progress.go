@@ -45,8 +45,8 @@ func (p *progress) end() {
 	p.changed = make(chan struct{})
 }
 
-// wait blocks until index is live or ctx is done. The error is the one that index or a later
-// revision could not be compiled for, or errClosing if index will never be live.
+// wait blocks until index is live or ctx is done. It returns the error, if any, from compiling that revision or a later
+// one, or errClosing if index will never be live.
 func (p *progress) wait(ctx context.Context, index uint64) error {
 	for {
 		p.mu.Lock()
@@ -55,6 +55,7 @@ func (p *progress) wait(ctx context.Context, index uint64) error {
 		ended := p.ended
 		changed := p.changed
 		p.mu.Unlock()
+
 		if reached {
 			return problem
 		}
@@ -82,7 +83,7 @@ func (g *Gateway) Live(ctx context.Context, index uint64) error {
 	return err
 }
 
-// Progress returns the revision of the store that was compiled last, and the error of that.
+// Progress returns the revision of the store that was compiled last, and the error from compiling it.
 func (g *Gateway) Progress() (index uint64, problem error) {
 	g.live.mu.Lock()
 	defer g.live.mu.Unlock()
@@ -95,10 +96,13 @@ func (g *Gateway) CurrentTable(ctx context.Context, db *state.DB) (*Table, error
 	if table == nil {
 		return nil, nil
 	}
+
 	pending, missed, err := db.Subscribe(table.Index).Poll()
 	if err != nil {
 		return nil, err
 	}
+
+	// Find the last change that affects routing. If changes were missed, wait for any newer table.
 	var index uint64
 	if missed {
 		index = min(table.Index+1, db.Applied())
@@ -108,6 +112,7 @@ func (g *Gateway) CurrentTable(ctx context.Context, db *state.DB) (*Table, error
 			index = c.Index
 		}
 	}
+
 	// A table that failed to compile must not block the change that repairs it.
 	err = g.live.wait(ctx, index)
 	canceled := err != nil && ctx.Err() != nil

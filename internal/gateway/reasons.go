@@ -14,6 +14,7 @@ func (g *Gateway) ScheduledReason(key resource.Key, err error) string {
 	if !ok {
 		return err.Error()
 	}
+
 	var modules []*resource.Module
 	if n, err := g.scheduledIn(key); err == nil {
 		modules = n.scheduled[key.Name].modules

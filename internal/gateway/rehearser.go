@@ -13,17 +13,18 @@ import (
 // Rehearser replays requests on an engine whose host modules have no effect. It has no metrics and no log.
 type Rehearser struct {
 	live   *Gateway
-	replay *Gateway
+	replay *Gateway // serves the replays
 
 	mu        sync.Mutex
-	options   *Options // of live
+	options   *Options // of live, as last applied to replay
 	candidate *Candidate
-	routes    map[*Route]*Route
+	routes    map[*Route]*Route // copies for replays, by their originals
 	bundles   script.Bundles
-	after     []func()
+	after     []func() // called when the rehearsal ends
 }
 
-// Rehearser returns the one of a candidate. [Gateway.NewReplayGateway] must be set.
+// Rehearser returns the rehearser of a candidate, which it creates on first use. [Gateway.NewReplayGateway] must be
+// set.
 func (g *Gateway) Rehearser(id string) *Rehearser {
 	g.rehearsing.Lock()
 	defer g.rehearsing.Unlock()
@@ -51,6 +52,7 @@ func (g *Gateway) EndRehearsal(id string) {
 	if r == nil {
 		return
 	}
+
 	r.mu.Lock()
 	after := r.after
 	r.bundles.Keep(nil)
@@ -60,17 +62,18 @@ func (g *Gateway) EndRehearsal(id string) {
 	}
 }
 
-// After has f called when the rehearsal has ended.
+// After registers f to be called when the rehearsal has ended.
 func (r *Rehearser) After(f func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.after = append(r.after, f)
 }
 
-// Match is m for [Rehearser.Serve].
+// Match returns m with a copy of its route that can be replayed on [Rehearser.Gateway].
 func (r *Rehearser) Match(cand *Candidate, m Match) Match {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if current := r.live.options.Load(); r.options != current {
 		r.options = current
 		options := *current
@@ -80,6 +83,7 @@ func (r *Rehearser) Match(cand *Candidate, m Match) Match {
 		options.Scripted = nil
 		r.replay.Configure(options)
 	}
+
 	if r.candidate != cand {
 		r.candidate = cand
 		clear(r.routes)
@@ -88,28 +92,32 @@ func (r *Rehearser) Match(cand *Candidate, m Match) Match {
 	return m
 }
 
-// variant is route for the result of [Match.Via].
+// variant is like replayRoute for the result of [Match.Via], and takes the lock itself.
 func (r *Rehearser) variant(route *Route) *Route {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.replayRoute(route)
 }
 
-// replayRoute returns a copy whose scripts, services and counters are those of the rehearser. r.mu must be held.
+// replayRoute returns a copy of a route whose scripts, services and counters are those of the rehearser. The caller
+// holds r.mu.
 func (r *Rehearser) replayRoute(route *Route) *Route {
 	if copied := r.routes[route]; copied != nil {
 		return copied
 	}
+
 	copied := *route
 	r.routes[route] = &copied
 	copied.stats = new(RouteStats)
 	copied.rehearser = r
+
 	if route.Service != nil {
 		copied.Service = route.Service.ForReplay()
 	}
 	if route.Last != nil {
 		copied.Last = route.Last.With(r.bundles)
 	}
+
 	if route.Chain != nil {
 		chain := *route.Chain
 		chain.Scripts = slices.Clone(chain.Scripts)

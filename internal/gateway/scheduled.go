@@ -11,10 +11,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// scheduled is a module that runs without requests. It can import all others of its namespace.
+// scheduled is a module that runs on a schedule. It can import all other modules of its namespace.
 type scheduled struct {
 	code    *script.Bundle
-	modules []*resource.Module // the first is the module
+	modules []*resource.Module // the scheduled module, followed by the others
 }
 
 // scheduledOf prepares the modules of a namespace that have a schedule. prev is its previous version.
@@ -24,6 +24,7 @@ func scheduledOf(objs *namespaceObjects, prev *Namespace, bundles script.Bundles
 		if m.Schedule == "" {
 			continue
 		}
+
 		modules := script.WithOthers(m, objs.modules)
 		if prev.scheduled[name] != nil && slices.Equal(prev.scheduled[name].modules, modules) {
 			all[name] = prev.scheduled[name]
@@ -40,12 +41,14 @@ func (g *Gateway) Scheduled() ([]*resource.Module, <-chan struct{}) {
 	g.live.mu.Lock()
 	changed := g.live.changed
 	g.live.mu.Unlock()
+
 	var all []*resource.Module
 	for _, n := range g.namespaces() {
 		for _, s := range n.scheduled {
 			all = append(all, s.modules[0])
 		}
 	}
+
 	slices.SortFunc(all, func(a, b *resource.Module) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
@@ -69,11 +72,12 @@ func (g *Gateway) scheduledIn(key resource.Key) (*Namespace, error) {
 	return n, nil
 }
 
-// RunScheduled runs the hook scheduled of a module, for a time that its schedule has. The log also has why it fails.
+// RunScheduled runs a module's hook scheduled for the time due. A failure is also logged.
 func (g *Gateway) RunScheduled(ctx context.Context, key resource.Key, due time.Time) error {
 	if t := g.Table(); t != nil {
 		ctx = storage.Caller{Table: t.Index, Scheduled: true}.With(ctx)
 	}
+
 	n, err := g.scheduledIn(key)
 	if err != nil {
 		return err

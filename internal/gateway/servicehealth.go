@@ -86,6 +86,7 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 			if problem := s.SecretsProblem(ctx); problem != "" {
 				secrets = append(secrets, prefix+problem)
 			}
+
 			h := s.Health()
 			if h.Discovery != "" {
 				lookups = append(lookups, fmt.Sprintf(
@@ -101,6 +102,7 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 			}
 		}
 	}
+
 	slices.Sort(secrets)
 	slices.Sort(lookups)
 	slices.Sort(upstreams)
@@ -133,6 +135,7 @@ func (g *Gateway) UnhealthyUpstreams(selected func(namespace string) bool) iter.
 	}
 }
 
+// problemsOf returns an entry for each unhealthy upstream of a service, and one for a failure of its discovery.
 func problemsOf(h upstream.Health) (all []traffic.Upstream) {
 	for _, up := range h.Upstreams {
 		if !up.Healthy {
@@ -141,10 +144,12 @@ func problemsOf(h upstream.Health) (all []traffic.Upstream) {
 			})
 		}
 	}
+
 	healthy := len(h.Upstreams) - len(all)
 	if h.Discovery != "" {
 		all = append(all, traffic.Upstream{Error: "discovery: " + h.Discovery})
 	}
+
 	for i := range all {
 		all[i].Healthy = healthy
 		all[i].Total = len(h.Upstreams)

@@ -10,11 +10,12 @@ import (
 )
 
 // A route with a split is compiled once for each entry, like the [variants] for the services that hooks choose. The
-// table has a route that stands for all of these shares, but only a share is ever served. It is drawn right after the
-// match, so that all steps know the service, and regardless of health, so that no outage moves requests to another.
+// table has a route that stands for all of these shares, but only a share is ever served. The share is drawn right
+// after the match, so that all steps know the service. Health plays no part, so that an outage does not move requests
+// to another service.
 
-// compileSplit compiles a route with a split. It keeps the shares of before, which may be nil, that are up to date, so
-// that a change of one service leaves the caches of the others alone, and does not affect them in a canary.
+// compileSplit compiles a route with a split. It reuses those shares of before, which may be nil, that are up to date.
+// That way a change of one service leaves the caches of the others alone, and does not affect them in a canary.
 func (n *Namespace) compileSplit(
 	route *resource.Route, before *Route, stats *RouteStats, objs *namespaceObjects, bundles script.Bundles,
 ) (_ *Route, err error) {
@@ -48,14 +49,17 @@ func (m *Match) Draw(r *http.Request, live *Match) {
 	if m.Route == nil || m.Route.Share == nil {
 		return
 	}
+
 	switch {
 	case live != nil && live.turn != 0:
 		m.turn = live.turn
-	case router.IsPreflight(r): // it takes no turn from the requests that the services see
+	case router.IsPreflight(r): // a preflight takes no turn away from real requests
 		m.turn = m.Route.stats.turns.Load() + 1
 	default:
 		m.turn = m.Route.stats.turns.Add(1)
 	}
+
+	// Each share with a weight replaces the previous one, until the point lies within its interval.
 	rest := percentile(m.turn)
 	for _, share := range m.tableRoute().shares {
 		if share.Share.Weight > 0 && rest >= 0 {
@@ -72,12 +76,12 @@ func (m *Match) Draw(r *http.Request, live *Match) {
 // off only at its two ends, by less than one request each. 61/100 is close to the golden ratio, which interleaves the
 // shares, also for clients that alternate. The fraction varies by that ratio, so that a share of 0.1% gets its turns.
 func percentile(turn uint64) float64 {
-	const golden = 0x9e3779b97f4a7c15 // its fraction, times 2⁶⁴
+	const golden = 0x9e3779b97f4a7c15 // the fractional part of the golden ratio, times 2⁶⁴
 	fraction := (turn/100 + 1) * golden >> 32
 	return float64(turn%100*61%100) + float64(fraction)/(1<<32)
 }
 
-// tableRoute returns the route of the table of which m has a share or a variant, or which it has itself.
+// tableRoute returns the route in the table that m belongs to. The route of m may be a share or a variant of that one.
 func (m Match) tableRoute() *Route { return m.namespace.Routes[m.Route.Names.Route] }
 
 // Shares returns a match for each entry of the route's split, or nil.
@@ -90,7 +94,7 @@ func (m Match) Shares() (all []Match) {
 	return all
 }
 
-// shareOf returns the first share of the route that has a service, or nil.
+// shareOf returns the first share of the route that goes to service, or nil.
 func (rt *Route) shareOf(service string) *Route {
 	if i := slices.IndexFunc(rt.shares, func(share *Route) bool { return share.Names.Service == service }); i >= 0 {
 		return rt.shares[i]

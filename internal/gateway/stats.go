@@ -47,6 +47,7 @@ func (s *RouteStats) Add(counter, label string, n uint64) {
 	if s == nil {
 		return
 	}
+
 	labels := 0
 	for series := range s.labeled.All {
 		if series == (Series{counter, label}) {
@@ -57,6 +58,7 @@ func (s *RouteStats) Add(counter, label string, n uint64) {
 			labels++
 		}
 	}
+
 	if labels >= maxLabels || !utf8.ValidString(label) {
 		label = "(other)"
 	}
@@ -92,7 +94,7 @@ func (g *Gateway) CountConsumer(m *Match, consumer, service string) {
 	g.Traffic.CountConsumer(route, &m.Route.stats.consumers, consumer, service)
 }
 
-// Stats are those of the route.
+// Stats returns the counters of the route.
 func (m Match) Stats() *RouteStats { return m.Route.stats }
 
 // CountPolicy counts a response that a policy has sent itself, unless name is empty.
@@ -141,7 +143,7 @@ func (g *Gateway) Services() iter.Seq2[telemetry.Names, *upstream.Stats] {
 	}
 }
 
-// namespaces returns those of the current table, if any.
+// namespaces returns the namespaces of the current table, or nil if there is none.
 func (g *Gateway) namespaces() map[string]*Namespace {
 	if t := g.table.Load(); t != nil {
 		return t.Namespaces
@@ -149,5 +151,5 @@ func (g *Gateway) namespaces() map[string]*Namespace {
 	return nil
 }
 
-// Builds is how long it took to compile tables.
+// Builds returns the durations of the compilations of tables.
 func (g *Gateway) Builds() *telemetry.Durations { return &g.builds }

@@ -13,6 +13,7 @@ import (
 func (g *Gateway) swap(next *Table) {
 	g.swapping.Lock()
 	defer g.swapping.Unlock()
+
 	before := g.table.Load()
 	publish := func() {
 		options := g.options.Load()
@@ -21,10 +22,12 @@ func (g *Gateway) swap(next *Table) {
 		g.table.Store(next)
 		options.keepChains(next)
 	}
+
 	if next.hasServicesOf(before) {
 		publish()
 		return
 	}
+
 	var services []*upstream.Service
 	for n := range next.servingNamespaces() {
 		services = slices.AppendSeq(services, maps.Values(n.Services))
@@ -58,7 +61,8 @@ func (o *Options) keepChains(tables ...*Table) {
 // is small enough to store with a cached response.
 func (t *Table) Outdated() *atomic.Bool { return t.outdated }
 
-// supersede prepares t to replace prev, which may be nil.
+// supersede prepares t to replace prev, which may be nil. If both route alike, they share the flag of
+// [Table.Outdated]. Otherwise it sets the flag of prev.
 func (t *Table) supersede(prev *Table) {
 	if prev != nil && prev.outdated != nil {
 		if prev.Domains == t.Domains && maps.Equal(prev.Namespaces, t.Namespaces) {

@@ -20,16 +20,15 @@ type Table struct {
 	Namespaces map[string]*Namespace
 	Domains    *router.Domains
 	outdated   *atomic.Bool
-	candidates *tableCandidates // nil without candidates, so that requests pay for a look at a pointer
+	candidates *tableCandidates // nil without candidates, which makes the check cheap for requests
 }
 
-// servingNamespaces are the namespaces that requests are served by. The table can be nil.
+// servingNamespaces yields the namespaces that serve requests: those of the table and of its canaries. t may be nil.
 func (t *Table) servingNamespaces() iter.Seq[*Namespace] {
 	return t.namespacesWith(func(c *candidate.Record) bool { return c.Mode == candidate.Canary })
 }
 
-// allNamespaces are the namespaces of the table, and those of the candidates that differ from them. The table can be
-// nil.
+// allNamespaces yields the namespaces of the table, and those of any candidate that differ from them. t may be nil.
 func (t *Table) allNamespaces() iter.Seq[*Namespace] {
 	return t.namespacesWith(func(*candidate.Record) bool { return true })
 }
@@ -66,7 +65,7 @@ type Namespace struct {
 	chains     []*Chain // of its routes and their shares
 	cors       *Chain   // its CORS steps if it has errors: json, or nil
 	Services   map[string]*upstream.Service
-	Routes     map[string]*Route // by route
+	Routes     map[string]*Route // by name
 	unmatched  *RouteStats
 
 	scheduled map[string]*scheduled // by module
@@ -81,9 +80,9 @@ type Namespace struct {
 type Route struct {
 	*router.Route
 	Names   telemetry.Names
-	Service *upstream.Service // nil: modules respond
+	Service *upstream.Service // nil if only modules respond
 	Last    *script.Step      // see [resource.Route.Last]; may be nil
-	Chain   *Chain            // nil: no steps
+	Chain   *Chain            // nil without steps
 	When    *Chain            // the route's condition, or nil
 	Share   *resource.Share   // nil unless it is an entry of a split
 
@@ -93,7 +92,7 @@ type Route struct {
 	header    []string // the value of X-DGate-Route
 	stats     *RouteStats
 	base      *Route     // the route of the table, if this is one of its [variants]
-	rehearser *Rehearser // nil unless this is its copy
+	rehearser *Rehearser // set in a copy for replays
 }
 
 // Scripts returns the modules of the route's steps, and its last one.
@@ -119,7 +118,8 @@ func (t *Table) NamespaceOf(host string, withDefault bool) *Namespace {
 	return t.Namespaces[router.Fallback(t.Namespaces, t.Domains.Owners, t.Domains.PortOwners, withDefault)]
 }
 
-// NamespaceOn is [Table.NamespaceOf] among the domains of a port, or for 0 those without. A port has no fallback.
+// NamespaceOn is like [Table.NamespaceOf], among the domains that list a port, or for port 0 those that list none. A
+// port has no fallback namespace.
 func (t *Table) NamespaceOn(port int, host string, withDefault bool) *Namespace {
 	if port == 0 {
 		return t.NamespaceOf(host, withDefault)

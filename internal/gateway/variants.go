@@ -18,7 +18,8 @@ import (
 // has chosen. Any route can choose any service, so each is compiled when a request first needs it. Like other routes,
 // it then lasts until one of its resources changes, and keeps its VMs and its cached responses.
 type variants struct {
-	// building is held while a table is built. It guards bundles, which must not close one that a variant has just got.
+	// building is held while a table is built. It protects bundles, so that a bundle that a variant has just got is not
+	// closed as unused.
 	building *sync.Mutex
 	bundles  script.Bundles
 	objs     *namespaceObjects // without routes
@@ -36,6 +37,7 @@ func (b *builder) compile(objs *namespaceObjects, prev *Namespace) (*Namespace, 
 	if err != nil {
 		return nil, err
 	}
+
 	name := objs.namespace.Name
 	n.variants = &variants{
 		building: &b.gateway.building,
@@ -46,6 +48,7 @@ func (b *builder) compile(objs *namespaceObjects, prev *Namespace) (*Namespace, 
 		},
 		unnamed: sync.OnceValue(func() *upstream.Service { return upstream.Unnamed(name) }),
 	}
+
 	for _, variant := range prev.compiledVariants() {
 		if variant.base == n.Routes[variant.Names.Route] && variant.upToDate(variant.Resource, n, objs) {
 			n.variants.routes[variantKey{variant.Names.Route, variant.Names.Service}] = variant
@@ -70,7 +73,7 @@ func (v *variants) find(key variantKey) *Route {
 	return v.routes[key]
 }
 
-// variant returns a route of the namespace with one of its services.
+// variant returns the route base as it would be with another service of the namespace, and compiles it on first use.
 func (n *Namespace) variant(base *Route, service string) (*Route, error) {
 	if service == base.Resource.Service {
 		return base, nil
@@ -78,16 +81,19 @@ func (n *Namespace) variant(base *Route, service string) (*Route, error) {
 	if share := base.shareOf(service); share != nil {
 		return share, nil
 	}
+
 	v := n.variants
 	key := variantKey{base.Resource.Name, service}
 	if found := v.find(key); found != nil {
 		return found, nil
 	}
+
 	v.building.Lock()
 	defer v.building.Unlock()
 	if found := v.find(key); found != nil {
 		return found, nil
 	}
+
 	route := *base.Resource
 	route.Service = service
 	compiled, err := n.compileRoute(&route, nil, v.objs, v.bundles)
@@ -99,6 +105,7 @@ func (n *Namespace) variant(base *Route, service string) (*Route, error) {
 	if compiled.Chain != nil {
 		compiled.Chain.OnDemand = true
 	}
+
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.routes[key] = compiled
@@ -115,6 +122,7 @@ func (m Match) Via(ctx context.Context, service string) (Match, error) {
 	if service == from.Names.Service { // several shares may have it
 		return m, nil
 	}
+
 	variant, err := m.namespace.variant(m.tableRoute(), service)
 	if err != nil {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
@@ -122,13 +130,14 @@ func (m Match) Via(ctx context.Context, service string) (Match, error) {
 	if from.rehearser != nil {
 		variant = from.rehearser.variant(variant)
 	}
+
 	m.Route = variant
 	m.Routing.Route = variant.Route
 	return m, nil
 }
 
-// UseServiceModules tells a candidate that a request enters the steps of a chosen service. The route does not show
-// that it runs their modules.
+// UseServiceModules records for a candidate that a request enters the steps of a chosen service, and so uses their
+// modules. The original route does not list them.
 func (m Match) UseServiceModules(ctx context.Context) {
 	if view := overlay.ViewOf(ctx); view != nil {
 		for _, module := range slices.Concat(m.Route.bundles()...) {
