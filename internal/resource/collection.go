@@ -71,11 +71,11 @@ func (c *Collection) checkSchema() []error {
 	}
 
 	// Taking the schema from the cache compiles it if necessary.
-	s, err := schemas.take(c.Schema)
+	s, err := documentSchemas.take(c.Schema)
 	if err != nil {
 		return []error{err}
 	}
-	schemas.put(c.Schema, s)
+	documentSchemas.put(c.Schema, s)
 	return nil
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// memoSize bounds the schemas that stay compiled, in bytes of their JSON.
-const memoSize = 4 << 20
+// maxPoolSize bounds the schemas that stay compiled, in bytes of their JSON.
+const maxPoolSize = 4 << 20
 
 // schemaURL is what schemas are called while they are compiled. A reference to another name is
 // one that we would have to load, and do not.
@@ -33,11 +33,11 @@ func (c *Collection) Check(doc *Document) error {
 	if c.Schema == nil {
 		return nil
 	}
-	s, err := schemas.take(c.Schema)
+	s, err := documentSchemas.take(c.Schema)
 	if err != nil {
 		return err
 	}
-	defer schemas.put(c.Schema, s)
+	defer documentSchemas.put(c.Schema, s)
 	return s.check(doc.Data)
 }
 
@@ -64,58 +64,58 @@ type schema struct {
 	compiled *jsonschema.Schema
 }
 
-// memo keeps compiled schemas that nobody uses at the moment, by their JSON. There may be several
+// schemaPool keeps compiled schemas that nobody uses at the moment, by their JSON. There may be several
 // of one text: as many as there were checks at the same time.
-type memo struct {
-	mu      sync.Mutex
-	idle    map[string][]*schema
-	size    int  // of the JSON of all of them
-	request bool // they are for requests, not documents
-	ecma    bool // their patterns are those of ECMAScript
+type schemaPool struct {
+	mu          sync.Mutex
+	idle        map[string][]*schema
+	size        int  // of the JSON of all of them
+	forRequests bool // they are for requests, not documents
+	ecma        bool // their patterns are those of ECMAScript
 }
 
-// schemas saves compiling a schema for each document.
+// documentSchemas saves compiling a schema for each document.
 //
 //nolint:gochecknoglobals // what it holds follows from its keys alone
-var schemas memo
+var documentSchemas schemaPool
 
 // take compiles a schema, or finds it compiled. Whoever took it gives it back with put.
-func (m *memo) take(raw json.RawMessage) (*schema, error) {
-	if s := m.find(raw); s != nil {
+func (p *schemaPool) take(raw json.RawMessage) (*schema, error) {
+	if s := p.takeIdle(raw); s != nil {
 		return s, nil
 	}
-	return compileSchema(raw, m.request, m.ecma)
+	return compileSchema(raw, p.forRequests, p.ecma)
 }
 
-func (m *memo) find(raw json.RawMessage) *schema {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	same := m.idle[string(raw)]
-	if len(same) == 0 {
+func (p *schemaPool) takeIdle(raw json.RawMessage) *schema {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	copies := p.idle[string(raw)]
+	if len(copies) == 0 {
 		return nil
 	}
-	last := len(same) - 1
-	s := same[last]
-	same[last] = nil
-	m.idle[string(raw)] = same[:last]
-	m.size -= len(raw)
+	last := len(copies) - 1
+	s := copies[last]
+	copies[last] = nil
+	p.idle[string(raw)] = copies[:last]
+	p.size -= len(raw)
 	return s
 }
 
-func (m *memo) put(raw json.RawMessage, s *schema) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.size+len(raw) > memoSize || m.idle == nil {
-		m.idle = map[string][]*schema{}
-		m.size = 0
+func (p *schemaPool) put(raw json.RawMessage, s *schema) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.size+len(raw) > maxPoolSize || p.idle == nil {
+		p.idle = map[string][]*schema{}
+		p.size = 0
 	}
-	m.size += len(raw)
-	m.idle[string(raw)] = append(m.idle[string(raw)], s)
+	p.size += len(raw)
+	p.idle[string(raw)] = append(p.idle[string(raw)], s)
 }
 
 // compileSchema compiles a schema. With ecma, patterns have the syntax of ECMAScript. Errors are joined *FieldError
 // values that say where it is wrong.
-func compileSchema(raw json.RawMessage, request, ecma bool) (s *schema, err error) {
+func compileSchema(raw json.RawMessage, forRequests, ecma bool) (s *schema, err error) {
 	defer func() {
 		// The library gets strangers' bytes, and may be called on a goroutine of a script.
 		r := recover()
@@ -123,7 +123,7 @@ func compileSchema(raw json.RawMessage, request, ecma bool) (s *schema, err erro
 			return
 		}
 		s, err = nil, Invalid("schema", "", "cannot be compiled: %v", r)
-		if spent, ok := r.(*spentError); ok {
+		if spent, ok := r.(*budgetError); ok {
 			err = Invalid("schema", "", "takes too many steps to be compiled%s", spent)
 		}
 	}()
@@ -137,27 +137,27 @@ func compileSchema(raw json.RawMessage, request, ecma bool) (s *schema, err erro
 		return nil, Invalid("schema", "", "must be a JSON Schema: an object, true or false")
 	}
 	s = &schema{budget: &costBudget{left: maxSteps}}
-	c := jsonschema.NewCompiler()
-	c.DefaultDraft(jsonschema.Draft2020)
-	c.UseLoader(noLoader{})
-	c.UseRegexpEngine(s.budget.compile)
+	compiler := jsonschema.NewCompiler()
+	compiler.DefaultDraft(jsonschema.Draft2020)
+	compiler.UseLoader(noLoader{})
+	compiler.UseRegexpEngine(s.budget.compile)
 	if ecma {
-		c.UseRegexpEngine(s.budget.compileECMAScript)
+		compiler.UseRegexpEngine(s.budget.compileECMAScript)
 	}
-	c.AssertFormat()
-	c.RegisterVocabulary(&jsonschema.Vocabulary{
+	compiler.AssertFormat()
+	compiler.RegisterVocabulary(&jsonschema.Vocabulary{
 		URL: "dgate:///steps",
 		Compile: func(c *jsonschema.CompilerContext, obj map[string]any) (jsonschema.SchemaExt, error) {
-			tightenFormat(c.Enqueue(nil), request)
-			return newApplied(c, obj, s.budget), nil
+			tightenFormat(c.Enqueue(nil), forRequests)
+			return newCostMeter(c, obj, s.budget), nil
 		},
 	})
-	c.AssertVocabs()
-	if err := c.AddResource(schemaURL, doc); err != nil {
+	compiler.AssertVocabs()
+	if err := compiler.AddResource(schemaURL, doc); err != nil {
 		return nil, Invalid("schema", "", "%s", err)
 	}
-	if s.compiled, err = c.Compile(schemaURL); err != nil {
-		return nil, schemaMistakes(doc, err)
+	if s.compiled, err = compiler.Compile(schemaURL); err != nil {
+		return nil, schemaErrors(doc, err)
 	}
 	return s, nil
 }
@@ -165,7 +165,7 @@ func compileSchema(raw json.RawMessage, request, ecma bool) (s *schema, err erro
 // tightenFormat rejects values that the library's formats accept by mistake: an email address without a local part,
 // signs in an IPv4 address, and characters that a URI must encode. Stored documents may have the last, so only requests
 // are checked.
-func tightenFormat(s *jsonschema.Schema, request bool) {
+func tightenFormat(s *jsonschema.Schema, forRequests bool) {
 	format := s.Format
 	if format == nil {
 		return
@@ -176,7 +176,7 @@ func tightenFormat(s *jsonschema.Schema, request bool) {
 		invalid = func(text string) bool { return strings.HasPrefix(text, "@") }
 	case format.Name == "ipv4":
 		invalid = func(text string) bool { return strings.ContainsAny(text, "+-") }
-	case request && slices.Contains([]string{"uri", "uri-reference", "iri", "iri-reference"}, format.Name):
+	case forRequests && slices.Contains([]string{"uri", "uri-reference", "iri", "iri-reference"}, format.Name):
 		asciiOnly := strings.HasPrefix(format.Name, "uri") // unlike an IRI
 		invalid = func(text string) bool {
 			return strings.ContainsFunc(text, func(c rune) bool {
@@ -206,12 +206,12 @@ func (s *schema) check(data json.RawMessage) (err error) {
 			return
 		}
 		err = fmt.Errorf("check data against a schema: %v", r)
-		if spent, ok := r.(*spentError); ok {
-			err = Invalid("data", "", "takes too many steps to be checked against the schema%s", spent)
+		if exceeded, ok := r.(*budgetError); ok {
+			err = Invalid("data", "", "takes too many steps to be checked against the schema%s", exceeded)
 		}
 	}()
 	s.budget.left = maxSteps
-	return dataMistakes(doc, s.compiled.Validate(doc))
+	return dataErrors(doc, s.compiled.Validate(doc))
 }
 
 type noLoader struct{}

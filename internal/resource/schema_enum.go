@@ -30,12 +30,12 @@ func takeEnum(c *jsonschema.CompilerContext) *enum {
 	if s.Enum == nil {
 		return nil
 	}
-	all := s.Enum.Values
+	values := s.Enum.Values
 	s.Enum = nil
-	e := &enum{scalars: map[string]bool{}, mismatch: &notInEnum{&kind.Enum{Want: all}, "must be " + values(all)}}
-	for _, v := range all {
-		if name, ok := scalar(v); ok {
-			e.scalars[name] = true
+	e := &enum{scalars: map[string]bool{}, mismatch: &notInEnum{&kind.Enum{Want: values}, "must be " + describeValues(values)}}
+	for _, v := range values {
+		if key, ok := scalarKey(v); ok {
+			e.scalars[key] = true
 			continue
 		}
 		text, _ := PlainJSON(v) // it comes from JSON
@@ -46,8 +46,8 @@ func takeEnum(c *jsonschema.CompilerContext) *enum {
 }
 
 func (e *enum) validate(c *jsonschema.ValidatorContext, v any, budget *costBudget) {
-	if name, ok := scalar(v); ok {
-		if !e.scalars[name] {
+	if key, ok := scalarKey(v); ok {
+		if !e.scalars[key] {
 			c.AddError(e.mismatch)
 		}
 		return
@@ -62,8 +62,8 @@ func (e *enum) validate(c *jsonschema.ValidatorContext, v any, budget *costBudge
 	c.AddError(e.mismatch)
 }
 
-// scalar names a value that is no array and no object so that equal values have one name.
-func scalar(v any) (name string, ok bool) {
+// scalarKey names a value that is no array and no object so that equal values have one name.
+func scalarKey(v any) (key string, ok bool) {
 	switch v := v.(type) {
 	case nil:
 		return "null", true

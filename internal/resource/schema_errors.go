@@ -10,40 +10,40 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// maxMistakes bounds how many mistakes of one document or schema are told.
-const maxMistakes = 100
+// maxReportedErrors bounds how many mistakes of one document or schema are told.
+const maxReportedErrors = 100
 
-// dataMistakes turns what is wrong with the data of a document into field errors, which say where
+// dataErrors turns what is wrong with the data of a document into field errors, which say where
 // and what would be right, and do not repeat values.
-func dataMistakes(doc any, err error) error {
-	var wrong *jsonschema.ValidationError
-	if !errors.As(err, &wrong) {
+func dataErrors(doc any, err error) error {
+	var validationErr *jsonschema.ValidationError
+	if !errors.As(err, &validationErr) {
 		return err
 	}
-	return mistakesIn(doc, "data", nil, wrong)
+	return toFieldErrors(doc, "data", nil, validationErr)
 }
 
-// schemaMistakes turns what is wrong with a schema into field errors.
-func schemaMistakes(doc any, err error) error {
+// schemaErrors turns what is wrong with a schema into field errors.
+func schemaErrors(doc any, err error) error {
 	var (
-		invalid *jsonschema.SchemaValidationError
-		wrong   *jsonschema.ValidationError
-		load    *jsonschema.LoadURLError
-		re      *jsonschema.InvalidRegexError
+		schemaErr     *jsonschema.SchemaValidationError
+		validationErr *jsonschema.ValidationError
+		loadErr       *jsonschema.LoadURLError
+		regexpErr     *jsonschema.InvalidRegexError
 	)
 	switch {
-	case errors.As(err, &invalid) && errors.As(invalid.Err, &wrong):
-		return mistakesIn(doc, "schema", tokens(invalid.URL), wrong)
-	case errors.As(err, &load):
-		return Invalid("schema", "", "refers to %s: %s", strings.TrimPrefix(load.URL, "dgate:///"), load.Err)
-	case errors.As(err, &re):
-		return Invalid(place(doc, "schema", tokens(re.URL)), "", "has an invalid regular expression: %s", re.Err)
+	case errors.As(err, &schemaErr) && errors.As(schemaErr.Err, &validationErr):
+		return toFieldErrors(doc, "schema", pointerTokens(schemaErr.URL), validationErr)
+	case errors.As(err, &loadErr):
+		return Invalid("schema", "", "refers to %s: %s", strings.TrimPrefix(loadErr.URL, "dgate:///"), loadErr.Err)
+	case errors.As(err, &regexpErr):
+		return Invalid(valuePath(doc, "schema", pointerTokens(regexpErr.URL)), "", "has an invalid regular expression: %s", regexpErr.Err)
 	}
 	return Invalid("schema", "", "%s", strings.ReplaceAll(err.Error(), schemaURL, ""))
 }
 
-// tokens splits the JSON pointer at the end of a URL.
-func tokens(url string) []string {
+// pointerTokens splits the JSON pointer at the end of a URL.
+func pointerTokens(url string) []string {
 	_, pointer, _ := strings.Cut(url, "#")
 	if pointer == "" {
 		return nil
@@ -56,26 +56,26 @@ func tokens(url string) []string {
 	return parts
 }
 
-// mistakesIn lists the mistakes in doc, whose path is root, in a fixed order and each once.
-func mistakesIn(doc any, root string, at []string, wrong *jsonschema.ValidationError) error {
-	t := teller{doc: doc, root: root, at: at}
-	all := t.tell(wrong)
-	slices.SortFunc(all, func(a, b *FieldError) int {
+// toFieldErrors lists the mistakes in doc, whose path is root, in a fixed order and each once.
+func toFieldErrors(doc any, root string, base []string, validationErr *jsonschema.ValidationError) error {
+	formatter := errorFormatter{doc: doc, root: root, base: base}
+	fieldErrs := formatter.format(validationErr)
+	slices.SortFunc(fieldErrs, func(a, b *FieldError) int {
 		return cmp.Or(strings.Compare(a.Field, b.Field), strings.Compare(a.Problem, b.Problem))
 	})
-	all = slices.CompactFunc(all, func(a, b *FieldError) bool { return *a == *b })
-	if more := len(all) - maxMistakes; more > 0 {
-		all = append(all[:maxMistakes], Invalid(root, "", "has %d more errors", more))
+	fieldErrs = slices.CompactFunc(fieldErrs, func(a, b *FieldError) bool { return *a == *b })
+	if more := len(fieldErrs) - maxReportedErrors; more > 0 {
+		fieldErrs = append(fieldErrs[:maxReportedErrors], Invalid(root, "", "has %d more errors", more))
 	}
-	errs := make([]error, len(all))
-	for i, e := range all {
+	errs := make([]error, len(fieldErrs))
+	for i, e := range fieldErrs {
 		errs[i] = e
 	}
 	return errors.Join(errs...)
 }
 
-// place is the path of a value in doc, such as data.items[3].name or data["a b"].
-func place(doc any, root string, tokens []string) string {
+// valuePath is the path of a value in doc, such as data.items[3].name or data["a b"].
+func valuePath(doc any, root string, tokens []string) string {
 	var b strings.Builder
 	b.WriteString(root)
 	for _, token := range tokens {

@@ -20,36 +20,36 @@ const (
 // requestSchemas and ecmaSchemas are like schemas, for requests. The second has those with ECMAScript patterns.
 //
 //nolint:gochecknoglobals // what they hold follows from their keys alone
-var requestSchemas, ecmaSchemas = memo{request: true}, memo{request: true, ecma: true}
+var requestSchemas, ecmaSchemas = schemaPool{forRequests: true}, schemaPool{forRequests: true, ecma: true}
 
 // RequestSchema is a JSON Schema for a part of a request. It is safe for concurrent use.
 type RequestSchema struct {
 	raw  json.RawMessage
-	memo *memo
+	pool *schemaPool
 }
 
 // NewRequestSchema compiles a schema. Its patterns have the syntax of ECMAScript if ecma is set, and else that of RE2.
 // Errors are joined *FieldError values whose fields begin with "schema".
 func NewRequestSchema(raw json.RawMessage, ecma bool) (*RequestSchema, error) {
-	r := &RequestSchema{raw: raw, memo: &requestSchemas}
+	r := &RequestSchema{raw: raw, pool: &requestSchemas}
 	if ecma {
-		r.memo = &ecmaSchemas
+		r.pool = &ecmaSchemas
 	}
-	s, err := r.memo.take(raw)
+	s, err := r.pool.take(raw)
 	if err != nil {
 		return nil, err
 	}
-	r.memo.put(raw, s)
+	r.pool.put(raw, s)
 	return r, nil
 }
 
 // Check returns the places where data does not match, as joined *FieldError values whose fields begin with "data".
 func (r *RequestSchema) Check(data json.RawMessage) error {
-	s, err := r.memo.take(r.raw)
+	s, err := r.pool.take(r.raw)
 	if err != nil {
 		return err
 	}
-	defer r.memo.put(r.raw, s)
+	defer r.pool.put(r.raw, s)
 	return s.check(data)
 }
 
@@ -64,16 +64,16 @@ func CheckECMAScriptPattern(pattern string) error {
 
 // compileECMAScript is a [jsonschema.RegexpEngine]. It prefers RE2, which needs linear time. RE2 lacks lookaround,
 // backreferences, \u and large repeat counts, and its \s matches only ASCII.
-func (s *costBudget) compileECMAScript(pattern string) (jsonschema.Regexp, error) {
+func (b *costBudget) compileECMAScript(pattern string) (jsonschema.Regexp, error) {
 	if !strings.Contains(pattern, `\s`) && !strings.Contains(pattern, `\S`) {
-		if re, err := s.compile(pattern); err == nil {
+		if re, err := b.compile(pattern); err == nil {
 			return re, nil
 		}
 	}
 	if len(pattern) > maxECMAScriptPattern {
 		return nil, fmt.Errorf("it is longer than %d bytes", maxECMAScriptPattern)
 	}
-	s.spend(estimateParseSteps(pattern), pattern)
+	b.spend(estimateParseSteps(pattern), pattern)
 	options := regexp2.ECMAScript
 	if strings.Contains(pattern, `\p{`) || strings.Contains(pattern, `\P{`) || strings.Contains(pattern, `\u{`) {
 		options |= regexp2.Unicode
@@ -82,21 +82,21 @@ func (s *costBudget) compileECMAScript(pattern string) (jsonschema.Regexp, error
 	if err != nil {
 		return nil, err
 	}
-	return &backtracking{re, s}, nil
+	return &backtrackingRegexp{re, b}, nil
 }
 
-// backtracking is a regular expression whose cost is not known in advance. It takes a step for each microsecond.
-type backtracking struct {
+// backtrackingRegexp is a regular expression whose cost is not known in advance. It takes a step for each microsecond.
+type backtrackingRegexp struct {
 	re     *regexp2.Regexp
 	budget *costBudget
 }
 
 // String implements [jsonschema.Regexp].
-func (b *backtracking) String() string { return b.re.String() }
+func (b *backtrackingRegexp) String() string { return b.re.String() }
 
 // MatchString implements [jsonschema.Regexp]. A match that exceeds a limit ends the check: below "not", a mismatch
 // would admit the value.
-func (b *backtracking) MatchString(text string) bool {
+func (b *backtrackingRegexp) MatchString(text string) bool {
 	b.re.MatchTimeout = time.Duration(b.budget.left) * time.Microsecond
 	start := time.Now()
 	matched, err := b.re.MatchString(text)

@@ -233,7 +233,7 @@ func TestCheck(t *testing.T) {
 
 func TestManyMistakes(t *testing.T) {
 	got := texts(collection(`{"items":{"type":"string"}}`).Check(document(`[` + strings.Repeat("1,", 150) + `"x"]`)))
-	if len(got) != maxMistakes+1 || got[maxMistakes] != "data has 50 more errors" {
+	if len(got) != maxReportedErrors+1 || got[maxReportedErrors] != "data has 50 more errors" {
 		t.Errorf("%d mistakes, the last one: %q", len(got), got[len(got)-1])
 	}
 }
@@ -409,7 +409,7 @@ func TestExpressionsOfSchemas(t *testing.T) {
 
 // Checks do not wait for each other: each has a compiled schema, and its steps, for itself.
 func TestCompiledSchemas(t *testing.T) {
-	var m memo
+	var m schemaPool
 	raw := []byte(`{"type":"string"}`)
 	take := func() *schema {
 		s, err := m.take(raw)
@@ -428,10 +428,10 @@ func TestCompiledSchemas(t *testing.T) {
 		t.Error("it is compiled again")
 	}
 
-	for range 2*memoSize/len(raw) + 1 {
+	for range 2*maxPoolSize/len(raw) + 1 {
 		m.put(raw, second)
 	}
-	if m.size > memoSize || m.size != len(m.idle[string(raw)])*len(raw) {
+	if m.size > maxPoolSize || m.size != len(m.idle[string(raw)])*len(raw) {
 		t.Errorf("%d schemas are kept, counted as %d bytes", len(m.idle[string(raw)]), m.size)
 	}
 }

@@ -85,9 +85,9 @@ func SecretFields(obj Object) []SecretField {
 // Clone copies an object. Its lists are those of the original.
 func Clone(obj Object) Object {
 	original := reflect.ValueOf(obj).Elem()
-	twin := reflect.New(original.Type())
-	twin.Elem().Set(original)
-	return twin.Interface().(Object)
+	clone := reflect.New(original.Type())
+	clone.Elem().Set(original)
+	return clone.Interface().(Object)
 }
 
 // redact is obj without the values of its secret fields. An empty one stays empty.

@@ -72,7 +72,7 @@ func (s *Service) Validate() error {
 		errs = append(errs, Invalid("urls", "", "must not be more than %d", MaxURLs))
 	}
 	for i, raw := range s.URLs {
-		if problem := checkURL(raw); problem != "" {
+		if problem := urlProblem(raw); problem != "" {
 			errs = append(errs, Invalid(indexPath("urls", i), raw, "%s", problem))
 		}
 	}
@@ -80,16 +80,16 @@ func (s *Service) Validate() error {
 		errs = append(errs, Invalid("retries", "", "must be from 0 to %d", MaxRetries))
 	}
 	for _, f := range []struct {
-		name string
-		span Duration
+		name  string
+		value Duration
 	}{
 		{"retryTimeout", s.RetryTimeout},
 		{"connectTimeout", s.ConnectTimeout},
 		{"requestTimeout", s.RequestTimeout},
 		{"totalTimeout", s.TotalTimeout},
 	} {
-		if f.span < 0 {
-			errs = append(errs, Invalid(f.name, f.span.String(), "must not be negative"))
+		if f.value < 0 {
+			errs = append(errs, Invalid(f.name, f.value.String(), "must not be negative"))
 		}
 	}
 	errs = append(errs, checkUse(&s.Use, nil)...)
@@ -119,8 +119,8 @@ func (s *Service) References() []Reference {
 	return append([]Reference{namespaceRef(s.Namespace)}, ModuleUses(s)...)
 }
 
-// checkURL says what is wrong with an upstream URL, or nothing.
-func checkURL(raw string) string {
+// urlProblem says what is wrong with an upstream URL, or nothing.
+func urlProblem(raw string) string {
 	u, err := url.Parse(raw)
 	if err != nil {
 		return "must be an absolute URL such as http://10.0.0.1:8080"
@@ -149,7 +149,7 @@ func checkURL(raw string) string {
 		return "must name a host"
 	case strings.ContainsAny(u.Host, "{}"):
 		return "must not have placeholders"
-	case !validPort(u.Port()):
+	case !isValidPort(u.Port()):
 		return "must have a port from 1 to 65535"
 	case u.User != nil:
 		return "must not have a user or password"
@@ -159,7 +159,7 @@ func checkURL(raw string) string {
 	return ""
 }
 
-func validPort(port string) bool {
+func isValidPort(port string) bool {
 	n, err := strconv.ParseUint(port, 10, 16)
 	return port == "" || (err == nil && n > 0)
 }

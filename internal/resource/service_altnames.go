@@ -38,12 +38,12 @@ func (s *Service) checkAltNames() (errs []error) {
 		errs = errorAt(field, "cannot be verified with tlsSkipVerify: remove one of the two")
 	case proxy.Transport.TLS.SkipVerify:
 		errs = errorAt(field, "cannot be verified with proxy.transport.tls.insecure_skip_verify: remove one of the two")
-	case slices.ContainsFunc(s.URLs, func(u string) bool { return !overTLS(u) }):
+	case slices.ContainsFunc(s.URLs, func(u string) bool { return !usesTLS(u) }):
 		errs = errorAt(field, "need TLS: all urls must begin with https or wss")
 	}
 	for i, name := range s.SubjectAltNames {
 		u, err := url.Parse(name)
-		isURI := err == nil && u.Scheme != "" && !validPort(u.Opaque+u.Host+u.Path) && !strings.Contains(name, " ")
+		isURI := err == nil && u.Scheme != "" && !isValidPort(u.Opaque+u.Host+u.Path) && !strings.Contains(name, " ")
 		if len(name) > maxAltNameLength || (!isURI && !dnsAltName.MatchString(name)) {
 			errs = append(errs, Invalid(
 				indexPath(field, i), name, "must be a DNS name, or a URI such as spiffe://example.org/orders",

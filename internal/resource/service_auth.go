@@ -54,8 +54,8 @@ func (c Credential) HeaderValue(secret string) (string, error) {
 // never quotes it.
 func ParseClientCertificate(secret string) (*tls.Certificate, error) {
 	blocks, err := decodePEM("", secret, MaxSecretSize)
-	if wrong, ok := errors.AsType[*FieldError](err); ok {
-		return nil, errors.New(wrong.Problem)
+	if fieldErr, ok := errors.AsType[*FieldError](err); ok {
+		return nil, errors.New(fieldErr.Problem)
 	}
 	var chain []byte
 	for _, block := range blocks {
@@ -128,7 +128,7 @@ func (s *Service) checkAuth() (errs []error) {
 	case s.ClientCertificate == "":
 	case checkName("", s.ClientCertificate) != nil:
 		errs = errorAt("clientCertificate", notAName)
-	case !slices.ContainsFunc(s.URLs, overTLS):
+	case !slices.ContainsFunc(s.URLs, usesTLS):
 		errs = errorAt("clientCertificate", "has no effect: none of urls begins with https or wss")
 	}
 	if wrong := checkOptionalJSON("credential", &s.Credential, maxCredentialSize); wrong != nil || s.Credential == nil {
@@ -148,7 +148,7 @@ const notAName = "must be the name of a secret, not its value"
 
 func credentialShape() shape {
 	return objectOf(map[string]shape{
-		"header": stringWith(credentialHeader),
+		"header": stringWith(credentialHeaderProblem),
 		"secret": {jsonSchema{"type": "string"}, func(at string, v any) []error {
 			if name, _ := v.(string); checkName("", name) != nil {
 				return errorAt(at, notAName)
@@ -158,12 +158,12 @@ func credentialShape() shape {
 	})
 }
 
-// credentialHeader accepts the name of a header that reaches the upstream unchanged.
-func credentialHeader(name string) string {
+// credentialHeaderProblem accepts the name of a header that reaches the upstream unchanged.
+func credentialHeaderProblem(name string) string {
 	switch textproto.CanonicalMIMEHeaderKey(name) {
 	case "Host", "Connection", "Content-Length", "Expect", "Keep-Alive", "Proxy-Connection", "Te", "Trailer",
 		"Transfer-Encoding", "Upgrade":
 		return "is a header that HTTP itself uses: choose another, such as X-Api-Key"
 	}
-	return token(name)
+	return tokenProblem(name)
 }

@@ -21,7 +21,7 @@ func (s *Service) checkDiscovery() (errs []error) {
 	default:
 		return []error{Invalid("discovery", s.Discovery, "must be %s or %s", DiscoveryDNS, DiscoverySRV)}
 	}
-	names := 0
+	hostNames := 0
 	for i, raw := range s.URLs {
 		u, err := url.Parse(raw)
 		if err != nil {
@@ -30,14 +30,14 @@ func (s *Service) checkDiscovery() (errs []error) {
 		if _, err := netip.ParseAddr(u.Hostname()); err == nil {
 			continue
 		}
-		names++
+		hostNames++
 		if s.Discovery == DiscoverySRV && u.Port() != "" {
 			errs = append(errs, Invalid(
 				indexPath("urls", i), raw, "must not have a port with discovery srv: the SRV records supply it",
 			))
 		}
 	}
-	if names == 0 && len(s.URLs) > 0 {
+	if hostNames == 0 && len(s.URLs) > 0 {
 		errs = append(errs, Invalid("discovery", "", "has no effect: all urls have IP addresses instead of names"))
 	}
 	return errs

@@ -81,10 +81,10 @@ func (s *Service) checkIdentityHeaders() []error {
 func isCustomHeader(name string) bool { return strings.HasPrefix(strings.ToLower(name), "x-") }
 
 func identityHeadersShape() shape {
-	claim := stringWith(identityField)
-	joined := objectOf(map[string]shape{"claim": claim, "join": stringWith(listSeparator)})
+	claim := stringWith(claimNameProblem)
+	joined := objectOf(map[string]shape{"claim": claim, "join": stringWith(separatorProblem)})
 	joined.schema["type"], joined.schema["required"] = []string{"string", "object"}, []string{"claim", "join"}
-	return mapOf(identityHeader, shape{joined.schema, func(at string, v any) []error {
+	return mapOf(identityHeaderProblem, shape{joined.schema, func(at string, v any) []error {
 		members, isObject := v.(map[string]any)
 		if !isObject {
 			return claim.check(at, v)
@@ -97,8 +97,8 @@ func identityHeadersShape() shape {
 	}})
 }
 
-// listSeparator allows only one character, because the ends of two items could form a longer separator.
-func listSeparator(join string) string {
+// separatorProblem allows only one character, because the ends of two items could form a longer separator.
+func separatorProblem(join string) string {
 	if join == " " {
 		return ""
 	}
@@ -108,29 +108,29 @@ func listSeparator(join string) string {
 	return ""
 }
 
-func identityHeader(name string) string {
+func identityHeaderProblem(name string) string {
 	canonical := textproto.CanonicalMIMEHeaderKey(name)
 	switch {
-	case token(name) != "":
-		return token(name)
+	case tokenProblem(name) != "":
+		return tokenProblem(name)
 	case strings.ContainsAny(name, "_."):
 		return "must use hyphens: many servers cannot tell X_User or X.User from a client's X-User"
-	case credentialHeader(name) != "",
+	case credentialHeaderProblem(name) != "",
 		strings.HasPrefix(canonical, "X-Dgate-"),
-		slices.Contains(takenHeaders, canonical):
+		slices.Contains(reservedHeaders, canonical):
 		return "is a header that HTTP or the gateway uses: choose another, such as X-User"
 	}
 	return ""
 }
 
-// takenHeaders carry the credentials of clients, or are set by the proxy.
-var takenHeaders = []string{
+// reservedHeaders carry the credentials of clients, or are set by the proxy.
+var reservedHeaders = []string{
 	"Authorization", "Proxy-Authorization", "Cookie", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto",
 }
 
-func identityField(name string) string {
-	expression := strings.ContainsAny(name, "{[,*$") || strings.HasPrefix(name, "http.auth.")
-	if expression || slices.Contains(strings.Split(name, "."), "") {
+func claimNameProblem(name string) string {
+	isExpression := strings.ContainsAny(name, "{[,*$") || strings.HasPrefix(name, "http.auth.")
+	if isExpression || slices.Contains(strings.Split(name, "."), "") {
 		return "must be the name of a claim, such as sub or realm_access.roles, or consumer, plan, tags or key"
 	}
 	return ""

@@ -23,16 +23,16 @@ func CheckInstanceList(key Key) error {
 // InstanceAddresses validates the addresses in a field, and returns them in canonical form.
 func InstanceAddresses(field string, addresses []string) ([]string, error) {
 	var errs []error
-	all := make([]string, len(addresses))
+	canonical := make([]string, len(addresses))
 	for i, text := range addresses {
-		all[i] = canonicalAddress(text)
-		if all[i] == "" {
+		canonical[i] = canonicalAddress(text)
+		if canonical[i] == "" {
 			errs = append(errs, Invalid(
 				indexPath(field, i), text, "must be a host and a port without a scheme, such as 10.0.0.1:8080",
 			))
 		}
 	}
-	return all, errors.Join(errs...)
+	return canonical, errors.Join(errs...)
 }
 
 // canonicalAddress returns "" for an invalid address.

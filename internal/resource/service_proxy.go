@@ -103,7 +103,7 @@ func (s *Service) checkTogether(proxy map[string]any) (errs []error) {
 			errs = append(errs, Invalid("proxy."+option, "", "does not work with a Unix socket: remove it"))
 		}
 	}
-	if at("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, overTLS) && s.activeCheckScheme() != "https" {
+	if at("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, usesTLS) && s.activeCheckScheme() != "https" {
 		errs = append(errs, Invalid("proxy.transport.tls", "", "has no effect: none of urls begins with https or wss"))
 	}
 	return errs
@@ -124,7 +124,7 @@ func (s *Service) activeCheckScheme() string {
 	return proxy.Checks.Active.Scheme
 }
 
-func overTLS(raw string) bool {
+func usesTLS(raw string) bool {
 	scheme, _, _ := strings.Cut(strings.ToLower(raw), ":")
 	return scheme == "https" || scheme == "wss"
 }
@@ -145,7 +145,7 @@ var proxyShape = objectOf(map[string]shape{
 			"uri":              stringWith(requestURI),
 			"port":             intRange(1, math.MaxUint16),
 			"scheme":           oneOf("http", "https", "h2c"),
-			"method":           stringWith(token),
+			"method":           stringWith(tokenProblem),
 			"headers":          headerValues,
 			"body":             stringWith(plain),
 			"follow_redirects": truth,
@@ -199,10 +199,10 @@ var proxyShape = objectOf(map[string]shape{
 	})}),
 	"headers": objectOf(map[string]shape{
 		"request": objectOf(map[string]shape{
-			"add": headerValues, "set": headerValues, "delete": listOf(stringWith(token)), "replace": headerReplacements,
+			"add": headerValues, "set": headerValues, "delete": listOf(stringWith(tokenProblem)), "replace": headerReplacements,
 		}),
 		"response": objectOf(map[string]shape{
-			"add": headerValues, "set": headerValues, "delete": listOf(stringWith(token)), "replace": headerReplacements,
+			"add": headerValues, "set": headerValues, "delete": listOf(stringWith(tokenProblem)), "replace": headerReplacements,
 			"deferred": truth,
 			"require":  objectOf(map[string]shape{"status_code": listOf(statusCode), "headers": headerValues}),
 		}),
@@ -229,8 +229,8 @@ func policy() shape {
 		"random_choose":        objectOf(map[string]shape{"choose": intRange(2, MaxURLs)}),
 		"weighted_round_robin": objectOf(map[string]shape{"weights": listOf(intRange(0, math.MaxInt16))}),
 		"query":                objectOf(map[string]shape{"key": stringWith(plain), "fallback": fallback}),
-		"header":               objectOf(map[string]shape{"field": stringWith(token), "fallback": fallback}),
-		"cookie":               objectOf(map[string]shape{"name": stringWith(token), "max_age": minDuration(0), "fallback": fallback}),
+		"header":               objectOf(map[string]shape{"field": stringWith(tokenProblem), "fallback": fallback}),
+		"cookie":               objectOf(map[string]shape{"name": stringWith(tokenProblem), "max_age": minDuration(0), "fallback": fallback}),
 	})
 }
 
@@ -238,9 +238,9 @@ func policy() shape {
 var (
 	truth        = shape{jsonSchema{"type": "boolean"}, checkBoolean}
 	statusCode   = intRange(1, 599) // 1 to 5 stand for whole classes
-	headerValues = mapOf(token, listOf(stringWith(plain)))
+	headerValues = mapOf(tokenProblem, listOf(stringWith(plain)))
 
-	headerReplacements = mapOf(token, listOf(objectOf(map[string]shape{
+	headerReplacements = mapOf(tokenProblem, listOf(objectOf(map[string]shape{
 		"search":        stringWith(plain),
 		"search_regexp": stringWith(func(s string) string { return cmp.Or(plain(s), expression(s)) }),
 		"replace":       stringWith(plain),
@@ -259,8 +259,8 @@ func plain(s string) string {
 	return ""
 }
 
-// token is the name of a header, where it can have stars, or a method.
-func token(s string) string {
+// tokenProblem is the name of a header, where it can have stars, or a method.
+func tokenProblem(s string) string {
 	for i := range len(s) {
 		if c := s[i]; !isLetterOrDigit(c) && strings.IndexByte("!#$%&'*+-.^_`|~", c) < 0 {
 			return "must have only letters, digits and hyphens"
