@@ -122,9 +122,11 @@ func compileSchema(raw json.RawMessage, forRequests, ecma bool) (s *schema, err 
 		if r == nil {
 			return
 		}
-		s, err = nil, Invalid("schema", "", "cannot be compiled: %v", r)
-		if spent, ok := r.(*budgetError); ok {
-			err = Invalid("schema", "", "takes too many steps to be compiled%s", spent)
+
+		s = nil
+		err = Invalid("schema", "", "cannot be compiled: %v", r)
+		if exceeded, ok := r.(*budgetError); ok {
+			err = Invalid("schema", "", "takes too many steps to be compiled%s", exceeded)
 		}
 	}()
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(raw))

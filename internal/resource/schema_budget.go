@@ -24,7 +24,7 @@ type costBudget struct{ left int }
 func (b *costBudget) spend(n int, pattern string) {
 	b.left -= n
 	if b.left < 0 {
-		panic(&budgetError{pattern})
+		panic(&budgetError{pattern: pattern})
 	}
 }
 
@@ -63,7 +63,7 @@ func (b *costBudget) compile(pattern string) (jsonschema.Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &meteredRegexp{re, b}, nil
+	return &meteredRegexp{boundedRegexp: re, budget: b}, nil
 }
 
 // meteredRegexp is a regular expression that takes steps.

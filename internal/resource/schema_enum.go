@@ -32,7 +32,11 @@ func takeEnum(c *jsonschema.CompilerContext) *enum {
 	}
 	values := s.Enum.Values
 	s.Enum = nil
-	e := &enum{scalars: map[string]bool{}, mismatch: &notInEnum{&kind.Enum{Want: values}, "must be " + describeValues(values)}}
+
+	e := &enum{
+		scalars:  map[string]bool{},
+		mismatch: &notInEnum{Enum: &kind.Enum{Want: values}, text: "must be " + describeValues(values)},
+	}
 	for _, v := range values {
 		if key, ok := scalarKey(v); ok {
 			e.scalars[key] = true

@@ -37,7 +37,8 @@ func schemaErrors(doc any, err error) error {
 	case errors.As(err, &loadErr):
 		return Invalid("schema", "", "refers to %s: %s", strings.TrimPrefix(loadErr.URL, "dgate:///"), loadErr.Err)
 	case errors.As(err, &regexpErr):
-		return Invalid(valuePath(doc, "schema", pointerTokens(regexpErr.URL)), "", "has an invalid regular expression: %s", regexpErr.Err)
+		path := valuePath(doc, "schema", pointerTokens(regexpErr.URL))
+		return Invalid(path, "", "has an invalid regular expression: %s", regexpErr.Err)
 	}
 	return Invalid("schema", "", "%s", strings.ReplaceAll(err.Error(), schemaURL, ""))
 }

@@ -196,13 +196,17 @@ func describeTypes(types []string) string {
 // describeValues lists what an enum or a const allows.
 func describeValues(want []any) string {
 	var texts []string
-	for size := 0; len(texts) < len(want) && size <= maxText; size += len(texts[len(texts)-1]) {
-		v := want[len(texts)]
+	size := 0
+	for _, v := range want {
+		if size > maxText {
+			break
+		}
 		text, err := PlainJSON(v)
 		if err != nil {
 			text = []byte("?")
 		}
 		texts = append(texts, string(text))
+		size += len(text)
 	}
 	if len(texts) == 1 {
 		return shorten(texts[0])

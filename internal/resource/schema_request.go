@@ -20,7 +20,10 @@ const (
 // requestSchemas and ecmaSchemas are like schemas, for requests. The second has those with ECMAScript patterns.
 //
 //nolint:gochecknoglobals // what they hold follows from their keys alone
-var requestSchemas, ecmaSchemas = schemaPool{forRequests: true}, schemaPool{forRequests: true, ecma: true}
+var (
+	requestSchemas = schemaPool{forRequests: true}
+	ecmaSchemas    = schemaPool{forRequests: true, ecma: true}
+)
 
 // RequestSchema is a JSON Schema for a part of a request. It is safe for concurrent use.
 type RequestSchema struct {
@@ -82,7 +85,7 @@ func (b *costBudget) compileECMAScript(pattern string) (jsonschema.Regexp, error
 	if err != nil {
 		return nil, err
 	}
-	return &backtrackingRegexp{re, b}, nil
+	return &backtrackingRegexp{re: re, budget: b}, nil
 }
 
 // backtrackingRegexp is a regular expression whose cost is not known in advance. It takes a step for each microsecond.

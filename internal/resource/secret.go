@@ -76,7 +76,7 @@ func SecretFields(obj Object) []SecretField {
 	for _, f := range MustKind(obj.Key().Kind).Fields {
 		if f.Secret {
 			value := reflect.ValueOf(obj).Elem().FieldByIndex(f.index).Addr().Interface().(*string)
-			fields = append(fields, SecretField{f.Name, value})
+			fields = append(fields, SecretField{Name: f.Name, Value: value})
 		}
 	}
 	return fields

@@ -63,7 +63,8 @@ func (s *Service) SetKey(k Key) { s.Namespace, s.Name = k.Namespace, k.Name }
 
 // Validate implements [Object].
 func (s *Service) Validate() error {
-	s.URLs, s.Tags = unique(s.URLs), unique(s.Tags)
+	s.URLs = unique(s.URLs)
+	s.Tags = unique(s.Tags)
 	errs := checkScoped(s.Name, s.Namespace, s.Tags)
 	switch {
 	case len(s.URLs) == 0:

@@ -131,8 +131,10 @@ func (s *Service) checkAuth() (errs []error) {
 	case !slices.ContainsFunc(s.URLs, usesTLS):
 		errs = errorAt("clientCertificate", "has no effect: none of urls begins with https or wss")
 	}
-	if wrong := checkOptionalJSON("credential", &s.Credential, maxCredentialSize); wrong != nil || s.Credential == nil {
-		return append(errs, wrong...)
+
+	jsonErrs := checkOptionalJSON("credential", &s.Credential, maxCredentialSize)
+	if jsonErrs != nil || s.Credential == nil {
+		return append(errs, jsonErrs...)
 	}
 	var members map[string]any
 	if json.Unmarshal(s.Credential, &members) != nil {
@@ -149,7 +151,7 @@ const notAName = "must be the name of a secret, not its value"
 func credentialShape() shape {
 	return objectOf(map[string]shape{
 		"header": stringWith(credentialHeaderProblem),
-		"secret": {jsonSchema{"type": "string"}, func(at string, v any) []error {
+		"secret": {schema: jsonSchema{"type": "string"}, check: func(at string, v any) []error {
 			if name, _ := v.(string); checkName("", name) != nil {
 				return errorAt(at, notAName)
 			}

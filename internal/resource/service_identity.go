@@ -47,8 +47,8 @@ func (s *Service) joinsIdentityHeaders() bool {
 // checkIdentityHeaders validates `identityHeaders`.
 func (s *Service) checkIdentityHeaders() []error {
 	const at = "identityHeaders"
-	if errs := checkOptionalJSON(at, &s.IdentityHeaders, maxIdentityHeadersSize); errs != nil ||
-		s.IdentityHeaders == nil {
+	errs := checkOptionalJSON(at, &s.IdentityHeaders, maxIdentityHeadersSize)
+	if errs != nil || s.IdentityHeaders == nil {
 		return errs
 	}
 	var members map[string]any
@@ -58,7 +58,7 @@ func (s *Service) checkIdentityHeaders() []error {
 	if len(members) == 0 {
 		s.IdentityHeaders = nil
 	}
-	errs := identityHeadersShape().check(at, members)
+	errs = identityHeadersShape().check(at, members)
 	setBy := map[string]string{}
 	if c := CredentialOf(s); c.Secret != "" {
 		setBy[c.HeaderName()] = "credential"
@@ -83,8 +83,10 @@ func isCustomHeader(name string) bool { return strings.HasPrefix(strings.ToLower
 func identityHeadersShape() shape {
 	claim := stringWith(claimNameProblem)
 	joined := objectOf(map[string]shape{"claim": claim, "join": stringWith(separatorProblem)})
-	joined.schema["type"], joined.schema["required"] = []string{"string", "object"}, []string{"claim", "join"}
-	return mapOf(identityHeaderProblem, shape{joined.schema, func(at string, v any) []error {
+	joined.schema["type"] = []string{"string", "object"}
+	joined.schema["required"] = []string{"claim", "join"}
+
+	return mapOf(identityHeaderProblem, shape{schema: joined.schema, check: func(at string, v any) []error {
 		members, isObject := v.(map[string]any)
 		if !isObject {
 			return claim.check(at, v)
