@@ -14,16 +14,16 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// maxPoolSize bounds the schemas that stay compiled, in bytes of their JSON.
+// maxPoolSize limits the compiled schemas that a [schemaPool] keeps, in bytes of their JSON.
 const maxPoolSize = 4 << 20
 
-// schemaURL is what schemas are called while they are compiled. A reference to another name is
-// one that we would have to load, and do not.
+// schemaURL is the name of a schema while it is compiled. A reference to any other name would need an external schema,
+// and those are not loaded.
 const schemaURL = "dgate:///schema"
 
-// Check says whether a document may be in the collection: every place where its data does not
-// match the schema, as joined *FieldError values. Formats are checked too, although newer drafts
-// of JSON Schema leave that open. Both objects must be valid by themselves.
+// Check validates a document against the collection. It returns every place where the data does not match the schema,
+// as joined *FieldError values. It checks formats too, although newer drafts of JSON Schema make that optional. Both
+// objects must have passed Validate.
 func (c *Collection) Check(doc *Document) error {
 	if c.Type == TypeFetcher {
 		e := Invalid("collection", c.Name, "is not a document collection")
@@ -33,6 +33,7 @@ func (c *Collection) Check(doc *Document) error {
 	if c.Schema == nil {
 		return nil
 	}
+
 	s, err := documentSchemas.take(c.Schema)
 	if err != nil {
 		return err
@@ -41,10 +42,11 @@ func (c *Collection) Check(doc *Document) error {
 	return s.check(doc.Data)
 }
 
-// Fingerprint implements [Object]: it is of schema and type, however the schema is written.
+// Fingerprint implements [Object]. It covers the type and the schema, but not the schema's formatting or key order.
 func (c *Collection) Fingerprint() string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%s\n", c.Type)
+
 	if doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(c.Schema)); err == nil {
 		canonical, err := PlainJSON(doc)
 		if err != nil {
@@ -54,32 +56,34 @@ func (c *Collection) Fingerprint() string {
 	} else {
 		h.Write(c.Schema)
 	}
+
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-// schema is a compiled JSON Schema. It is for one goroutine at a time, because of budget: the library
-// hands nothing that belongs to one check alone to what counts them.
+// schema is a compiled JSON Schema. Only one goroutine may use it at a time. The library passes no state of a single
+// check to the code that counts its steps, so the budget has to be part of the schema.
 type schema struct {
 	budget   *costBudget
 	compiled *jsonschema.Schema
 }
 
-// schemaPool keeps compiled schemas that nobody uses at the moment, by their JSON. There may be several
-// of one text: as many as there were checks at the same time.
+// schemaPool keeps idle compiled schemas by their JSON. It may have several for the same JSON: as many as there were
+// concurrent checks.
 type schemaPool struct {
-	mu          sync.Mutex
-	idle        map[string][]*schema
-	size        int  // of the JSON of all of them
-	forRequests bool // they are for requests, not documents
-	ecma        bool // their patterns are those of ECMAScript
+	mu   sync.Mutex
+	idle map[string][]*schema
+	size int // the total length of the idle schemas' JSON
+
+	forRequests bool // the schemas are for requests, not documents
+	ecma        bool // their patterns have the syntax of ECMAScript
 }
 
-// documentSchemas saves compiling a schema for each document.
+// documentSchemas saves compiling the schema of a collection for each document.
 //
 //nolint:gochecknoglobals // what it holds follows from its keys alone
 var documentSchemas schemaPool
 
-// take compiles a schema, or finds it compiled. Whoever took it gives it back with put.
+// take returns an idle compiled schema, or compiles a new one. The caller gives it back with put.
 func (p *schemaPool) take(raw json.RawMessage) (*schema, error) {
 	if s := p.takeIdle(raw); s != nil {
 		return s, nil
@@ -87,13 +91,16 @@ func (p *schemaPool) take(raw json.RawMessage) (*schema, error) {
 	return compileSchema(raw, p.forRequests, p.ecma)
 }
 
+// takeIdle removes a compiled schema from the pool and returns it, or returns nil if there is none.
 func (p *schemaPool) takeIdle(raw json.RawMessage) *schema {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	copies := p.idle[string(raw)]
 	if len(copies) == 0 {
 		return nil
 	}
+
 	last := len(copies) - 1
 	s := copies[last]
 	copies[last] = nil
@@ -102,9 +109,11 @@ func (p *schemaPool) takeIdle(raw json.RawMessage) *schema {
 	return s
 }
 
+// put adds a compiled schema to the pool. If the pool is full, it is emptied first.
 func (p *schemaPool) put(raw json.RawMessage, s *schema) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.size+len(raw) > maxPoolSize || p.idle == nil {
 		p.idle = map[string][]*schema{}
 		p.size = 0
@@ -114,10 +123,10 @@ func (p *schemaPool) put(raw json.RawMessage, s *schema) {
 }
 
 // compileSchema compiles a schema. With ecma, patterns have the syntax of ECMAScript. Errors are joined *FieldError
-// values that say where it is wrong.
+// values that say where the schema is invalid.
 func compileSchema(raw json.RawMessage, forRequests, ecma bool) (s *schema, err error) {
 	defer func() {
-		// The library gets strangers' bytes, and may be called on a goroutine of a script.
+		// The library gets untrusted input, and may be called on the goroutine of a script. A spent budget panics too.
 		r := recover()
 		if r == nil {
 			return
@@ -129,6 +138,7 @@ func compileSchema(raw json.RawMessage, forRequests, ecma bool) (s *schema, err 
 			err = Invalid("schema", "", "takes too many steps to be compiled%s", exceeded)
 		}
 	}()
+
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(raw))
 	if err != nil {
 		return nil, Invalid("schema", "", "must be JSON: %s", err)
@@ -138,6 +148,7 @@ func compileSchema(raw json.RawMessage, forRequests, ecma bool) (s *schema, err 
 	default:
 		return nil, Invalid("schema", "", "must be a JSON Schema: an object, true or false")
 	}
+
 	s = &schema{budget: &costBudget{left: maxSteps}}
 	compiler := jsonschema.NewCompiler()
 	compiler.DefaultDraft(jsonschema.Draft2020)
@@ -147,6 +158,8 @@ func compileSchema(raw json.RawMessage, forRequests, ecma bool) (s *schema, err 
 		compiler.UseRegexpEngine(s.budget.compileECMAScript)
 	}
 	compiler.AssertFormat()
+
+	// This vocabulary has no keywords. It serves as a hook that runs for every schema object.
 	compiler.RegisterVocabulary(&jsonschema.Vocabulary{
 		URL: "dgate:///steps",
 		Compile: func(c *jsonschema.CompilerContext, obj map[string]any) (jsonschema.SchemaExt, error) {
@@ -155,6 +168,7 @@ func compileSchema(raw json.RawMessage, forRequests, ecma bool) (s *schema, err 
 		},
 	})
 	compiler.AssertVocabs()
+
 	if err := compiler.AddResource(schemaURL, doc); err != nil {
 		return nil, Invalid("schema", "", "%s", err)
 	}
@@ -165,13 +179,14 @@ func compileSchema(raw json.RawMessage, forRequests, ecma bool) (s *schema, err 
 }
 
 // tightenFormat rejects values that the library's formats accept by mistake: an email address without a local part,
-// signs in an IPv4 address, and characters that a URI must encode. Stored documents may have the last, so only requests
-// are checked.
+// signs in an IPv4 address, and characters that a URI must encode. Stored documents may already have such URIs, so
+// those are rejected only in requests.
 func tightenFormat(s *jsonschema.Schema, forRequests bool) {
 	format := s.Format
 	if format == nil {
 		return
 	}
+
 	var invalid func(text string) bool
 	switch {
 	case format.Name == "email":
@@ -188,6 +203,7 @@ func tightenFormat(s *jsonschema.Schema, forRequests bool) {
 	default:
 		return
 	}
+
 	s.Format = &jsonschema.Format{Name: format.Name, Validate: func(v any) error {
 		if text, _ := v.(string); invalid(text) {
 			return errors.New("invalid " + format.Name)
@@ -196,12 +212,13 @@ func tightenFormat(s *jsonschema.Schema, forRequests bool) {
 	}}
 }
 
-// check says where data does not match.
+// check validates data, and returns the places where it does not match as joined *FieldError values.
 func (s *schema) check(data json.RawMessage) (err error) {
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(data))
 	if err != nil {
 		return Invalid("data", "", "must be JSON: %s", err)
 	}
+
 	defer func() {
 		r := recover()
 		if r == nil {
@@ -212,10 +229,12 @@ func (s *schema) check(data json.RawMessage) (err error) {
 			err = Invalid("data", "", "takes too many steps to be checked against the schema%s", exceeded)
 		}
 	}()
+
 	s.budget.left = maxSteps
 	return dataErrors(doc, s.compiled.Validate(doc))
 }
 
+// noLoader refuses to load the external schemas that a schema refers to.
 type noLoader struct{}
 
 var errNotLoaded = errors.New("external schemas are not loaded")

@@ -7,20 +7,19 @@ import (
 )
 
 const (
-	// maxSteps bounds what compiling a schema may cost, and what checking one document may. A step
-	// is about a microsecond.
+	// maxSteps limits the cost of compiling a schema, and that of checking one document. A step is about a microsecond.
 	maxSteps = 1 << 20
-	// matchCostPerStep is how much of length of the text × size of the program a regular expression
-	// gets matched for a step.
+	// matchCostPerStep converts the cost of matching a regular expression into steps. That cost is the length of the
+	// text times the size of the program.
 	matchCostPerStep = 128
 )
 
-// costBudget counts the steps that are left. When they run out it panics with a *budgetError, because the
-// library cannot be stopped in another way. Applying a schema object to a value costs steps, since objects that
-// refer to each other can multiply with every level of nesting. Regular expressions are charged their worst case.
+// costBudget counts the steps that are left. When they run out, it panics with a *budgetError, because the library
+// cannot be stopped in any other way. Applying a schema object to a value costs steps, since objects that refer to each
+// other can multiply with every level of nesting. Regular expressions are charged their worst case.
 type costBudget struct{ left int }
 
-// spend takes n steps for a regular expression, or "" for something else.
+// spend takes n steps from the budget. pattern is the regular expression that they are spent on, or "".
 func (b *costBudget) spend(n int, pattern string) {
 	b.left -= n
 	if b.left < 0 {
@@ -28,12 +27,13 @@ func (b *costBudget) spend(n int, pattern string) {
 	}
 }
 
-// costMeter is attached to every schema object, to take steps when it is applied. That is one step,
-// and one for each alternative: those that fail at once, such as by their type, take none.
+// costMeter is attached to every schema object, and spends steps whenever the object is applied to a value. It spends
+// one for the object, and one for each alternative, because an alternative that fails at once, such as by its type,
+// spends none itself.
 type costMeter struct {
 	budget *costBudget
 	cost   int
-	enum   *enum // nil: there is none
+	enum   *enum // nil if the object has no enum
 }
 
 func newCostMeter(c *jsonschema.CompilerContext, obj map[string]any, budget *costBudget) *costMeter {
@@ -66,7 +66,7 @@ func (b *costBudget) compile(pattern string) (jsonschema.Regexp, error) {
 	return &meteredRegexp{boundedRegexp: re, budget: b}, nil
 }
 
-// meteredRegexp is a regular expression that takes steps.
+// meteredRegexp is a regular expression that spends steps for each match.
 type meteredRegexp struct {
 	*boundedRegexp
 	budget *costBudget
@@ -78,10 +78,11 @@ func (m *meteredRegexp) MatchString(text string) bool {
 	return m.boundedRegexp.MatchString(text)
 }
 
-// budgetError tells where steps ran out.
+// budgetError is the panic value of a [costBudget] that has run out. pattern is the regular expression that has used it
+// up, or "".
 type budgetError struct{ pattern string }
 
-// Error ends a sentence that says what took too many steps.
+// Error returns the end of a sentence that says what took too many steps.
 func (e *budgetError) Error() string {
 	if e.pattern == "" {
 		return ""

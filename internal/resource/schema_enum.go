@@ -9,22 +9,24 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 )
 
-// enum is the keyword of the same name with a lookup in place of a comparison with each value, of
-// which there can be tens of thousands, for each of hundreds of thousands of items.
+// enum implements the keyword of that name with a map lookup. The library compares with each value in turn, and there
+// can be tens of thousands of them, for each of hundreds of thousands of items.
 type enum struct {
-	scalars  map[string]bool
-	others   []any
-	cost     int // of comparing something with the others, in steps
+	scalars  map[string]bool // by [scalarKey]
+	others   []any           // arrays and objects
+	cost     int             // of comparing a value with the others, in steps
 	mismatch *notInEnum
 }
 
-// notInEnum is a mistake that has its text already: it is that of every value.
+// notInEnum is the error for a value outside an enum. Its message is the same for every value, and so is built only
+// once.
 type notInEnum struct {
 	*kind.Enum
 	text string
 }
 
-// takeEnum takes the enum out of the schema that is being compiled; nil if it has none.
+// takeEnum removes the enum from the schema that is being compiled, and returns a faster replacement, or nil if there
+// is no enum.
 func takeEnum(c *jsonschema.CompilerContext) *enum {
 	s := c.Enqueue(nil) // the schema itself
 	if s.Enum == nil {
@@ -56,6 +58,7 @@ func (e *enum) validate(c *jsonschema.ValidatorContext, v any, budget *costBudge
 		}
 		return
 	}
+
 	budget.spend(e.cost, "")
 	for _, other := range e.others {
 		if same, err := c.Equals(v, other); same || err != nil {
@@ -66,7 +69,8 @@ func (e *enum) validate(c *jsonschema.ValidatorContext, v any, budget *costBudge
 	c.AddError(e.mismatch)
 }
 
-// scalarKey names a value that is no array and no object so that equal values have one name.
+// scalarKey returns a map key for a value that is neither an array nor an object. Equal values, such as 1 and 1.0, have
+// the same key.
 func scalarKey(v any) (key string, ok bool) {
 	switch v := v.(type) {
 	case nil:
@@ -74,7 +78,7 @@ func scalarKey(v any) (key string, ok bool) {
 	case bool:
 		return strconv.FormatBool(v), true
 	case string:
-		return `"` + v, true
+		return `"` + v, true // the quote keeps it apart from other types
 	case json.Number:
 		n, ok := new(big.Rat).SetString(v.String())
 		if !ok {

@@ -10,11 +10,11 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// maxReportedErrors bounds how many mistakes of one document or schema are told.
+// maxReportedErrors is how many errors of one document or schema are reported.
 const maxReportedErrors = 100
 
-// dataErrors turns what is wrong with the data of a document into field errors, which say where
-// and what would be right, and do not repeat values.
+// dataErrors converts the library's error about the data of a document into field errors. They say where the data is
+// invalid and what is expected, and do not repeat its values.
 func dataErrors(doc any, err error) error {
 	var validationErr *jsonschema.ValidationError
 	if !errors.As(err, &validationErr) {
@@ -23,7 +23,7 @@ func dataErrors(doc any, err error) error {
 	return toFieldErrors(doc, "data", nil, validationErr)
 }
 
-// schemaErrors turns what is wrong with a schema into field errors.
+// schemaErrors converts the library's error about an invalid schema into field errors.
 func schemaErrors(doc any, err error) error {
 	var (
 		schemaErr     *jsonschema.SchemaValidationError
@@ -43,12 +43,13 @@ func schemaErrors(doc any, err error) error {
 	return Invalid("schema", "", "%s", strings.ReplaceAll(err.Error(), schemaURL, ""))
 }
 
-// pointerTokens splits the JSON pointer at the end of a URL.
+// pointerTokens returns the tokens of the JSON pointer in the fragment of a URL.
 func pointerTokens(url string) []string {
 	_, pointer, _ := strings.Cut(url, "#")
 	if pointer == "" {
 		return nil
 	}
+
 	unescape := strings.NewReplacer("~1", "/", "~0", "~")
 	parts := strings.Split(strings.TrimPrefix(pointer, "/"), "/")
 	for i, p := range parts {
@@ -57,10 +58,12 @@ func pointerTokens(url string) []string {
 	return parts
 }
 
-// toFieldErrors lists the mistakes in doc, whose path is root, in a fixed order and each once.
+// toFieldErrors converts a validation error into field errors, sorted and without duplicates. root is the path of doc,
+// and the locations in the error are relative to the tokens in base.
 func toFieldErrors(doc any, root string, base []string, validationErr *jsonschema.ValidationError) error {
 	formatter := errorFormatter{doc: doc, root: root, base: base}
 	fieldErrs := formatter.format(validationErr)
+
 	slices.SortFunc(fieldErrs, func(a, b *FieldError) int {
 		return cmp.Or(strings.Compare(a.Field, b.Field), strings.Compare(a.Problem, b.Problem))
 	})
@@ -68,6 +71,7 @@ func toFieldErrors(doc any, root string, base []string, validationErr *jsonschem
 	if more := len(fieldErrs) - maxReportedErrors; more > 0 {
 		fieldErrs = append(fieldErrs[:maxReportedErrors], Invalid(root, "", "has %d more errors", more))
 	}
+
 	errs := make([]error, len(fieldErrs))
 	for i, e := range fieldErrs {
 		errs[i] = e
@@ -75,7 +79,7 @@ func toFieldErrors(doc any, root string, base []string, validationErr *jsonschem
 	return errors.Join(errs...)
 }
 
-// valuePath is the path of a value in doc, such as data.items[3].name or data["a b"].
+// valuePath returns the path of the value in doc that the tokens lead to, such as data.items[3].name or data["a b"].
 func valuePath(doc any, root string, tokens []string) string {
 	var b strings.Builder
 	b.WriteString(root)
@@ -98,7 +102,7 @@ func valuePath(doc any, root string, tokens []string) string {
 	return b.String()
 }
 
-// memberSelector is how a path goes on to a member of an object.
+// memberSelector returns what a path appends to select a member of an object: .name, or ["name"] for an unusual name.
 func memberSelector(name string) string {
 	plain := name != "" && len(name) <= MaxNameLength
 	for i := range len(name) {
@@ -107,6 +111,7 @@ func memberSelector(name string) string {
 	if plain {
 		return "." + name
 	}
+
 	if len(name) > MaxNameLength {
 		name = strings.ToValidUTF8(name[:MaxNameLength], "") + "…"
 	}

@@ -11,18 +11,18 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 )
 
-// maxText bounds a text that is made of parts of a schema, in bytes.
+// maxText is the maximum length of a message that quotes parts of a schema, in bytes.
 const maxText = 500
 
-// errorFormatter puts what a JSON Schema finds wrong into words.
+// errorFormatter turns the validation errors of the JSON Schema library into field errors for users.
 type errorFormatter struct {
 	doc  any
-	root string   // what doc is called
-	base []string // where in doc the locations of errors begin
+	root string   // the path of doc itself
+	base []string // the tokens in doc that the locations of errors are relative to
 }
 
-// format lists the mistakes in an error. Each is told where it is, however many schemas refer to
-// each other in between.
+// format returns the field errors in e. Each names the invalid value itself, however many schemas that refer to each
+// other lie in between.
 func (f *errorFormatter) format(e *jsonschema.ValidationError) []*FieldError {
 	switch k := e.ErrorKind.(type) {
 	case *kind.Required:
@@ -47,9 +47,11 @@ func (f *errorFormatter) format(e *jsonschema.ValidationError) []*FieldError {
 		}
 		return f.forAlternatives(e, "must match one of the schemas under oneOf")
 	}
+
 	if text := describeProblem(e.ErrorKind); text != "" {
 		return f.single(e, text)
 	}
+
 	var errs []*FieldError
 	for _, cause := range e.Causes {
 		errs = append(errs, f.format(cause)...)
@@ -64,11 +66,12 @@ func (f *errorFormatter) pathOf(e *jsonschema.ValidationError) string {
 	return valuePath(f.doc, f.root, append(slices.Clone(f.base), e.InstanceLocation...))
 }
 
+// single returns one error with the given text, for the value that e is about.
 func (f *errorFormatter) single(e *jsonschema.ValidationError, text string) []*FieldError {
 	return []*FieldError{Invalid(f.pathOf(e), "", "%s", text)}
 }
 
-// forMembers makes a mistake of every name of a member of the object that e is about.
+// forMembers returns an error with the given text for each named member of the object that e is about.
 func (f *errorFormatter) forMembers(e *jsonschema.ValidationError, names []string, text string) []*FieldError {
 	var errs []*FieldError
 	for _, name := range names {
@@ -77,7 +80,7 @@ func (f *errorFormatter) forMembers(e *jsonschema.ValidationError, names []strin
 	return errs
 }
 
-// forAlternatives is one mistake that says how each alternative fails, in short.
+// forAlternatives returns one error that summarizes how a value fails each alternative of anyOf or oneOf.
 func (f *errorFormatter) forAlternatives(e *jsonschema.ValidationError, text string) []*FieldError {
 	path := f.pathOf(e)
 	var reasons, types []string
@@ -85,12 +88,14 @@ func (f *errorFormatter) forAlternatives(e *jsonschema.ValidationError, text str
 		if k, ok := cause.ErrorKind.(*kind.Type); ok {
 			types = append(types, k.Want...)
 		}
+
 		var parts []string
 		for _, fieldErr := range f.format(cause) {
 			parts = append(parts, strings.TrimPrefix(fieldErr.Error(), path+" "))
 		}
 		reasons = append(reasons, fmt.Sprintf("(%d) %s", len(reasons)+1, strings.Join(parts, ", ")))
 	}
+
 	if len(reasons) > 0 && f.failsOnlyByType(e) {
 		return f.single(e, "must be "+describeTypes(types))
 	}
@@ -100,7 +105,7 @@ func (f *errorFormatter) forAlternatives(e *jsonschema.ValidationError, text str
 	return f.single(e, shorten(text))
 }
 
-// failsOnlyByType tells whether a value fails all alternatives because of its own type.
+// failsOnlyByType reports whether a value fails all alternatives because of its own type.
 func (f *errorFormatter) failsOnlyByType(e *jsonschema.ValidationError) bool {
 	return !slices.ContainsFunc(e.Causes, func(cause *jsonschema.ValidationError) bool {
 		_, ok := cause.ErrorKind.(*kind.Type)
@@ -108,7 +113,7 @@ func (f *errorFormatter) failsOnlyByType(e *jsonschema.ValidationError) bool {
 	})
 }
 
-// describeProblem says what would be right; "" for what has its problem in its causes.
+// describeProblem says what a keyword expects. It returns "" for an error whose details are in its causes.
 func describeProblem(k jsonschema.ErrorKind) string {
 	switch k := k.(type) {
 	case *kind.Type:
@@ -120,7 +125,7 @@ func describeProblem(k jsonschema.ErrorKind) string {
 	case *kind.Const:
 		return "must be " + describeValues([]any{k.Want})
 	case *kind.Format:
-		if k.Want == "regex" { // those of schemas say nothing confidential
+		if k.Want == "regex" { // such values are parts of schemas, and not confidential
 			return shorten(fmt.Sprintf("must be a regular expression: %s", k.Err))
 		}
 		return shorten("must have the format " + k.Want)
@@ -172,7 +177,7 @@ func describeProblem(k jsonschema.ErrorKind) string {
 	return ""
 }
 
-// describeTypes is "a string or null".
+// describeTypes lists JSON types in words, such as "a string or null".
 func describeTypes(types []string) string {
 	var names []string
 	for _, t := range types {
@@ -187,13 +192,14 @@ func describeTypes(types []string) string {
 			names = append(names, name)
 		}
 	}
+
 	if len(names) < 2 {
 		return strings.Join(names, "")
 	}
 	return strings.Join(names[:len(names)-1], ", ") + " or " + names[len(names)-1]
 }
 
-// describeValues lists what an enum or a const allows.
+// describeValues lists the values that an enum or a const allows, as far as they fit into maxText.
 func describeValues(want []any) string {
 	var texts []string
 	size := 0
@@ -214,7 +220,7 @@ func describeValues(want []any) string {
 	return shorten("one of " + strings.Join(texts, ", "))
 }
 
-// formatNumber writes a bound of a schema.
+// formatNumber formats a numeric limit of a schema.
 func formatNumber(n *big.Rat) string {
 	if n.IsInt() {
 		return shorten(n.Num().String())
@@ -230,6 +236,7 @@ func pluralize(n int, noun string) string {
 	return strconv.Itoa(n) + " " + noun + "s"
 }
 
+// shorten truncates text to maxText bytes, and marks the cut with an ellipsis.
 func shorten(text string) string {
 	if len(text) <= maxText {
 		return text

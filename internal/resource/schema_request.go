@@ -17,7 +17,7 @@ const (
 	maxBacktracking = 4 << 20
 )
 
-// requestSchemas and ecmaSchemas are like schemas, for requests. The second has those with ECMAScript patterns.
+// requestSchemas and ecmaSchemas are like documentSchemas, for requests. The second has those with ECMAScript patterns.
 //
 //nolint:gochecknoglobals // what they hold follows from their keys alone
 var (
@@ -38,6 +38,7 @@ func NewRequestSchema(raw json.RawMessage, ecma bool) (*RequestSchema, error) {
 	if ecma {
 		r.pool = &ecmaSchemas
 	}
+
 	s, err := r.pool.take(raw)
 	if err != nil {
 		return nil, err
@@ -59,7 +60,7 @@ func (r *RequestSchema) Check(data json.RawMessage) error {
 // MemberField returns the field of a [FieldError] for a member of the object at parent, such as query.page.
 func MemberField(parent, name string) string { return parent + memberSelector(name) }
 
-// CheckECMAScriptPattern reports whether a request schema with ECMAScript patterns can have a pattern.
+// CheckECMAScriptPattern returns an error if a request schema with ECMAScript patterns could not compile pattern.
 func CheckECMAScriptPattern(pattern string) error {
 	_, err := (&costBudget{left: 1 << 30}).compileECMAScript(pattern)
 	return err
@@ -73,10 +74,12 @@ func (b *costBudget) compileECMAScript(pattern string) (jsonschema.Regexp, error
 			return re, nil
 		}
 	}
+
 	if len(pattern) > maxECMAScriptPattern {
 		return nil, fmt.Errorf("it is longer than %d bytes", maxECMAScriptPattern)
 	}
 	b.spend(estimateParseSteps(pattern), pattern)
+
 	options := regexp2.ECMAScript
 	if strings.Contains(pattern, `\p{`) || strings.Contains(pattern, `\P{`) || strings.Contains(pattern, `\u{`) {
 		options |= regexp2.Unicode
@@ -88,7 +91,8 @@ func (b *costBudget) compileECMAScript(pattern string) (jsonschema.Regexp, error
 	return &backtrackingRegexp{re: re, budget: b}, nil
 }
 
-// backtrackingRegexp is a regular expression whose cost is not known in advance. It takes a step for each microsecond.
+// backtrackingRegexp is a regular expression whose cost is not known in advance. It spends a step for each microsecond
+// that a match takes.
 type backtrackingRegexp struct {
 	re     *regexp2.Regexp
 	budget *costBudget
@@ -97,8 +101,8 @@ type backtrackingRegexp struct {
 // String implements [jsonschema.Regexp].
 func (b *backtrackingRegexp) String() string { return b.re.String() }
 
-// MatchString implements [jsonschema.Regexp]. A match that exceeds a limit ends the check: below "not", a mismatch
-// would admit the value.
+// MatchString implements [jsonschema.Regexp]. A match that exceeds a limit uses up the budget, which ends the check.
+// Reporting a mismatch instead would admit the value below "not".
 func (b *backtrackingRegexp) MatchString(text string) bool {
 	b.re.MatchTimeout = time.Duration(b.budget.left) * time.Microsecond
 	start := time.Now()

@@ -22,12 +22,11 @@ var secretKind = Kind{
 // MaxSecretSize bounds the data of a secret, in bytes.
 const MaxSecretSize = 64 << 10
 
-// Redacted is what stands for the value of a secret field on output, and on input for the value
-// that is stored already.
+// Redacted replaces the value of a secret field in output. In input, it means that the stored value is kept.
 const Redacted = "**redacted**"
 
-// Secret is a value that modules can read. Its fields are described by their help tags. What is
-// stored of Data is encrypted: see package change.
+// Secret is a value that modules can read. Its fields are described by their help tags. Package change encrypts Data
+// before it is stored.
 type Secret struct {
 	Name      string   `json:"name" dgate:"required" help:"Name of the secret."`
 	Namespace string   `json:"namespace" dgate:"default=default" help:"Namespace of the secret."`
@@ -62,7 +61,7 @@ func (s *Secret) Validate() error {
 // References implements [Object].
 func (s *Secret) References() []Reference { return []Reference{namespaceRef(s.Namespace)} }
 
-// SecretField is a field of a resource whose value is encrypted at rest and never answered.
+// SecretField is a field of a resource whose value is encrypted at rest, and never returned to clients.
 type SecretField struct {
 	// Name is the JSON name of the field.
 	Name string
@@ -82,7 +81,7 @@ func SecretFields(obj Object) []SecretField {
 	return fields
 }
 
-// Clone copies an object. Its lists are those of the original.
+// Clone returns a shallow copy of an object. Its slices are shared with the original.
 func Clone(obj Object) Object {
 	original := reflect.ValueOf(obj).Elem()
 	clone := reflect.New(original.Type())
@@ -90,7 +89,7 @@ func Clone(obj Object) Object {
 	return clone.Interface().(Object)
 }
 
-// redact is obj without the values of its secret fields. An empty one stays empty.
+// redact returns obj with [Redacted] in its non-empty secret fields. It does not modify obj.
 func redact(obj Object) Object {
 	if len(SecretFields(obj)) == 0 {
 		return obj

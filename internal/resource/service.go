@@ -66,6 +66,7 @@ func (s *Service) Validate() error {
 	s.URLs = unique(s.URLs)
 	s.Tags = unique(s.Tags)
 	errs := checkScoped(s.Name, s.Namespace, s.Tags)
+
 	switch {
 	case len(s.URLs) == 0:
 		errs = append(errs, Invalid("urls", "", "are required"))
@@ -77,6 +78,7 @@ func (s *Service) Validate() error {
 			errs = append(errs, Invalid(indexPath("urls", i), raw, "%s", problem))
 		}
 	}
+
 	if s.Retries < 0 || s.Retries > MaxRetries {
 		errs = append(errs, Invalid("retries", "", "must be from 0 to %d", MaxRetries))
 	}
@@ -93,6 +95,7 @@ func (s *Service) Validate() error {
 			errs = append(errs, Invalid(f.name, f.value.String(), "must not be negative"))
 		}
 	}
+
 	errs = append(errs, checkUse(&s.Use, nil)...)
 	errs = append(errs, s.checkAltNames()...)
 	errs = append(errs, s.checkIdentityHeaders()...)
@@ -100,7 +103,7 @@ func (s *Service) Validate() error {
 	return errors.Join(slices.Concat(errs, s.checkProxy(), s.checkRetryOn(), s.checkAuth(), s.checkDiscovery())...)
 }
 
-// checkRetryOn validates `retryOn`.
+// checkRetryOn validates `retryOn`, and sorts it if it is valid.
 func (s *Service) checkRetryOn() (errs []error) {
 	for i, status := range s.RetryOn {
 		if status < 400 || status > 599 {
@@ -120,12 +123,13 @@ func (s *Service) References() []Reference {
 	return append([]Reference{namespaceRef(s.Namespace)}, ModuleUses(s)...)
 }
 
-// urlProblem says what is wrong with an upstream URL, or nothing.
+// urlProblem returns what is wrong with an upstream URL, or "".
 func urlProblem(raw string) string {
 	u, err := url.Parse(raw)
 	if err != nil {
 		return "must be an absolute URL such as http://10.0.0.1:8080"
 	}
+
 	switch strings.ToLower(u.Scheme) {
 	case "http", "https", "h2c", "ws", "wss":
 	case "unix":
@@ -140,11 +144,12 @@ func urlProblem(raw string) string {
 		return "must begin with a scheme: http, https, h2c, ws or wss"
 	default:
 		port, _, _ := strings.Cut(u.Opaque, "/")
-		if _, err := strconv.ParseUint(port, 10, 16); err == nil { // what is before it is a host
+		if _, err := strconv.ParseUint(port, 10, 16); err == nil { // host:port was parsed as a scheme and its rest
 			return "must begin with a scheme, as in http://" + u.Scheme + ":" + port
 		}
 		return "must have the scheme http, https, h2c, ws or wss"
 	}
+
 	switch {
 	case u.Hostname() == "":
 		return "must name a host"
@@ -160,6 +165,7 @@ func urlProblem(raw string) string {
 	return ""
 }
 
+// isValidPort reports whether port is empty, or a number from 1 to 65535.
 func isValidPort(port string) bool {
 	n, err := strconv.ParseUint(port, 10, 16)
 	return port == "" || (err == nil && n > 0)

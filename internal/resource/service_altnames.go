@@ -23,6 +23,7 @@ func (s *Service) checkAltNames() (errs []error) {
 	if len(s.SubjectAltNames) == 0 {
 		return nil
 	}
+
 	var proxy struct {
 		Transport struct {
 			TLS struct {
@@ -31,6 +32,7 @@ func (s *Service) checkAltNames() (errs []error) {
 		} `json:"transport"`
 	}
 	_ = json.Unmarshal(s.Proxy, &proxy) // checkProxy reports what is wrong with it
+
 	switch {
 	case len(s.SubjectAltNames) > maxAltNames:
 		return []error{Invalid(field, "", "must not be more than %d", maxAltNames)}
@@ -41,8 +43,10 @@ func (s *Service) checkAltNames() (errs []error) {
 	case slices.ContainsFunc(s.URLs, func(u string) bool { return !usesTLS(u) }):
 		errs = errorAt(field, "need TLS: all urls must begin with https or wss")
 	}
+
 	for i, name := range s.SubjectAltNames {
 		u, err := url.Parse(name)
+		// host:port parses as a URI too, but is not one.
 		isURI := err == nil && u.Scheme != "" && !isValidPort(u.Opaque+u.Host+u.Path) && !strings.Contains(name, " ")
 		if len(name) > maxAltNameLength || (!isURI && !dnsAltName.MatchString(name)) {
 			errs = append(errs, Invalid(

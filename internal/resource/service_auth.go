@@ -40,7 +40,7 @@ func (c Credential) HeaderName() string {
 
 // HeaderValue returns the header's value for the value of the secret. The error completes "the secret …".
 func (c Credential) HeaderValue(secret string) (string, error) {
-	value := strings.TrimSpace(strings.TrimPrefix(secret, "\ufeff")) // as editors save a file
+	value := strings.TrimSpace(strings.TrimPrefix(secret, "\ufeff")) // editors may add a byte order mark and a final newline
 	if value == "" || strings.ContainsFunc(value, func(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7f }) {
 		return "", errors.New("must have one line without control characters")
 	}
@@ -57,6 +57,7 @@ func ParseClientCertificate(secret string) (*tls.Certificate, error) {
 	if fieldErr, ok := errors.AsType[*FieldError](err); ok {
 		return nil, errors.New(fieldErr.Problem)
 	}
+
 	var chain []byte
 	for _, block := range blocks {
 		if block.Type == "CERTIFICATE" {
@@ -66,6 +67,7 @@ func ParseClientCertificate(secret string) (*tls.Certificate, error) {
 	if chain == nil {
 		return nil, errors.New("must have a certificate in PEM, beside its private key")
 	}
+
 	key, err := pemfile.PrivateKey(blocks)
 	if err != nil {
 		return nil, err
@@ -77,7 +79,7 @@ func ParseClientCertificate(secret string) (*tls.Certificate, error) {
 	return &cert, nil
 }
 
-// CertificateDateProblem says why upstreams will reject a client certificate at some time, or returns "".
+// CertificateDateProblem says why upstreams will reject a client certificate at the time now, or returns "".
 func CertificateDateProblem(cert *tls.Certificate, now time.Time) string {
 	switch leaf := cert.Leaf; {
 	case leaf == nil:
@@ -103,6 +105,7 @@ func (s *Service) secretUses() (uses []SecretUse) {
 			},
 		})
 	}
+
 	if s.ClientCertificate != "" {
 		uses = append(uses, SecretUse{
 			Field: "clientCertificate", Secret: Key{Kind: "secret", Namespace: s.Namespace, Name: s.ClientCertificate},
@@ -140,6 +143,7 @@ func (s *Service) checkAuth() (errs []error) {
 	if json.Unmarshal(s.Credential, &members) != nil {
 		return append(errs, errorAt("credential", `must be an object such as {"secret": "orders-key"}`)...)
 	}
+
 	if _, ok := members["secret"]; !ok {
 		errs = append(errs, errorAt("credential.secret", "is required")...)
 	}
@@ -160,7 +164,8 @@ func credentialShape() shape {
 	})
 }
 
-// credentialHeaderProblem accepts the name of a header that reaches the upstream unchanged.
+// credentialHeaderProblem returns "" for the name of a header that reaches the upstream unchanged, and otherwise what
+// is wrong with it.
 func credentialHeaderProblem(name string) string {
 	switch textproto.CanonicalMIMEHeaderKey(name) {
 	case "Host", "Connection", "Content-Length", "Expect", "Keep-Alive", "Proxy-Connection", "Te", "Trailer",

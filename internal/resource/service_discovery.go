@@ -21,6 +21,7 @@ func (s *Service) checkDiscovery() (errs []error) {
 	default:
 		return []error{Invalid("discovery", s.Discovery, "must be %s or %s", DiscoveryDNS, DiscoverySRV)}
 	}
+
 	hostNames := 0
 	for i, raw := range s.URLs {
 		u, err := url.Parse(raw)
@@ -37,6 +38,7 @@ func (s *Service) checkDiscovery() (errs []error) {
 			))
 		}
 	}
+
 	if hostNames == 0 && len(s.URLs) > 0 {
 		errs = append(errs, Invalid("discovery", "", "has no effect: all urls have IP addresses instead of names"))
 	}

@@ -24,9 +24,11 @@ func IdentityHeadersOf(s *Service) map[string]IdentityHeader {
 	}
 	var written map[string]json.RawMessage
 	_ = json.Unmarshal(s.IdentityHeaders, &written) // Validate has checked it, and its entries
+
 	headers := make(map[string]IdentityHeader, len(written))
 	for name, data := range written {
 		var entry IdentityHeader
+		// An entry is either the name of a claim, or an object.
 		if json.Unmarshal(data, &entry.Claim) != nil {
 			_ = json.Unmarshal(data, &entry)
 		}
@@ -59,7 +61,7 @@ func (s *Service) checkIdentityHeaders() []error {
 		s.IdentityHeaders = nil
 	}
 	errs = identityHeadersShape().check(at, members)
-	setBy := map[string]string{}
+	setBy := map[string]string{} // for each header, the field that sets it
 	if c := CredentialOf(s); c.Secret != "" {
 		setBy[c.HeaderName()] = "credential"
 	}
@@ -69,6 +71,7 @@ func (s *Service) checkIdentityHeaders() []error {
 		if other := setBy[header]; other != "" {
 			errs = append(errs, errorAt(field, "is also set by %s: remove one", other)...)
 		}
+
 		claim, _ := members[name].(string)
 		if isCustomHeader(claim) && !isCustomHeader(name) {
 			errs = append(errs, errorAt(field, "has the header and the claim swapped: write %s: %s", claim, name)...)
@@ -80,6 +83,7 @@ func (s *Service) checkIdentityHeaders() []error {
 
 func isCustomHeader(name string) bool { return strings.HasPrefix(strings.ToLower(name), "x-") }
 
+// identityHeadersShape returns the shape of `identityHeaders`, whose entries are a claim's name or {claim, join}.
 func identityHeadersShape() shape {
 	claim := stringWith(claimNameProblem)
 	joined := objectOf(map[string]shape{"claim": claim, "join": stringWith(separatorProblem)})
@@ -99,7 +103,8 @@ func identityHeadersShape() shape {
 	}})
 }
 
-// separatorProblem allows only one character, because the ends of two items could form a longer separator.
+// separatorProblem validates the member join. It allows only one character, and a space after it, because the ends of
+// two items could form a longer separator.
 func separatorProblem(join string) string {
 	if join == " " {
 		return ""
@@ -110,6 +115,7 @@ func separatorProblem(join string) string {
 	return ""
 }
 
+// identityHeaderProblem returns what is wrong with the name of an identity header, or "".
 func identityHeaderProblem(name string) string {
 	canonical := textproto.CanonicalMIMEHeaderKey(name)
 	switch {
@@ -130,6 +136,7 @@ var reservedHeaders = []string{
 	"Authorization", "Proxy-Authorization", "Cookie", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto",
 }
 
+// claimNameProblem rejects a name that looks like an expression or a placeholder, or that has an empty segment.
 func claimNameProblem(name string) string {
 	isExpression := strings.ContainsAny(name, "{[,*$") || strings.HasPrefix(name, "http.auth.")
 	if isExpression || slices.Contains(strings.Split(name, "."), "") {

@@ -35,13 +35,14 @@ func InstanceAddresses(field string, addresses []string) ([]string, error) {
 	return canonical, errors.Join(errs...)
 }
 
-// canonicalAddress returns "" for an invalid address.
+// canonicalAddress returns host:port in canonical form, or "" if the address is invalid.
 func canonicalAddress(text string) string {
-	host, digits, _ := net.SplitHostPort(strings.ToLower(text)) // without a port, parsing that fails
+	host, digits, _ := net.SplitHostPort(strings.ToLower(text)) // after an error, digits is empty and fails to parse
 	port, err := strconv.ParseUint(digits, 10, 16)
 	if err != nil || port == 0 {
 		return ""
 	}
+
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Zone() == "" {
 		host = ip.Unmap().String()
 	} else if !instanceHost.MatchString(host) {
