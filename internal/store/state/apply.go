@@ -157,7 +157,7 @@ func failAll(outcomes []Outcome, err error) []Outcome {
 type batch struct {
 	tx               *bolt.Tx
 	window           int // number of command IDs kept for deduplication
-	bounds           bounds
+	historyLimits    historyLimits
 	meta             meta
 	rewind           *rewindLog
 	changes          []Change
@@ -174,7 +174,7 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 		}
 	}()
 
-	b := &batch{meta: db.currentMeta(), window: db.window, bounds: db.historyLimits, rewind: &db.rewind}
+	b := &batch{meta: db.currentMeta(), window: db.window, historyLimits: db.historyLimits, rewind: &db.rewind}
 	var halted *HaltError
 
 	err := db.handle.bolt.Update(func(tx *bolt.Tx) error {
@@ -271,19 +271,19 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 	if err != nil {
 		return err
 	}
-	outcome.Err = p.err(len(cmd.changes)-len(p.results), len(p.results))
+	outcome.Err = p.joinFailures(len(cmd.changes)-len(p.results), len(p.results))
 	if outcome.Err != nil {
 		return nil
 	}
 
-	b.rewind.note(index, p)
+	b.rewind.recordOldValues(index, p)
 	if err := p.apply(); err != nil {
 		return err
 	}
 	b.meta.versionOffset = m.versionOffset
 
 	if cmd.Origin != nil {
-		if err := b.keep(cmd, p); err != nil {
+		if err := b.recordHistory(cmd, p); err != nil {
 			return err
 		}
 	}
@@ -348,7 +348,7 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 func (db *DB) Simulate(ops []Op) Outcome {
 	var outcome Outcome
 	err := db.plan(ops, time.Now(), func(p *plan) { //nolint:forbidigo // only a dry run
-		outcome = Outcome{Index: p.version, Results: p.results, Err: p.err(0, len(ops))}
+		outcome = Outcome{Index: p.version, Results: p.results, Err: p.joinFailures(0, len(ops))}
 	})
 	if err != nil {
 		outcome.Err = err
@@ -361,7 +361,7 @@ func (db *DB) Simulate(ops []Op) Outcome {
 func (db *DB) Check(ops []Op) error { return db.checkAt(ops, time.Now()) } //nolint:forbidigo // only a dry run
 
 func (db *DB) checkAt(ops []Op, now time.Time) (refused error) {
-	err := db.plan(ops, now, func(p *plan) { refused = p.err(0, len(ops)) })
+	err := db.plan(ops, now, func(p *plan) { refused = p.joinFailures(0, len(ops)) })
 	return cmp.Or(err, refused)
 }
 

@@ -65,7 +65,7 @@ func expiredBy(tx *bolt.Tx, now time.Time, limit int) (keys []resource.Key, err 
 	for k, _ := cursor.First(); k != nil && len(keys) < limit && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {
 		key, ok := splitKey(k[min(len(k), 8):]) // skip the 8 bytes of the time
 		if !ok {
-			return nil, damaged(key, errMalformed)
+			return nil, damagedError(key, errMalformed)
 		}
 		keys = append(keys, key)
 	}

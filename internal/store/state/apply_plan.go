@@ -289,7 +289,7 @@ func getStored(tx *bolt.Tx, key resource.Key) (*storedValue, error) {
 
 	s, err := decodeStored(value, true)
 	if err != nil {
-		return nil, damaged(key, err)
+		return nil, damagedError(key, err)
 	}
 	return s, nil
 }

@@ -40,7 +40,7 @@ func backupOf(t *testing.T, entries []Entry) []byte {
 const smallWindow = 10
 
 // smallBounds are those of the history here.
-var smallBounds = bounds{20, 4 << 10}
+var smallBounds = historyLimits{20, 4 << 10}
 
 // TestDeterminism: however a log is cut into batches, and wherever a node is restarted or
 // restored from a snapshot, it ends with the same bytes. On the way, Check agrees with Apply, and

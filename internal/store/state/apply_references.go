@@ -45,7 +45,7 @@ func (p *plan) linkedKinds(e *effect, include func(*effect) bool) (map[string]bo
 	for k, _ := cursor.Seek(prefix); k != nil && bytes.HasPrefix(k, prefix); {
 		source, ok := splitKey(k[len(prefix):])
 		if !ok {
-			return nil, damaged(e.key, errMalformed)
+			return nil, damagedError(e.key, errMalformed)
 		}
 		touched, err := p.coverOrExpire(source)
 		if err != nil {
@@ -254,7 +254,7 @@ func (r *Reader) Referrers(target resource.Key) iter.Seq2[resource.Key, error] {
 		for k, _ := cursor.Seek(prefix); k != nil && bytes.HasPrefix(k, prefix); k, _ = cursor.Next() {
 			source, ok := splitKey(k[len(prefix):])
 			if !ok {
-				yield(resource.Key{}, damaged(target, errMalformed))
+				yield(resource.Key{}, damagedError(target, errMalformed))
 				return
 			}
 			if !yield(source, nil) {

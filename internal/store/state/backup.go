@@ -44,13 +44,13 @@ func (db *DB) BackupWith(
 	m.writer = FeatureLevel
 
 	err = writeFramed(w, backupMagic, &m, func(out *recordWriter) error {
-		if err := s.resources(out, func(kind string) bool { return !slices.Contains(clusterKinds, kind) }); err != nil {
+		if err := s.writeResources(out, func(kind string) bool { return !slices.Contains(clusterKinds, kind) }); err != nil {
 			return err
 		}
-		if err := s.history(out); err != nil || !withUsage {
+		if err := s.writeHistory(out); err != nil || !withUsage {
 			return err
 		}
-		return usage(func(record []byte) error { return out.record(sectionUsage, indexKey(out.count), record) })
+		return usage(func(record []byte) error { return out.writeRecord(sectionUsage, indexKey(out.count), record) })
 	})
 	if err != nil {
 		return SnapshotHeader{}, fmt.Errorf("write backup: %w", err)

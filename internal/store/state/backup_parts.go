@@ -122,7 +122,7 @@ func (p *partReader) Read(b []byte) (int, error) {
 
 		s, err := decodeStored(p.value, false)
 		if err != nil {
-			p.err = damaged(resource.Key{Kind: Part, Name: string(p.next)}, err)
+			p.err = damagedError(resource.Key{Kind: Part, Name: string(p.next)}, err)
 			return 0, p.err
 		}
 		p.sum.Write(s.data)

@@ -82,7 +82,7 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 // cluster-specific data of the old database, such as members and locks.
 type replacement struct {
 	window      int // number of command IDs kept for deduplication
-	bounds      bounds
+	bounds      historyLimits
 	entry       Entry
 	cmd         *Command
 	restore     *Restore
@@ -240,7 +240,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 		return err
 	}
 
-	b := &batch{tx: l.tx, meta: r.meta, window: r.window, bounds: r.bounds, rewind: new(rewindLog)}
+	b := &batch{tx: l.tx, meta: r.meta, window: r.window, historyLimits: r.bounds, rewind: new(rewindLog)}
 	if r.cmd.Origin != nil {
 		if err := b.addTransaction(
 			&Transaction{Index: b.meta.version(r.entry.Index), Time: r.cmd.Time, Origin: *r.cmd.Origin}, nil,
@@ -274,7 +274,7 @@ func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte
 	if !same {
 		s, err := decodeStored(value, true)
 		if err != nil {
-			return damaged(key, err)
+			return damagedError(key, err)
 		}
 		s.version = r.meta.version(r.entry.Index)
 		value = s.encode()

@@ -21,16 +21,16 @@ const closeTimeout = 5 * time.Second
 
 // Options are the rarely needed settings of [Open].
 type Options struct {
-	window        int    // overrides dedupeWindow in tests
-	historyLimits bounds // overrides the history limits in tests
+	window        int           // overrides dedupeWindow in tests
+	historyLimits historyLimits // overrides the history limits in tests
 }
 
 // DB is one node's copy of the replicated state. It is safe for concurrent use.
 type DB struct {
 	dir           string
-	window        int    // number of command IDs kept for deduplication; the same on all nodes
-	historyLimits bounds // history limits; the same on all nodes
-	rebuildReason string // why Open discarded the state
+	window        int           // number of command IDs kept for deduplication; the same on all nodes
+	historyLimits historyLimits // history limits; the same on all nodes
+	rebuildReason string        // why Open discarded the state
 
 	applyMu        sync.Mutex // serializes Apply, Restore and Close
 	handle         *handle    // replacing the handle requires both applyMu and mu
@@ -71,7 +71,7 @@ func Open(dir string, opts Options) (*DB, error) {
 	db := &DB{
 		dir:           dir,
 		window:        cmp.Or(opts.window, dedupeWindow),
-		historyLimits: cmp.Or(opts.historyLimits, bounds{maxHistory, maxHistoryBytes}),
+		historyLimits: cmp.Or(opts.historyLimits, historyLimits{maxHistory, maxHistoryBytes}),
 	}
 
 	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {

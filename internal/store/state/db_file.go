@@ -164,7 +164,7 @@ func verify(tx *bolt.Tx) (meta, error) {
 		return resources.Bucket(kind).ForEach(func(k, v []byte) error {
 			if _, err := cutChecksum(v); err != nil {
 				key, _ := splitItemKey(string(kind), k)
-				return damaged(key, err)
+				return damagedError(key, err)
 			}
 			return nil
 		})

@@ -56,41 +56,41 @@ func (e *OpError) Error() string { return e.Err.Error() }
 // Unwrap returns the underlying error.
 func (e *OpError) Unwrap() error { return e.Err }
 
-func damaged(key resource.Key, err error) error {
+func damagedError(key resource.Key, err error) error {
 	return fmt.Errorf("stored %s: %w", key, err)
 }
 
 // maxReported limits how many failures one error reports.
 const maxReported = 100
 
-// err joins a plan's failures into one error, or returns nil. The error has the code of the first failure, and the
-// messages and fields of up to maxReported failures. ops is the number of operations in the command, and firstOp the
-// number of cluster-wide changes before them, which [OpError.Op] does not count.
-func (p *plan) err(firstOp, ops int) error {
+// joinFailures joins a plan's failures into one error, or returns nil. The error has the code of the first failure, and
+// the messages and fields of up to maxReported failures. ops is the number of operations in the command, and firstOp
+// the number of cluster-wide changes before them, which [OpError.Op] does not count.
+func (p *plan) joinFailures(firstOp, ops int) error {
 	if len(p.failures) == 0 {
 		return nil
 	}
 	joined := &resource.Error{Code: resource.CodeOf(p.failures[0].err)}
 	var texts []string
 	var causes []error
-	for i, m := range p.failures {
+	for i, failed := range p.failures {
 		if i == maxReported {
 			texts = append(texts, fmt.Sprintf("and %d more", len(p.failures)-i))
 			break
 		}
-		text := m.err.Error()
-		fields := resource.FieldErrors(m.err)
+		text := failed.err.Error()
+		fields := resource.FieldErrors(failed.err)
 		if ops > 1 {
-			text = m.key.String() + ": " + text
+			text = failed.key.String() + ": " + text
 			for i, f := range fields {
-				fields[i] = f.In(m.key)
+				fields[i] = f.In(failed.key)
 			}
 		}
 		if !slices.Contains(texts, text) {
 			texts = append(texts, text)
 		}
 		joined.Fields = append(joined.Fields, fields...)
-		causes = append(causes, &OpError{Op: m.op - firstOp, Key: m.key, Err: m.err})
+		causes = append(causes, &OpError{Op: failed.op - firstOp, Key: failed.key, Err: failed.err})
 	}
 	joined.Message = strings.Join(texts, "; ")
 	joined.Err = errors.Join(causes...)

@@ -24,9 +24,10 @@ const (
 	maxHistoryAge   = 90 * 24 * time.Hour
 )
 
-// bounds limits the number of transactions in the history and their total size. If a single transaction overwrites or
-// deletes more than bytes/2 of resource data, it is recorded without that old data; see [Transaction.Large].
-type bounds struct{ count, bytes uint64 }
+// historyLimits limits the number of transactions in the history and their total size. If a single transaction
+// overwrites or deletes more than bytes/2 of resource data, it is recorded without that old data; see
+// [Transaction.Large].
+type historyLimits struct{ count, bytes uint64 }
 
 // Transaction is the history's record of one applied command.
 type Transaction struct {
@@ -64,18 +65,18 @@ func ContentOf(data []byte) Content {
 // Exists reports whether c belongs to an existing resource.
 func (c Content) Exists() bool { return c != Content{} }
 
-// keep records a command's changes in the history.
-func (b *batch) keep(cmd *Command, p *plan) error {
+// recordHistory records a command's changes in the history.
+func (b *batch) recordHistory(cmd *Command, p *plan) error {
 	t := Transaction{Index: p.version, Time: cmd.Time, Origin: *cmd.Origin}
-	var before []*storedValue
+	var oldValues []*storedValue
 	var size int
-	kept := map[resource.Key]bool{}
+	seen := map[resource.Key]bool{}
 	for _, c := range cmd.changes {
 		e := p.touched[c.key]
-		if e == nil || kept[c.key] || Internal(c.key.Kind) {
+		if e == nil || seen[c.key] || Internal(c.key.Kind) {
 			continue
 		}
-		kept[c.key] = true
+		seen[c.key] = true
 		old := e.old
 		if old != nil && old.expired(p.now) {
 			old = nil
@@ -87,7 +88,7 @@ func (b *batch) keep(cmd *Command, p *plan) error {
 		if old != nil {
 			r.Before = ContentOf(old.data)
 			r.Version = old.version
-			before = append(before, old)
+			oldValues = append(oldValues, old)
 			size = size + len(old.data)
 		}
 		if e.new != nil {
@@ -98,15 +99,15 @@ func (b *batch) keep(cmd *Command, p *plan) error {
 	if len(t.Changes) == 0 && t.Canary.ID == "" {
 		return nil
 	}
-	t.Large = uint64(size) > b.bounds.bytes/2
+	t.Large = uint64(size) > b.historyLimits.bytes/2
 	if t.Large {
-		before = nil
+		oldValues = nil
 	}
-	return b.addTransaction(&t, before)
+	return b.addTransaction(&t, oldValues)
 }
 
 // addTransaction stores a transaction and trims the history.
-func (b *batch) addTransaction(t *Transaction, before []*storedValue) error {
+func (b *batch) addTransaction(t *Transaction, oldValues []*storedValue) error {
 	history, err := b.tx.CreateBucketIfNotExists(bucketHistory)
 	if err != nil {
 		return err
@@ -115,8 +116,8 @@ func (b *batch) addTransaction(t *Transaction, before []*storedValue) error {
 	if err != nil {
 		return err
 	}
-	for _, old := range before {
-		if err := b.count(contents, ContentOf(old.data), old.data, +1); err != nil {
+	for _, old := range oldValues {
+		if err := b.addContentRef(contents, ContentOf(old.data), old.data, +1); err != nil {
 			return err
 		}
 	}
@@ -124,7 +125,7 @@ func (b *batch) addTransaction(t *Transaction, before []*storedValue) error {
 	if old := history.Get(indexKey(t.Index)); old != nil {
 		// The history already has a transaction at t.Index, which came from a restored backup. Replace it. Indexes can
 		// collide only if the restore did not make versions jump ahead with [Command.Anew].
-		if err := b.forget(history, contents, indexKey(t.Index), old); err != nil {
+		if err := b.deleteTransaction(history, contents, indexKey(t.Index), old); err != nil {
 			return err
 		}
 	}
@@ -133,27 +134,27 @@ func (b *batch) addTransaction(t *Transaction, before []*storedValue) error {
 	}
 	b.meta.history++
 	b.meta.historyBytes += uint64(len(value))
-	return b.trim(history, contents, t.Time)
+	return b.trimHistory(history, contents, t.Time)
 }
 
-// trim deletes the oldest transactions while the history exceeds its count, size or age limit.
-func (b *batch) trim(history, contents *bolt.Bucket, now time.Time) error {
+// trimHistory deletes the oldest transactions while the history exceeds its count, size or age limit.
+func (b *batch) trimHistory(history, contents *bolt.Bucket, now time.Time) error {
 	for {
 		key, value := history.Cursor().First()
 		if key == nil {
 			return nil
 		}
-		if b.meta.history <= b.bounds.count && b.meta.historyBytes <= b.bounds.bytes &&
-			now.Sub(madeAt(value)) <= maxHistoryAge {
+		if b.meta.history <= b.historyLimits.count && b.meta.historyBytes <= b.historyLimits.bytes &&
+			now.Sub(transactionTime(value)) <= maxHistoryAge {
 			return nil
 		}
-		if err := b.forget(history, contents, key, value); err != nil {
+		if err := b.deleteTransaction(history, contents, key, value); err != nil {
 			return err
 		}
 	}
 }
 
-func (b *batch) forget(history, contents *bolt.Bucket, key, value []byte) error {
+func (b *batch) deleteTransaction(history, contents *bolt.Bucket, key, value []byte) error {
 	t, err := decodeTransaction(key, value)
 	if err != nil {
 		return err
@@ -162,7 +163,7 @@ func (b *batch) forget(history, contents *bolt.Bucket, key, value []byte) error 
 		if !r.Before.Exists() || t.Large {
 			continue
 		}
-		if err := b.count(contents, r.Before, nil, -1); err != nil {
+		if err := b.addContentRef(contents, r.Before, nil, -1); err != nil {
 			return err
 		}
 	}
@@ -171,27 +172,27 @@ func (b *batch) forget(history, contents *bolt.Bucket, key, value []byte) error 
 	return history.Delete(key)
 }
 
-// count adds delta to the reference count of the old resource data that the contents bucket holds under the given hash.
-// It deletes the entry when the count reaches zero. data is needed only if the entry does not exist yet.
-func (b *batch) count(contents *bolt.Bucket, of Content, data []byte, delta int) error {
-	var users uint64
-	if value := contents.Get(of[:]); value != nil {
+// addContentRef adds delta to the reference count of the old resource data that the contents bucket holds under the
+// given hash. It deletes the entry when the count reaches zero. data is needed only if the entry does not exist yet.
+func (b *batch) addContentRef(contents *bolt.Bucket, content Content, data []byte, delta int) error {
+	var refCount uint64
+	if value := contents.Get(content[:]); value != nil {
 		var err error
-		if users, data, err = decodeContent(value); err != nil {
+		if refCount, data, err = decodeContent(value); err != nil {
 			return err
 		}
 	} else {
 		b.meta.historyBytes += uint64(len(data))
 	}
-	users += uint64(delta)
-	if users == 0 {
+	refCount += uint64(delta)
+	if refCount == 0 {
 		b.meta.historyBytes -= uint64(len(data))
-		return contents.Delete(of[:])
+		return contents.Delete(content[:])
 	}
-	return contents.Put(of[:], appendChecksum(appendString(appendVarint(nil, 1, users), 2, data)))
+	return contents.Put(content[:], appendChecksum(appendString(appendVarint(nil, 1, refCount), 2, data)))
 }
 
-func decodeContent(value []byte) (users uint64, data []byte, err error) {
+func decodeContent(value []byte) (refCount uint64, data []byte, err error) {
 	body, err := cutChecksum(value)
 	if err != nil {
 		return 0, nil, fmt.Errorf("history: %w", err)
@@ -199,7 +200,7 @@ func decodeContent(value []byte) (users uint64, data []byte, err error) {
 	err = eachField(body, func(f field) (err error) {
 		switch f.number {
 		case 1:
-			users, err = f.varint()
+			refCount, err = f.varint()
 		case 2:
 			data, err = f.bytes()
 		default:
@@ -207,7 +208,7 @@ func decodeContent(value []byte) (users uint64, data []byte, err error) {
 		}
 		return err
 	})
-	return users, data, err
+	return refCount, data, err
 }
 
 // Protobuf field numbers of a stored [Transaction]. Index has no field, because it is the key in bucketHistory.
@@ -218,8 +219,8 @@ const (
 	txLarge    protowire.Number = 4
 )
 
-// madeAt reads the time of a transaction, which is its first field.
-func madeAt(value []byte) time.Time {
+// transactionTime reads the time of a transaction, which is its first field.
+func transactionTime(value []byte) time.Time {
 	_, _, n := protowire.ConsumeTag(value)
 	ns, _ := protowire.ConsumeVarint(value[max(n, 0):])
 	return time.Unix(0, int64(ns))

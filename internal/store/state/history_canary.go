@@ -15,7 +15,7 @@ type CanaryEvent struct {
 
 func (e *CanaryEvent) encode() []byte {
 	return appendString(
-		appendString(appendString(appendString(nil, 1, e.ID), 2, e.Namespace), 3, e.Action), 4, clipped(e.Detail),
+		appendString(appendString(appendString(nil, 1, e.ID), 2, e.Namespace), 3, e.Action), 4, truncateOrigin(e.Detail),
 	)
 }
 

@@ -78,7 +78,7 @@ func (o Origin) Keeps(ops []Op) bool {
 const maxOrigin = 256
 
 func (o *Origin) encode() []byte {
-	b := appendVarint(appendString(appendString(nil, 1, clipped(o.Author)), 2, clipped(o.Source)), 3, o.Reverts)
+	b := appendVarint(appendString(appendString(nil, 1, truncateOrigin(o.Author)), 2, truncateOrigin(o.Source)), 3, o.Reverts)
 	if o.Canary.ID != "" {
 		b = appendString(b, 8, o.Canary.encode())
 	}
@@ -89,12 +89,14 @@ func (o *Origin) encode() []byte {
 		b = appendVarint(b, 10, 1)
 	}
 	if o.Person != "" {
-		b = appendString(b, 11, clipped(o.Person))
+		b = appendString(b, 11, truncateOrigin(o.Person))
 	}
 	return b
 }
 
-func clipped(name string) string { return strings.ToValidUTF8(name[:min(len(name), maxOrigin)], "") }
+func truncateOrigin(name string) string {
+	return strings.ToValidUTF8(name[:min(len(name), maxOrigin)], "")
+}
 
 func decodeOrigin(msg []byte) (*Origin, error) {
 	o := &Origin{}

@@ -58,8 +58,8 @@ func (r *Reader) Content(key resource.Key, content Content) (Record, bool, error
 			return Record{Key: key, Data: bytes.Clone(data)}, err == nil, err
 		}
 	}
-	now, found, err := r.Get(key)
-	return Record{Key: key, Data: now.Data}, found && ContentOf(now.Data) == content, err
+	current, found, err := r.Get(key)
+	return Record{Key: key, Data: current.Data}, found && ContentOf(current.Data) == content, err
 }
 
 func verifyHistory(tx *bolt.Tx) error {

@@ -137,7 +137,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	t.Parallel()
 	t.Run("bytes", func(t *testing.T) {
 		t.Parallel()
-		s := bounded(t, bounds{100, 64 << 10})
+		s := bounded(t, historyLimits{100, 64 << 10})
 		for i := range 18 {
 			m := &resource.Module{Name: "m", Namespace: "default", Payload: bytes.Repeat([]byte{byte('a' + i)}, 4<<10)}
 			s.by("ada", put(t, m))
@@ -171,7 +171,7 @@ func TestHistoryIsBounded(t *testing.T) {
 
 	t.Run("count", func(t *testing.T) {
 		t.Parallel()
-		s := bounded(t, bounds{3, 64 << 10})
+		s := bounded(t, historyLimits{3, 64 << 10})
 		for i := range 7 {
 			s.by("ada", put(t, service("a", fmt.Sprint("http://", i%2)))) // the same contents again and again
 		}
@@ -182,7 +182,7 @@ func TestHistoryIsBounded(t *testing.T) {
 
 	t.Run("one that is too large", func(t *testing.T) {
 		t.Parallel()
-		s := bounded(t, bounds{100, 64 << 10})
+		s := bounded(t, historyLimits{100, 64 << 10})
 		var drop []Op
 		for i := range 9 {
 			m := &resource.Module{
@@ -201,7 +201,7 @@ func TestHistoryIsBounded(t *testing.T) {
 }
 
 // bounded is a store with another size of the history.
-func bounded(t *testing.T, b bounds) *store {
+func bounded(t *testing.T, b historyLimits) *store {
 	s := open(t)
 	s.historyLimits = b
 	return s

@@ -103,7 +103,7 @@ func (r *Reader) Get(key resource.Key) (Record, bool, error) {
 	}
 	s, err := decodeStored(value, false)
 	if err != nil {
-		return Record{}, false, damaged(key, err)
+		return Record{}, false, damagedError(key, err)
 	}
 	if s.expired(r.now) {
 		return Record{}, false, nil
@@ -132,20 +132,20 @@ func (r *Reader) List(kind, namespace string) iter.Seq2[Record, error] {
 // Filter is like List, but skips the resources for which the predicate returns false. The predicate receives the
 // undecoded database value, which includes the resource's JSON. Searching those bytes is much faster than decoding
 // them.
-func (r *Reader) Filter(kind, namespace string, may func(stored []byte) bool) iter.Seq2[Record, error] {
+func (r *Reader) Filter(kind, namespace string, mayMatch func(stored []byte) bool) iter.Seq2[Record, error] {
 	var prefix []byte
 	if namespace != "" {
 		prefix = joinKey(namespace, "")
 	}
-	return r.list(context.Background(), kind, prefix, prefix, 0, may)
+	return r.list(context.Background(), kind, prefix, prefix, 0, mayMatch)
 }
 
 // Page is like List for names that begin with prefix, and skips the first offset of them. For the documents of a
 // collection, prefix is [resource.InThatCollection]. Skipping takes linear time, and stops with ctx's error if ctx is
 // done.
 func (r *Reader) Page(ctx context.Context, kind, namespace, prefix string, offset int) iter.Seq2[Record, error] {
-	beginning := joinKey(namespace, prefix)
-	return r.list(ctx, kind, beginning, beginning, offset, nil)
+	keyPrefix := joinKey(namespace, prefix)
+	return r.list(ctx, kind, keyPrefix, keyPrefix, offset, nil)
 }
 
 // After is like Page, but starts after name, which need not exist. Paging this way misses nothing when other
@@ -165,9 +165,9 @@ func (r *Reader) Count(kind, namespace, prefix string) int {
 		return 0
 	}
 	n := 0
-	beginning := joinKey(namespace, prefix)
+	keyPrefix := joinKey(namespace, prefix)
 	cursor := bucket.Cursor()
-	for k, _ := cursor.Seek(beginning); k != nil && bytes.HasPrefix(k, beginning); k, _ = cursor.Next() {
+	for k, _ := cursor.Seek(keyPrefix); k != nil && bytes.HasPrefix(k, keyPrefix); k, _ = cursor.Next() {
 		n++
 	}
 	return n
@@ -176,14 +176,14 @@ func (r *Reader) Count(kind, namespace, prefix string) int {
 // list iterates over the resources whose database keys begin with prefix. It seeks to startKey, and then skips offset
 // resources.
 func (r *Reader) list(
-	ctx context.Context, kind string, prefix, startKey []byte, offset int, may func([]byte) bool,
+	ctx context.Context, kind string, prefix, startKey []byte, offset int, mayMatch func([]byte) bool,
 ) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		bucket := r.tx.Bucket(bucketResources).Bucket([]byte(kind))
 		if bucket == nil {
 			return
 		}
-		over, err := expiredBy(r.tx, r.now, 1)
+		expired, err := expiredBy(r.tx, r.now, 1)
 		if err != nil {
 			yield(Record{}, err)
 			return
@@ -191,7 +191,7 @@ func (r *Reader) list(
 		cursor := bucket.Cursor()
 		skip := offset
 		for k, v := cursor.Seek(startKey); k != nil && bytes.HasPrefix(k, prefix); k, v = cursor.Next() {
-			if may != nil && !may(v) {
+			if mayMatch != nil && !mayMatch(v) {
 				continue
 			}
 			if skip > 0 {
@@ -199,19 +199,19 @@ func (r *Reader) list(
 					yield(Record{}, context.Cause(ctx))
 					return
 				}
-				if len(over) == 0 { // nothing has expired, so skip without decoding
+				if len(expired) == 0 { // nothing has expired, so skip without decoding
 					skip--
 					continue
 				}
 			}
 			key, ok := splitItemKey(kind, k)
 			if !ok {
-				yield(Record{}, damaged(resource.Key{Kind: kind}, errMalformed))
+				yield(Record{}, damagedError(resource.Key{Kind: kind}, errMalformed))
 				return
 			}
 			s, err := decodeStored(v, false)
 			if err != nil {
-				yield(Record{}, damaged(key, err))
+				yield(Record{}, damagedError(key, err))
 				return
 			}
 			if s.expired(r.now) {
@@ -238,19 +238,19 @@ func (r *Reader) Level(ctx context.Context, kind, namespace, prefix string) iter
 		if bucket == nil {
 			return
 		}
-		beginning := joinKey(namespace, prefix)
+		keyPrefix := joinKey(namespace, prefix)
 		cursor := bucket.Cursor()
-		for k, _ := cursor.Seek(beginning); k != nil && bytes.HasPrefix(k, beginning); {
+		for k, _ := cursor.Seek(keyPrefix); k != nil && bytes.HasPrefix(k, keyPrefix); {
 			if ctx.Err() != nil {
 				yield("", context.Cause(ctx))
 				return
 			}
 			key, ok := splitItemKey(kind, k)
 			if !ok {
-				yield("", damaged(resource.Key{Kind: kind}, errMalformed))
+				yield("", damagedError(resource.Key{Kind: kind}, errMalformed))
 				return
 			}
-			slash := bytes.IndexByte(k[len(beginning):], '/')
+			slash := bytes.IndexByte(k[len(keyPrefix):], '/')
 			if slash < 0 {
 				if !yield(key.Name, nil) {
 					return
@@ -258,8 +258,8 @@ func (r *Reader) Level(ctx context.Context, kind, namespace, prefix string) iter
 				k, _ = cursor.Next()
 				continue
 			}
-			end := len(beginning) + slash
-			if !yield(prefix+string(k[len(beginning):end]), nil) {
+			end := len(keyPrefix) + slash
+			if !yield(prefix+string(k[len(keyPrefix):end]), nil) {
 				return
 			}
 			k, _ = cursor.Seek(append(bytes.Clone(k[:end]), '/'+1))

@@ -128,7 +128,7 @@ func (s *Subscription) Poll() (changes []Change, resync bool, err error) {
 
 // take returns the pending changes. If there are none and waits is set, it returns a channel that is closed when more
 // arrive.
-func (s *Subscription) take(waits bool) (changes []Change, resync bool, wake <-chan struct{}, err error) {
+func (s *Subscription) take(wait bool) (changes []Change, resync bool, wake <-chan struct{}, err error) {
 	f := s.feed
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -144,7 +144,7 @@ func (s *Subscription) take(waits bool) (changes []Change, resync bool, wake <-c
 	for ; s.position < f.next; s.position++ {
 		changes = append(changes, f.ring[s.position%feedSize])
 	}
-	if changes != nil || !waits {
+	if changes != nil || !wait {
 		return changes, false, nil, nil
 	}
 	if f.wake == nil {

@@ -45,8 +45,8 @@ func StoredNames(dir, kind string) (names []string, err error) {
 			return nil
 		})
 	})
-	if closed := b.Close(); err == nil {
-		err = closed
+	if closeErr := b.Close(); err == nil {
+		err = closeErr
 	}
 	return names, err
 }

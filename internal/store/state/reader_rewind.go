@@ -63,9 +63,9 @@ func (l *rewindLog) reset(index uint64) {
 	l.size = 0
 }
 
-// note records the values that p is about to replace. It runs before the transaction commits, so every change that a
-// reader can see is already recorded.
-func (l *rewindLog) note(index uint64, p *plan) {
+// recordOldValues records the values that p is about to replace. It runs before the transaction commits, so every
+// change that a reader can see is already recorded.
+func (l *rewindLog) recordOldValues(index uint64, p *plan) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.until.IsZero() {

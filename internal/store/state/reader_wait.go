@@ -77,15 +77,15 @@ func (db *DB) Wait(ctx context.Context, index uint64) error {
 	}
 }
 
-// minAnew lets WaitVersion tell a log index from a resource version that has jumped ahead after a restore or a recovery
-// ([Command.Anew]). Log indexes never reach minAnew. Versions after a jump always exceed it, because they start at the
-// Unix time in microseconds.
-const minAnew = 1 << 48
+// minJumpedVersion lets WaitVersion tell a log index from a resource version that has jumped ahead after a restore or a
+// recovery ([Command.Anew]). Log indexes never reach minJumpedVersion. Versions after a jump always exceed it, because
+// they start at the Unix time in microseconds.
+const minJumpedVersion = 1 << 48
 
 // WaitVersion is like [DB.Wait], but also accepts a version that [DB.VersionOf] returned on any node. It works even if
 // this node has not yet applied the restore that made versions jump.
 func (db *DB) WaitVersion(ctx context.Context, version uint64) error {
-	if version < minAnew {
+	if version < minJumpedVersion {
 		return db.Wait(ctx, version)
 	}
 	return db.Until(ctx, func() bool {

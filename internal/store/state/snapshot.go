@@ -134,7 +134,7 @@ func (s *Snapshot) Release() {
 
 // Write writes the snapshot.
 func (s *Snapshot) Write(w io.Writer) error {
-	if err := writeFramed(w, snapshotMagic, &s.meta, s.sections); err != nil {
+	if err := writeFramed(w, snapshotMagic, &s.meta, s.writeSections); err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
 	return nil
@@ -144,8 +144,8 @@ func (s *Snapshot) Write(w io.Writer) error {
 func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter) error) error {
 	sum := sha256.New()
 	header := append([]byte(magic), snapshotVersion)
-	described := m.encode()
-	header = append(binary.AppendUvarint(header, uint64(len(described))), described...)
+	encodedMeta := m.encode()
+	header = append(binary.AppendUvarint(header, uint64(len(encodedMeta))), encodedMeta...)
 	sum.Write(header)
 	if _, err := w.Write(header); err != nil {
 		return err
@@ -171,44 +171,44 @@ func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter
 	return enc.Close()
 }
 
-func (s *Snapshot) sections(out *recordWriter) error {
-	if err := s.resources(out, func(string) bool { return true }); err != nil {
+func (s *Snapshot) writeSections(out *recordWriter) error {
+	if err := s.writeResources(out, func(string) bool { return true }); err != nil {
 		return err
 	}
-	if err := s.bucket(out, sectionID, bucketIDs); err != nil {
+	if err := s.writeBucket(out, sectionID, bucketIDs); err != nil {
 		return err
 	}
-	if err := s.bucket(out, sectionChunk, bucketChunks); err != nil {
+	if err := s.writeBucket(out, sectionChunk, bucketChunks); err != nil {
 		return err
 	}
-	return s.history(out)
+	return s.writeHistory(out)
 }
 
-// history writes the history sections, if any.
-func (s *Snapshot) history(out *recordWriter) error {
-	if err := s.bucket(out, sectionHistory, bucketHistory); err != nil {
+// writeHistory writes the history sections, if any.
+func (s *Snapshot) writeHistory(out *recordWriter) error {
+	if err := s.writeBucket(out, sectionHistory, bucketHistory); err != nil {
 		return err
 	}
-	return s.bucket(out, sectionContent, bucketContents)
+	return s.writeBucket(out, sectionContent, bucketContents)
 }
 
-func (s *Snapshot) bucket(out *recordWriter, as section, name []byte) error {
+func (s *Snapshot) writeBucket(out *recordWriter, sec section, name []byte) error {
 	bucket := s.tx.Bucket(name)
 	if bucket == nil {
 		return nil
 	}
-	return bucket.ForEach(func(k, v []byte) error { return out.record(as, k, v) })
+	return bucket.ForEach(func(k, v []byte) error { return out.writeRecord(sec, k, v) })
 }
 
-// resources writes the resources of the wanted kinds.
-func (s *Snapshot) resources(out *recordWriter, wanted func(kind string) bool) error {
+// writeResources writes the resources of the wanted kinds.
+func (s *Snapshot) writeResources(out *recordWriter, wanted func(kind string) bool) error {
 	resources := s.tx.Bucket(bucketResources)
 	return resources.ForEachBucket(func(kind []byte) error {
 		if !wanted(string(kind)) {
 			return nil
 		}
 		return resources.Bucket(kind).ForEach(func(k, v []byte) error {
-			return out.record(sectionResource, bytes.Join([][]byte{kind, k}, []byte{0}), v)
+			return out.writeRecord(sectionResource, bytes.Join([][]byte{kind, k}, []byte{0}), v)
 		})
 	})
 }
@@ -227,7 +227,7 @@ func (w *recordWriter) write(b []byte) error {
 	return err
 }
 
-func (w *recordWriter) record(s section, key, value []byte) error {
+func (w *recordWriter) writeRecord(s section, key, value []byte) error {
 	msg := appendVarint(w.buf[:0], 1, uint64(s))
 	msg = appendString(msg, 2, key)
 	msg = appendString(msg, 3, value)

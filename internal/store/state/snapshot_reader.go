@@ -43,7 +43,7 @@ type byteReader interface {
 func readHeader(r byteReader, sum hash.Hash) (m meta, magic string, err error) {
 	start := make([]byte, len(snapshotMagic)+1)
 	if _, err := io.ReadFull(r, start); err != nil {
-		return m, "", cutOff(err)
+		return m, "", truncationError(err)
 	}
 	magic = string(start[:len(snapshotMagic)])
 	if magic != snapshotMagic && magic != backupMagic {
@@ -126,7 +126,7 @@ func magicName(magic string) string {
 func readTrailer(body io.Reader, sum hash.Hash, count uint64) error {
 	trailer := make([]byte, 8+sha256.Size)
 	if _, err := io.ReadFull(body, trailer); err != nil {
-		return cutOff(err)
+		return truncationError(err)
 	}
 	sum.Write(trailer[:8])
 	switch {
@@ -175,7 +175,7 @@ func decodeResource(recordKey, value []byte) (resource.Key, *storedValue, error)
 		err = change{typ: putResource, key: key, refs: s.refs, claims: s.claims}.check()
 	}
 	if err != nil {
-		return key, nil, damaged(key, err)
+		return key, nil, damagedError(key, err)
 	}
 	return key, s, nil
 }
@@ -184,7 +184,7 @@ func decodeResource(recordKey, value []byte) (resource.Key, *storedValue, error)
 func readMessage(r byteReader, sum hash.Hash, limit uint64) ([]byte, error) {
 	size, err := binary.ReadUvarint(r)
 	if err != nil {
-		return nil, cutOff(err)
+		return nil, truncationError(err)
 	}
 	if size > limit {
 		return nil, fmt.Errorf("it has a record of %d bytes", size)
@@ -192,13 +192,13 @@ func readMessage(r byteReader, sum hash.Hash, limit uint64) ([]byte, error) {
 	sum.Write(binary.AppendUvarint(nil, size))
 	var buf bytes.Buffer
 	if n, err := io.CopyN(&buf, r, int64(size)); err != nil || n != int64(size) {
-		return nil, cutOff(err)
+		return nil, truncationError(err)
 	}
 	sum.Write(buf.Bytes())
 	return buf.Bytes(), nil
 }
 
-func cutOff(err error) error {
+func truncationError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("it is damaged or truncated")
 	}

@@ -21,7 +21,7 @@ func (db *DB) Restore(r io.Reader) error {
 	if db.isClosed() {
 		return ErrClosed
 	}
-	b, m, err := db.build(r)
+	b, m, err := db.buildFromSnapshot(r)
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
@@ -49,8 +49,8 @@ func (db *DB) swap(b *bolt.DB, m meta) {
 	db.waiters.reached(m.index)
 }
 
-// build creates a database from a snapshot and renames it over state.db.
-func (db *DB) build(r io.Reader) (*bolt.DB, meta, error) {
+// buildFromSnapshot creates a database from a snapshot and renames it over state.db.
+func (db *DB) buildFromSnapshot(r io.Reader) (*bolt.DB, meta, error) {
 	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, meta{}, err
 	}
@@ -107,8 +107,8 @@ type loader struct {
 	ids   uint64
 }
 
-// loadBatch is how many bytes are written in one transaction.
-const loadBatch = 4 << 20
+// loadBatchBytes is how many bytes are written in one transaction.
+const loadBatchBytes = 4 << 20
 
 func (l *loader) begin() (err error) {
 	if l.tx == nil {
@@ -139,7 +139,7 @@ func (l *loader) add(s section, key, value []byte) error {
 		return err
 	}
 	l.bytes += len(key) + len(value)
-	if l.bytes > loadBatch {
+	if l.bytes > loadBatchBytes {
 		return l.commit()
 	}
 	return nil
