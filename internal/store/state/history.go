@@ -89,7 +89,7 @@ func (b *batch) recordHistory(cmd *Command, p *plan) error {
 			r.Before = ContentOf(old.data)
 			r.Version = old.version
 			oldValues = append(oldValues, old)
-			size = size + len(old.data)
+			size += len(old.data)
 		}
 		if e.new != nil {
 			r.After = ContentOf(e.new.data)
@@ -144,8 +144,8 @@ func (b *batch) trimHistory(history, contents *bolt.Bucket, now time.Time) error
 		if key == nil {
 			return nil
 		}
-		if b.meta.history <= b.historyLimits.count && b.meta.historyBytes <= b.historyLimits.bytes &&
-			now.Sub(transactionTime(value)) <= maxHistoryAge {
+		withinLimits := b.meta.history <= b.historyLimits.count && b.meta.historyBytes <= b.historyLimits.bytes
+		if withinLimits && now.Sub(transactionTime(value)) <= maxHistoryAge {
 			return nil
 		}
 		if err := b.deleteTransaction(history, contents, key, value); err != nil {
@@ -189,7 +189,10 @@ func (b *batch) addContentRef(contents *bolt.Bucket, content Content, data []byt
 		b.meta.historyBytes -= uint64(len(data))
 		return contents.Delete(content[:])
 	}
-	return contents.Put(content[:], appendChecksum(appendString(appendVarint(nil, 1, refCount), 2, data)))
+
+	encoded := appendVarint(nil, 1, refCount)
+	encoded = appendString(encoded, 2, data)
+	return contents.Put(content[:], appendChecksum(encoded))
 }
 
 func decodeContent(value []byte) (refCount uint64, data []byte, err error) {

@@ -14,9 +14,10 @@ type CanaryEvent struct {
 }
 
 func (e *CanaryEvent) encode() []byte {
-	return appendString(
-		appendString(appendString(appendString(nil, 1, e.ID), 2, e.Namespace), 3, e.Action), 4, truncateOrigin(e.Detail),
-	)
+	b := appendString(nil, 1, e.ID)
+	b = appendString(b, 2, e.Namespace)
+	b = appendString(b, 3, e.Action)
+	return appendString(b, 4, truncateOrigin(e.Detail))
 }
 
 func (e *CanaryEvent) decode(msg []byte) error {

@@ -78,7 +78,9 @@ func (o Origin) Keeps(ops []Op) bool {
 const maxOrigin = 256
 
 func (o *Origin) encode() []byte {
-	b := appendVarint(appendString(appendString(nil, 1, truncateOrigin(o.Author)), 2, truncateOrigin(o.Source)), 3, o.Reverts)
+	b := appendString(nil, 1, truncateOrigin(o.Author))
+	b = appendString(b, 2, truncateOrigin(o.Source))
+	b = appendVarint(b, 3, o.Reverts)
 	if o.Canary.ID != "" {
 		b = appendString(b, 8, o.Canary.encode())
 	}

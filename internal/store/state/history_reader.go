@@ -28,7 +28,8 @@ func (r *Reader) History(before uint64) iter.Seq2[*Transaction, error] {
 			}
 		}
 		for k, v := first(); k != nil; k, v = cursor.Prev() {
-			if t, err := decodeTransaction(k, v); !yield(t, err) || err != nil {
+			t, err := decodeTransaction(k, v)
+			if !yield(t, err) || err != nil {
 				return
 			}
 		}

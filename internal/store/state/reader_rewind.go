@@ -85,10 +85,12 @@ func (l *rewindLog) recordOldValues(index uint64, p *plan) {
 		if e.old != nil && !e.old.expired(p.now) {
 			entry.record = new(e.old.record(e.key))
 		}
-		l.entries, l.size = append(l.entries, entry), l.size+entry.size()
+		l.entries = append(l.entries, entry)
+		l.size += entry.size()
 	}
 	for l.size > maxRewindBytes {
-		l.floor, l.size = l.entries[0].index, l.size-l.entries[0].size()
+		l.floor = l.entries[0].index
+		l.size -= l.entries[0].size()
 		l.entries[0] = rewindEntry{}
 		l.entries = l.entries[1:]
 	}

@@ -145,7 +145,8 @@ func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter
 	sum := sha256.New()
 	header := append([]byte(magic), snapshotVersion)
 	encodedMeta := m.encode()
-	header = append(binary.AppendUvarint(header, uint64(len(encodedMeta))), encodedMeta...)
+	header = binary.AppendUvarint(header, uint64(len(encodedMeta)))
+	header = append(header, encodedMeta...)
 	sum.Write(header)
 	if _, err := w.Write(header); err != nil {
 		return err

@@ -42,7 +42,8 @@ func (db *DB) swap(b *bolt.DB, m meta) {
 	db.hashes.reset(m) // must come first, so that [DB.HashAt] has the hash once the new index is visible
 	db.rewind.reset(m.index)
 	db.mu.Lock()
-	db.handle, db.meta = &handle{bolt: b, drained: make(chan struct{})}, m
+	db.handle = &handle{bolt: b, drained: make(chan struct{})}
+	db.meta = m
 	db.mu.Unlock()
 	db.retire(old)
 	db.feed.reset(m.index)
