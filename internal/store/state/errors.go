@@ -56,6 +56,7 @@ func (e *OpError) Error() string { return e.Err.Error() }
 // Unwrap returns the underlying error.
 func (e *OpError) Unwrap() error { return e.Err }
 
+// damagedError wraps the error from decoding the stored resource at key.
 func damagedError(key resource.Key, err error) error {
 	return fmt.Errorf("stored %s: %w", key, err)
 }
@@ -70,6 +71,7 @@ func (p *plan) joinFailures(firstOp, ops int) error {
 	if len(p.failures) == 0 {
 		return nil
 	}
+
 	joined := &resource.Error{Code: resource.CodeOf(p.failures[0].err)}
 	var texts []string
 	var causes []error
@@ -78,6 +80,7 @@ func (p *plan) joinFailures(firstOp, ops int) error {
 			texts = append(texts, fmt.Sprintf("and %d more", len(p.failures)-i))
 			break
 		}
+
 		text := failed.err.Error()
 		fields := resource.FieldErrors(failed.err)
 		if ops > 1 {
@@ -86,12 +89,14 @@ func (p *plan) joinFailures(firstOp, ops int) error {
 				fields[i] = f.In(failed.key)
 			}
 		}
+
 		if !slices.Contains(texts, text) {
 			texts = append(texts, text)
 		}
 		joined.Fields = append(joined.Fields, fields...)
 		causes = append(causes, &OpError{Op: failed.op - firstOp, Key: failed.key, Err: failed.err})
 	}
+
 	joined.Message = strings.Join(texts, "; ")
 	joined.Err = errors.Join(causes...)
 	return joined

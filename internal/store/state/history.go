@@ -77,6 +77,7 @@ func (b *batch) recordHistory(cmd *Command, p *plan) error {
 			continue
 		}
 		seen[c.key] = true
+
 		old := e.old
 		if old != nil && old.expired(p.now) {
 			old = nil
@@ -84,6 +85,7 @@ func (b *batch) recordHistory(cmd *Command, p *plan) error {
 		if (old == nil && e.new == nil) || equalStored(old, e.new) {
 			continue
 		}
+
 		r := Revision{Key: c.key}
 		if old != nil {
 			r.Before = ContentOf(old.data)
@@ -96,6 +98,7 @@ func (b *batch) recordHistory(cmd *Command, p *plan) error {
 		}
 		t.Changes = append(t.Changes, r)
 	}
+
 	if len(t.Changes) == 0 && t.Canary.ID == "" {
 		return nil
 	}
@@ -106,7 +109,7 @@ func (b *batch) recordHistory(cmd *Command, p *plan) error {
 	return b.addTransaction(&t, oldValues)
 }
 
-// addTransaction stores a transaction and trims the history.
+// addTransaction stores a transaction with the values that it has replaced or deleted, and trims the history.
 func (b *batch) addTransaction(t *Transaction, oldValues []*storedValue) error {
 	history, err := b.tx.CreateBucketIfNotExists(bucketHistory)
 	if err != nil {
@@ -116,11 +119,13 @@ func (b *batch) addTransaction(t *Transaction, oldValues []*storedValue) error {
 	if err != nil {
 		return err
 	}
+
 	for _, old := range oldValues {
 		if err := b.addContentRef(contents, ContentOf(old.data), old.data, +1); err != nil {
 			return err
 		}
 	}
+
 	value := t.encode()
 	if old := history.Get(indexKey(t.Index)); old != nil {
 		// The history already has a transaction at t.Index, which came from a restored backup. Replace it. Indexes can
@@ -129,6 +134,7 @@ func (b *batch) addTransaction(t *Transaction, oldValues []*storedValue) error {
 			return err
 		}
 	}
+
 	if err := history.Put(indexKey(t.Index), value); err != nil {
 		return err
 	}
@@ -154,11 +160,13 @@ func (b *batch) trimHistory(history, contents *bolt.Bucket, now time.Time) error
 	}
 }
 
+// deleteTransaction deletes a stored transaction, and releases the old resource data that it refers to.
 func (b *batch) deleteTransaction(history, contents *bolt.Bucket, key, value []byte) error {
 	t, err := decodeTransaction(key, value)
 	if err != nil {
 		return err
 	}
+
 	for _, r := range t.Changes {
 		if !r.Before.Exists() || t.Large {
 			continue
@@ -167,6 +175,7 @@ func (b *batch) deleteTransaction(history, contents *bolt.Bucket, key, value []b
 			return err
 		}
 	}
+
 	b.meta.history--
 	b.meta.historyBytes -= uint64(len(value))
 	return history.Delete(key)
@@ -184,6 +193,7 @@ func (b *batch) addContentRef(contents *bolt.Bucket, content Content, data []byt
 	} else {
 		b.meta.historyBytes += uint64(len(data))
 	}
+
 	refCount += uint64(delta)
 	if refCount == 0 {
 		b.meta.historyBytes -= uint64(len(data))
@@ -195,11 +205,13 @@ func (b *batch) addContentRef(contents *bolt.Bucket, content Content, data []byt
 	return contents.Put(content[:], appendChecksum(encoded))
 }
 
+// decodeContent decodes a value of bucketContents.
 func decodeContent(value []byte) (refCount uint64, data []byte, err error) {
 	body, err := cutChecksum(value)
 	if err != nil {
 		return 0, nil, fmt.Errorf("history: %w", err)
 	}
+
 	err = eachField(body, func(f field) (err error) {
 		switch f.number {
 		case 1:
@@ -232,6 +244,7 @@ func transactionTime(value []byte) time.Time {
 func (t *Transaction) encode() []byte {
 	b := appendVarint(nil, txTime, uint64(t.Time.UnixNano()))
 	b = appendString(b, txOrigin, t.Origin.encode())
+
 	var sub []byte
 	for _, r := range t.Changes {
 		sub = appendString(sub[:0], 1, r.Key.Kind)
@@ -246,6 +259,7 @@ func (t *Transaction) encode() []byte {
 		sub = appendVarint(sub, 6, r.Version)
 		b = appendString(b, txRevision, sub)
 	}
+
 	if t.Large {
 		b = appendVarint(b, txLarge, 1)
 	}
@@ -257,6 +271,7 @@ func decodeTransaction(key, value []byte) (*Transaction, error) {
 	if err != nil || len(key) != 8 {
 		return nil, fmt.Errorf("history: %w", errMalformed)
 	}
+
 	t := &Transaction{Index: binary.BigEndian.Uint64(key)}
 	err = eachField(body, func(f field) (err error) {
 		switch f.number {

@@ -19,8 +19,8 @@ type Origin struct {
 	Rollback bool
 	// Canary is set if the change starts, adjusts, promotes or aborts a canary.
 	Canary CanaryEvent
-	// Deployment is set if the change comes from files although Source is not "file", as when a command promotes their
-	// rehearsal. It needs [LevelDeployments].
+	// Deployment is set if the change comes from resource files although Source is not "file", as when a CLI command
+	// promotes a rehearsal of those files. It needs [LevelDeployments].
 	Deployment bool
 }
 
@@ -96,6 +96,7 @@ func (o *Origin) encode() []byte {
 	return b
 }
 
+// truncateOrigin cuts name to maxOrigin bytes, and drops invalid UTF-8, such as a character that was cut in two.
 func truncateOrigin(name string) string {
 	return strings.ToValidUTF8(name[:min(len(name), maxOrigin)], "")
 }

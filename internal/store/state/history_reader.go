@@ -20,13 +20,16 @@ func (r *Reader) History(before uint64) iter.Seq2[*Transaction, error] {
 		if bucket == nil {
 			return
 		}
+
 		cursor := bucket.Cursor()
+		// Start at the last key, or just before the first key that is at least before.
 		first := cursor.Last
 		if before > 0 {
 			if next, _ := cursor.Seek(indexKey(before)); next != nil {
 				first = cursor.Prev
 			}
 		}
+
 		for k, v := first(); k != nil; k, v = cursor.Prev() {
 			t, err := decodeTransaction(k, v)
 			if !yield(t, err) || err != nil {
@@ -59,10 +62,12 @@ func (r *Reader) Content(key resource.Key, content Content) (Record, bool, error
 			return Record{Key: key, Data: bytes.Clone(data)}, err == nil, err
 		}
 	}
+
 	current, found, err := r.Get(key)
 	return Record{Key: key, Data: current.Data}, found && ContentOf(current.Data) == content, err
 }
 
+// verifyHistory checks the checksums of all transactions and their contents.
 func verifyHistory(tx *bolt.Tx) error {
 	for _, name := range [...][]byte{bucketHistory, bucketContents} {
 		bucket := tx.Bucket(name)
@@ -96,6 +101,7 @@ func (m *meta) countHistory(tx *bolt.Tx) error {
 			return err
 		}
 	}
+
 	if bucket := tx.Bucket(bucketContents); bucket != nil {
 		return bucket.ForEach(func(_, value []byte) error {
 			_, data, err := decodeContent(value)

@@ -58,6 +58,7 @@ type getter interface {
 // missed; see [Subscription.Next]. The view ends at exactly the same log index as the changes. A separate call of
 // [DB.View] could see changes that s has not received yet.
 func (db *DB) ViewChanges(s *Subscription, fn func(r *Reader, changes []Change, resync bool) error) error {
+	// Holding applyMu keeps the state unchanged between opening the view and polling s.
 	db.applyMu.Lock()
 	h, err := db.acquire()
 	if err != nil {
@@ -65,12 +66,14 @@ func (db *DB) ViewChanges(s *Subscription, fn func(r *Reader, changes []Change, 
 		return err
 	}
 	defer db.release(h)
+
 	tx, err := h.bolt.Begin(false)
 	if err != nil {
 		db.applyMu.Unlock()
 		return err
 	}
 	defer tx.Rollback() //nolint:errcheck // it fails only if the transaction has ended
+
 	changes, resync, err := s.Poll()
 	db.applyMu.Unlock()
 	if err != nil {
@@ -97,10 +100,12 @@ func (r *Reader) Get(key resource.Key) (Record, bool, error) {
 	if bucket == nil {
 		return Record{}, false, nil
 	}
+
 	value := bucket.Get(itemKey(key))
 	if value == nil {
 		return Record{}, false, nil
 	}
+
 	s, err := decodeStored(value, false)
 	if err != nil {
 		return Record{}, false, damagedError(key, err)
@@ -151,7 +156,7 @@ func (r *Reader) Page(ctx context.Context, kind, namespace, prefix string, offse
 // After is like Page, but starts after name, which need not exist. Paging this way misses nothing when other
 // resources are added or deleted between pages.
 func (r *Reader) After(ctx context.Context, kind, namespace, prefix, name string) iter.Seq2[Record, error] {
-	return r.list(ctx, kind, joinKey(namespace, prefix), append(joinKey(namespace, name), 0), 0, nil)
+	return r.list(ctx, kind, joinKey(namespace, prefix), append(joinKey(namespace, name), 0), 0, nil) // the appended zero gives the first key after name
 }
 
 // keysPerContextCheck is how many keys are skipped between context checks.
@@ -164,6 +169,7 @@ func (r *Reader) Count(kind, namespace, prefix string) int {
 	if bucket == nil {
 		return 0
 	}
+
 	n := 0
 	keyPrefix := joinKey(namespace, prefix)
 	cursor := bucket.Cursor()
@@ -183,11 +189,13 @@ func (r *Reader) list(
 		if bucket == nil {
 			return
 		}
+
 		expired, err := expiredBy(r.tx, r.now, 1)
 		if err != nil {
 			yield(Record{}, err)
 			return
 		}
+
 		cursor := bucket.Cursor()
 		skip := offset
 		for k, v := cursor.Seek(startKey); k != nil && bytes.HasPrefix(k, prefix); k, v = cursor.Next() {
@@ -204,6 +212,7 @@ func (r *Reader) list(
 					continue
 				}
 			}
+
 			key, ok := splitItemKey(kind, k)
 			if !ok {
 				yield(Record{}, damagedError(resource.Key{Kind: kind}, errMalformed))
@@ -214,6 +223,7 @@ func (r *Reader) list(
 				yield(Record{}, damagedError(key, err))
 				return
 			}
+
 			if s.expired(r.now) {
 				continue
 			}
@@ -238,6 +248,7 @@ func (r *Reader) Level(ctx context.Context, kind, namespace, prefix string) iter
 		if bucket == nil {
 			return
 		}
+
 		keyPrefix := joinKey(namespace, prefix)
 		cursor := bucket.Cursor()
 		for k, _ := cursor.Seek(keyPrefix); k != nil && bytes.HasPrefix(k, keyPrefix); {
@@ -245,11 +256,13 @@ func (r *Reader) Level(ctx context.Context, kind, namespace, prefix string) iter
 				yield("", context.Cause(ctx))
 				return
 			}
+
 			key, ok := splitItemKey(kind, k)
 			if !ok {
 				yield("", damagedError(resource.Key{Kind: kind}, errMalformed))
 				return
 			}
+
 			slash := bytes.IndexByte(k[len(keyPrefix):], '/')
 			if slash < 0 {
 				if !yield(key.Name, nil) {
@@ -258,10 +271,12 @@ func (r *Reader) Level(ctx context.Context, kind, namespace, prefix string) iter
 				k, _ = cursor.Next()
 				continue
 			}
+
 			end := len(keyPrefix) + slash
 			if !yield(prefix+string(k[len(keyPrefix):end]), nil) {
 				return
 			}
+			// Skip the subdirectory's contents: '/'+1 sorts after all of them.
 			k, _ = cursor.Seek(append(bytes.Clone(k[:end]), '/'+1))
 		}
 	}

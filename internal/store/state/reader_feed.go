@@ -33,6 +33,7 @@ func (f *feed) publish(changes []Change) {
 	if len(changes) == 0 {
 		return
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, c := range changes {
@@ -84,11 +85,14 @@ func (db *DB) Subscribe(from uint64) *Subscription {
 	f := &db.feed
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	s := &Subscription{feed: f, position: f.next, generation: f.generation}
 	if from < f.floor {
 		s.resync = true
 		return s
 	}
+
+	// Move back to the oldest buffered change that is newer than from.
 	kept := min(f.next, feedSize)
 	for s.position > f.next-kept {
 		c := f.ring[(s.position-1)%feedSize]
@@ -126,7 +130,7 @@ func (s *Subscription) Poll() (changes []Change, resync bool, err error) {
 	return changes, resync, err
 }
 
-// take returns the pending changes. If there are none and waits is set, it returns a channel that is closed when more
+// take returns the pending changes. If there are none and wait is true, it returns a channel that is closed when more
 // arrive.
 func (s *Subscription) take(wait bool) (changes []Change, resync bool, wake <-chan struct{}, err error) {
 	f := s.feed
@@ -141,12 +145,14 @@ func (s *Subscription) take(wait bool) (changes []Change, resync bool, wake <-ch
 		s.position = f.next
 		return nil, true, nil, nil
 	}
+
 	for ; s.position < f.next; s.position++ {
 		changes = append(changes, f.ring[s.position%feedSize])
 	}
 	if changes != nil || !wait {
 		return changes, false, nil, nil
 	}
+
 	if f.wake == nil {
 		f.wake = make(chan struct{})
 	}

@@ -20,6 +20,7 @@ func StoredNames(dir, kind string) (names []string, err error) {
 	if report.Size == 0 {
 		return nil, nil
 	}
+
 	opts := boltOptions()
 	opts.ReadOnly = true
 	opts.InitialMmapSize = 0
@@ -27,6 +28,7 @@ func StoredNames(dir, kind string) (names []string, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
+
 	err = b.View(func(tx *bolt.Tx) error {
 		resources := tx.Bucket(bucketResources)
 		if resources == nil {
@@ -45,6 +47,7 @@ func StoredNames(dir, kind string) (names []string, err error) {
 			return nil
 		})
 	})
+
 	if closeErr := b.Close(); err == nil {
 		err = closeErr
 	}

@@ -42,6 +42,7 @@ func (e rewindEntry) size() int {
 func (db *DB) AllowRewind(until time.Time) {
 	db.applyMu.Lock()
 	defer db.applyMu.Unlock()
+
 	l := &db.rewind
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,6 +78,7 @@ func (l *rewindLog) recordOldValues(index uint64, p *plan) {
 		l.size = 0
 		return
 	}
+
 	for _, e := range p.order {
 		if (e.key.Kind != "document" && e.key.Kind != "collection") || !e.changed() {
 			continue
@@ -88,6 +90,7 @@ func (l *rewindLog) recordOldValues(index uint64, p *plan) {
 		l.entries = append(l.entries, entry)
 		l.size += entry.size()
 	}
+
 	for l.size > maxRewindBytes {
 		l.floor = l.entries[0].index
 		l.size -= l.entries[0].size()
@@ -107,6 +110,7 @@ func (db *DB) Rewind(index uint64, selected func(resource.Key) bool) (map[resour
 	if l.until.IsZero() || index < l.floor {
 		return nil, false
 	}
+
 	values := map[resource.Key]*Record{}
 	for _, e := range slices.Backward(l.entries) {
 		if e.index <= index {

@@ -58,9 +58,11 @@ func (db *DB) Wait(ctx context.Context, index uint64) error {
 		w.mu.Unlock()
 		return nil
 	}
+
 	one := &waiter{index: index, ready: make(chan struct{})}
 	w.waiting = append(w.waiting, one)
 	w.mu.Unlock()
+
 	select {
 	case <-one.ready:
 		w.mu.Lock()
@@ -78,8 +80,8 @@ func (db *DB) Wait(ctx context.Context, index uint64) error {
 }
 
 // minJumpedVersion lets WaitVersion tell a log index from a resource version that has jumped ahead after a restore or a
-// recovery ([Command.Anew]). Log indexes never reach minJumpedVersion. Versions after a jump always exceed it, because
-// they start at the Unix time in microseconds.
+// recovery ([Command.Anew]). Log indexes never reach it. Versions after a jump always exceed it, because they start at
+// the Unix time in microseconds.
 const minJumpedVersion = 1 << 48
 
 // WaitVersion is like [DB.Wait], but also accepts a version that [DB.VersionOf] returned on any node. It works even if

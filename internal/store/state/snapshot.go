@@ -35,6 +35,7 @@ const (
 	maxRecord = MaxCommandSize + 1<<20
 )
 
+// section says what kind of data a record of a snapshot holds.
 type section uint64
 
 const (
@@ -82,16 +83,19 @@ func (db *DB) BeginSnapshot() (*Snapshot, error) {
 	return db.beginSnapshot()
 }
 
+// beginSnapshot is like [DB.BeginSnapshot], but also works if the node has stopped applying entries.
 func (db *DB) beginSnapshot() (*Snapshot, error) {
 	h, err := db.acquire()
 	if err != nil {
 		return nil, err
 	}
+
 	tx, err := h.bolt.Begin(false)
 	if err != nil {
 		db.release(h)
 		return nil, fmt.Errorf("snapshot: %w", err)
 	}
+
 	s := &Snapshot{db: db, handle: h, tx: tx}
 	if s.meta, err = readMeta(tx); err != nil {
 		s.Release()
@@ -151,6 +155,7 @@ func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter
 	if _, err := w.Write(header); err != nil {
 		return err
 	}
+
 	enc, err := zstd.NewWriter(
 		w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20),
 	)
@@ -158,6 +163,7 @@ func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter
 		return err
 	}
 	defer enc.Close() // closing twice is harmless, and the Close below reports errors
+
 	body := bufio.NewWriterSize(enc, 64<<10)
 	out := &recordWriter{w: body, sum: sum}
 	if err := sections(out); err != nil {
@@ -166,6 +172,7 @@ func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter
 	if err := out.finish(); err != nil {
 		return err
 	}
+
 	if err := body.Flush(); err != nil {
 		return err
 	}
@@ -193,6 +200,7 @@ func (s *Snapshot) writeHistory(out *recordWriter) error {
 	return s.writeBucket(out, sectionContent, bucketContents)
 }
 
+// writeBucket writes each entry of the named bucket, if it exists, as a record of the section sec.
 func (s *Snapshot) writeBucket(out *recordWriter, sec section, name []byte) error {
 	bucket := s.tx.Bucket(name)
 	if bucket == nil {
@@ -240,6 +248,7 @@ func (w *recordWriter) writeRecord(s section, key, value []byte) error {
 	return w.write(msg)
 }
 
+// finish writes the end marker, the number of records and the checksum.
 func (w *recordWriter) finish() error {
 	if err := w.write([]byte{0}); err != nil {
 		return err

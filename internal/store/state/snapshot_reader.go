@@ -45,6 +45,7 @@ func readHeader(r byteReader, sum hash.Hash) (m meta, magic string, err error) {
 	if _, err := io.ReadFull(r, start); err != nil {
 		return m, "", truncationError(err)
 	}
+
 	magic = string(start[:len(snapshotMagic)])
 	if magic != snapshotMagic && magic != backupMagic {
 		return m, "", errors.New("it is neither a snapshot nor a backup")
@@ -53,6 +54,7 @@ func readHeader(r byteReader, sum hash.Hash) (m meta, magic string, err error) {
 		return m, "", unknownf("it has the unknown version %d", v)
 	}
 	sum.Write(start)
+
 	msg, err := readMessage(r, sum, maxHeader)
 	if err != nil {
 		return m, "", err
@@ -77,6 +79,7 @@ func readSnapshot(r io.Reader, magic string, add func(s section, key, value []by
 	if found != magic {
 		return m, fmt.Errorf("it is a %s and not a %s", magicName(found), magicName(magic))
 	}
+
 	dec, err := zstd.NewReader(
 		in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(8<<20), zstd.WithDecoderLowmem(true),
 	)
@@ -84,6 +87,7 @@ func readSnapshot(r io.Reader, magic string, add func(s section, key, value []by
 		return m, err
 	}
 	defer dec.Close()
+
 	body := bufio.NewReaderSize(dec, 64<<10)
 	var count uint64
 	var lastSection section
@@ -101,12 +105,14 @@ func readSnapshot(r io.Reader, magic string, add func(s section, key, value []by
 		if err != nil {
 			return m, err
 		}
+
 		if s == sectionUsage && magic != backupMagic {
 			return m, errMalformed
 		}
 		if s < lastSection || (s == lastSection && bytes.Compare(key, lastKey) <= 0) {
 			return m, errors.New("its records are out of order")
 		}
+
 		lastSection = s
 		lastKey = append(lastKey[:0], key...)
 		if err := add(s, key, value); err != nil {
@@ -123,11 +129,13 @@ func magicName(magic string) string {
 	return "snapshot"
 }
 
+// readTrailer checks the number of records and the checksum that end a snapshot, and that nothing follows them.
 func readTrailer(body io.Reader, sum hash.Hash, count uint64) error {
 	trailer := make([]byte, 8+sha256.Size)
 	if _, err := io.ReadFull(body, trailer); err != nil {
 		return truncationError(err)
 	}
+
 	sum.Write(trailer[:8])
 	switch {
 	case binary.BigEndian.Uint64(trailer) != count:
@@ -135,6 +143,7 @@ func readTrailer(body io.Reader, sum hash.Hash, count uint64) error {
 	case !bytes.Equal(sum.Sum(nil), trailer[8:]):
 		return errors.New("its checksum does not match: the bytes are damaged")
 	}
+
 	if n, err := io.CopyN(io.Discard, body, 1); n != 0 || !errors.Is(err, io.EOF) {
 		return errors.New("it has trailing data")
 	}
@@ -170,6 +179,7 @@ func decodeResource(recordKey, value []byte) (resource.Key, *storedValue, error)
 	if !ok || !ok2 || checkKey(key) != nil {
 		return key, nil, errMalformed
 	}
+
 	s, err := decodeStored(value, true)
 	if err == nil {
 		err = change{typ: putResource, key: key, refs: s.refs, claims: s.claims}.check()
@@ -189,6 +199,7 @@ func readMessage(r byteReader, sum hash.Hash, limit uint64) ([]byte, error) {
 	if size > limit {
 		return nil, fmt.Errorf("it has a record of %d bytes", size)
 	}
+
 	sum.Write(binary.AppendUvarint(nil, size))
 	var buf bytes.Buffer
 	if n, err := io.CopyN(&buf, r, int64(size)); err != nil || n != int64(size) {
@@ -198,6 +209,7 @@ func readMessage(r byteReader, sum hash.Hash, limit uint64) ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
+// truncationError replaces an EOF error with a message for users. It returns other errors unchanged.
 func truncationError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("it is damaged or truncated")

@@ -21,10 +21,12 @@ func (db *DB) Restore(r io.Reader) error {
 	if db.isClosed() {
 		return ErrClosed
 	}
+
 	b, m, err := db.buildFromSnapshot(r)
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
+
 	db.mu.Lock()
 	db.halted = nil
 	db.mu.Unlock()
@@ -36,15 +38,17 @@ func (db *DB) Restore(r io.Reader) error {
 }
 
 // swap makes b the current database, with metadata m. b's file must already have been renamed to state.db, and the
-// caller must hold db.applying. Readers of the old file are not interrupted.
+// caller must hold db.applyMu. Readers of the old file are not interrupted.
 func (db *DB) swap(b *bolt.DB, m meta) {
 	old := db.handle
 	db.hashes.reset(m) // must come first, so that [DB.HashAt] has the hash once the new index is visible
 	db.rewind.reset(m.index)
+
 	db.mu.Lock()
 	db.handle = &handle{bolt: b, drained: make(chan struct{})}
 	db.meta = m
 	db.mu.Unlock()
+
 	db.retire(old)
 	db.feed.reset(m.index)
 	db.waiters.reached(m.index)
@@ -55,10 +59,12 @@ func (db *DB) buildFromSnapshot(r io.Reader) (*bolt.DB, meta, error) {
 	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, meta{}, err
 	}
+
 	b, err := bolt.Open(db.newPath(), 0o600, boltOptions())
 	if err != nil {
 		return nil, meta{}, err
 	}
+
 	m, err := load(b, r)
 	if err == nil {
 		err = b.Sync()
@@ -79,21 +85,25 @@ func load(b *bolt.DB, r io.Reader) (m meta, err error) {
 		return m, err
 	}
 	defer l.rollback()
+
 	if m, err = readSnapshot(r, snapshotMagic, l.add); err != nil {
 		return m, err
 	}
+
 	if err := l.begin(); err != nil {
 		return m, err
 	}
 	if m.idCount != l.ids {
 		return m, fmt.Errorf("it has %d command ids instead of %d", l.ids, m.idCount)
 	}
+
 	if m.chunkBytes, err = countChunks(l.tx); err != nil {
 		return m, err
 	}
 	if err := m.countHistory(l.tx); err != nil {
 		return m, err
 	}
+
 	if err := m.write(l.tx); err != nil {
 		return m, err
 	}
@@ -146,6 +156,7 @@ func (l *loader) add(s section, key, value []byte) error {
 	return nil
 }
 
+// put validates a record and stores it, along with the index entries that snapshots omit.
 func (l *loader) put(s section, key, value []byte) error {
 	switch s {
 	case sectionResource:
@@ -179,11 +190,13 @@ func (l *loader) put(s section, key, value []byte) error {
 	}
 }
 
+// putResource stores a resource and indexes it. It fails if another resource holds one of its claims.
 func (l *loader) putResource(recordKey, value []byte) error {
 	key, stored, err := decodeResource(recordKey, value)
 	if err != nil {
 		return err
 	}
+
 	bucket, err := l.tx.Bucket(bucketResources).CreateBucketIfNotExists([]byte(key.Kind))
 	if err != nil {
 		return err
@@ -192,6 +205,7 @@ func (l *loader) putResource(recordKey, value []byte) error {
 	if err := bucket.Put(itemKey(key), value); err != nil {
 		return err
 	}
+
 	for _, c := range stored.claims {
 		if owner := l.tx.Bucket(bucketClaims).Get(claimKey(key, c.Token)); owner != nil && string(owner) != key.Name {
 			return &contentError{fmt.Errorf("%s and %s have conflicting claims", key, owner)}
