@@ -48,7 +48,7 @@ func (s backupSource) Backup(ctx context.Context, w io.Writer) error {
 
 type backupMetrics struct{ last, interval, size, failures *prometheus.Desc }
 
-func newBackupMetrics(d *descs) backupMetrics {
+func newBackupMetrics(d *descList) backupMetrics {
 	return backupMetrics{
 		last: d.add(
 			"backup_last_success_timestamp_seconds",

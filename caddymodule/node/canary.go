@@ -179,7 +179,7 @@ type canaryMetrics struct {
 	ended                     *prometheus.CounterVec
 }
 
-func newCanaryMetrics(d *descs) canaryMetrics {
+func newCanaryMetrics(d *descList) canaryMetrics {
 	return canaryMetrics{
 		share: d.add(
 			"canary_share",

@@ -76,9 +76,9 @@ func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)
 }
 
 // limitCluster connects the limiter to those of the other nodes.
-type limitCluster struct{ others }
+type limitCluster struct{ messenger }
 
-func (n *Node) limitCluster() limitCluster { return limitCluster{others{n.Store, limitsSubject}} }
+func (n *Node) limitCluster() limitCluster { return limitCluster{messenger{n.Store, limitsSubject}} }
 
 // Level returns the feature level that all nodes support.
 func (c limitCluster) Level() int {
@@ -97,7 +97,7 @@ type limitPeers struct {
 
 // Tell sends counts to another node. It records an event when sending to that node starts or stops failing.
 func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
-	err := p.others.Tell(ctx, to, message)
+	err := p.messenger.Tell(ctx, to, message)
 	left := err != nil && !slices.Contains(p.Others(), to)
 	if left || errors.Is(ctx.Err(), context.Canceled) { // one of the two nodes is leaving
 		return err

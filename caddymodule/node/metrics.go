@@ -18,32 +18,32 @@ import (
 //
 // Label values are resource names or come from fixed sets, never from client input.
 type metrics struct {
-	node     *Node
-	registry *prometheus.Registry // holds only these metrics
-	descs    descs                // all descriptors in the fields below, including those in store
-	store    storeMetrics
-	canaries canaryMetrics
-	backups  backupMetrics
-	failures *prometheus.CounterVec // counts script failures
+	node           *Node
+	registry       *prometheus.Registry // holds only these metrics
+	descs          descList             // all descriptors in the fields below, including those in store
+	store          storeMetrics
+	canaries       canaryMetrics
+	backups        backupMetrics
+	scriptFailures *prometheus.CounterVec // counts script failures
 
-	requests, request          *prometheus.Desc
-	policy                     *prometheus.Desc
-	counters                   map[string]*prometheus.Desc // declared by policies
-	upstream, upstreamFailures *prometheus.Desc
-	healthy, addressFailures   *prometheus.Desc
-	inFlight, upstreamInFlight *prometheus.Desc
-	hook, hookFailures         *prometheus.Desc
-	vms, idle                  *prometheus.Desc
-	table, build, built        *prometheus.Desc
-	selfCheck                  *prometheus.Desc
-	limits, evictions          *prometheus.Desc
-	usageSaved                 *prometheus.Desc
+	requests, requestDuration                  *prometheus.Desc
+	policyResponses                            *prometheus.Desc
+	policyCounters                             map[string]*prometheus.Desc // declared by policies
+	upstreamDuration, upstreamFailures         *prometheus.Desc
+	upstreamHealthy, addressFailures           *prometheus.Desc
+	inFlight, upstreamInFlight                 *prometheus.Desc
+	hookDuration, hookFailures                 *prometheus.Desc
+	vms, idleVMs                               *prometheus.Desc
+	tableIndex, buildDuration, buildSuccessful *prometheus.Desc
+	selfCheck                                  *prometheus.Desc
+	limitCounters, limitEvictions              *prometheus.Desc
+	usageSaved                                 *prometheus.Desc
 }
 
-// descs describes the metrics whose values are read at scrape time.
-type descs []*prometheus.Desc
+// descList describes the metrics whose values are read at scrape time.
+type descList []*prometheus.Desc
 
-func (d *descs) add(name, help string, labels ...string) *prometheus.Desc {
+func (d *descList) add(name, help string, labels ...string) *prometheus.Desc {
 	desc := prometheus.NewDesc("dgate_"+name, help, labels, nil)
 	*d = append(*d, desc)
 	return desc
@@ -52,7 +52,7 @@ func (d *descs) add(name, help string, labels ...string) *prometheus.Desc {
 func newMetrics(n *Node) *metrics {
 	m := &metrics{
 		node: n, registry: prometheus.NewPedanticRegistry(),
-		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
+		scriptFailures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "dgate",
 			Subsystem: "script",
 			Name:      "failures_total",
@@ -64,18 +64,18 @@ func newMetrics(n *Node) *metrics {
 		"requests_total", "Requests handled, by route. The route is empty for unmatched requests.", "namespace",
 		"route", "code",
 	)
-	m.request = d.add(
+	m.requestDuration = d.add(
 		"request_duration_seconds", "Request duration, until the end of the response.", "namespace", "route",
 	)
-	m.policy = d.add(
+	m.policyResponses = d.add(
 		"policy_answers_total", "Responses sent by a policy, such as rejections.", "namespace", "route", "policy",
 		"code",
 	)
-	m.counters = map[string]*prometheus.Desc{}
+	m.policyCounters = map[string]*prometheus.Desc{}
 	for _, c := range policyinfo.Counters() {
-		m.counters[c.Name] = d.add(c.Name, c.Help, "namespace", "route", c.Label)
+		m.policyCounters[c.Name] = d.add(c.Name, c.Help, "namespace", "route", c.Label)
 	}
-	m.upstream = d.add(
+	m.upstreamDuration = d.add(
 		"upstream_duration_seconds", "Duration of upstream attempts, until the response headers or an error.",
 		"namespace", "service",
 	)
@@ -85,29 +85,29 @@ func newMetrics(n *Node) *metrics {
 	m.inFlight = d.add(
 		"requests_in_flight", "Requests that have not ended, including open WebSockets.", "namespace", "route",
 	)
-	upstream := []string{"namespace", "service", "url", "address"}
-	m.healthy = d.add(
+	upstreamLabels := []string{"namespace", "service", "url", "address"}
+	m.upstreamHealthy = d.add(
 		"upstream_healthy",
 		"1 if the upstream gets requests, 0 if it is skipped or fails its health checks.",
-		upstream...,
+		upstreamLabels...,
 	)
 	m.upstreamInFlight = d.add(
-		"upstream_requests_in_flight", "Requests to the upstream that have not ended.", upstream...,
+		"upstream_requests_in_flight", "Requests to the upstream that have not ended.", upstreamLabels...,
 	)
 	m.addressFailures = d.add(
 		"upstream_address_failures_total",
 		"Attempts at the upstream that failed, or got a status of retryOn.",
-		upstream...,
+		upstreamLabels...,
 	)
-	m.hook = d.add(
+	m.hookDuration = d.add(
 		"hook_duration_seconds", "Hook duration, including time spent waiting.", "namespace", "module", "hook",
 	)
 	m.hookFailures = d.add("hook_failures_total", "Hooks that failed.", "namespace", "module", "hook")
 	m.vms = d.add("script_vms", "Number of JavaScript VMs.")
-	m.idle = d.add("script_vms_idle", "Number of idle JavaScript VMs.")
-	m.table = d.add("table_index", "Index of the last change applied to the routing table.")
-	m.build = d.add("table_build_duration_seconds", "Time taken to compile resource changes.")
-	m.built = d.add(
+	m.idleVMs = d.add("script_vms_idle", "Number of idle JavaScript VMs.")
+	m.tableIndex = d.add("table_index", "Index of the last change applied to the routing table.")
+	m.buildDuration = d.add("table_build_duration_seconds", "Time taken to compile resource changes.")
+	m.buildSuccessful = d.add(
 		"table_last_build_successful",
 		"1 if routing reflects all stored resources, 0 if some failed to compile and their previous version is in use.",
 	)
@@ -116,8 +116,8 @@ func newMetrics(n *Node) *metrics {
 		"1 if this part of the node's self-check passes: secrets, modules, policies, routes or leader.",
 		"check",
 	)
-	m.limits = d.add("rate_limit_counters", "Number of rate limit counters in memory.", "pool")
-	m.evictions = d.add(
+	m.limitCounters = d.add("rate_limit_counters", "Number of rate limit counters in memory.", "pool")
+	m.limitEvictions = d.add(
 		"rate_limit_evictions_total", "Rate limit counters that lost their counts because their pool was full.", "pool",
 	)
 	m.usageSaved = d.add(
@@ -133,9 +133,9 @@ func newMetrics(n *Node) *metrics {
 // Metrics returns a gatherer with only this node's metrics.
 func (n *Node) Metrics() prometheus.Gatherer { return n.metrics.registry }
 
-// failed counts a failure of a script.
-func (m *metrics) failed(hook string, kind js.Kind) {
-	m.failures.WithLabelValues(kind.String(), hook).Inc()
+// countScriptFailure counts a failure of a script.
+func (m *metrics) countScriptFailure(hook string, kind js.Kind) {
+	m.scriptFailures.WithLabelValues(kind.String(), hook).Inc()
 }
 
 // Describe implements [prometheus.Collector].
@@ -143,7 +143,7 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range m.descs {
 		out <- d
 	}
-	m.failures.Describe(out)
+	m.scriptFailures.Describe(out)
 	m.store.describe(out)
 	m.canaries.ended.Describe(out)
 	m.node.Certs.Describe(out)
@@ -158,48 +158,48 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 			out <- counter(m.requests, count, name.Namespace, name.Route, strconv.Itoa(response.Status))
 		}
 		for response, count := range s.PolicyResponses() {
-			out <- counter(m.policy, count, name.Namespace, name.Route, response.Policy, strconv.Itoa(response.Status))
+			out <- counter(m.policyResponses, count, name.Namespace, name.Route, response.Policy, strconv.Itoa(response.Status))
 		}
-		used := collectDurations(out, m.request, &s.Took, name.Namespace, name.Route)
+		used := collectDurations(out, m.requestDuration, &s.Took, name.Namespace, name.Route)
 		if running := s.InFlight.Load(); name.Route != "" && (used || running > 0) {
 			out <- gauge(m.inFlight, float64(running), name.Namespace, name.Route)
 		}
 		for series, count := range s.Counters() {
-			if desc := m.counters[series.Counter]; desc != nil {
+			if desc := m.policyCounters[series.Counter]; desc != nil {
 				out <- counter(desc, count, name.Namespace, name.Route, series.Label)
 			}
 		}
 	}
 	for name, s := range g.Services() {
-		if collectDurations(out, m.upstream, &s.Took, name.Namespace, name.Service) {
+		if collectDurations(out, m.upstreamDuration, &s.Took, name.Namespace, name.Service) {
 			out <- counter(m.upstreamFailures, s.Failures.Load(), name.Namespace, name.Service)
 		}
 	}
 	for name, up := range g.Upstreams() {
 		labels := []string{name.Namespace, name.Service, up.Label, up.Address}
-		out <- gauge(m.healthy, boolToFloat(up.Healthy), labels...)
+		out <- gauge(m.upstreamHealthy, boolToFloat(up.Healthy), labels...)
 		out <- gauge(m.upstreamInFlight, float64(up.Requests), labels...)
 		out <- counter(m.addressFailures, up.Failures, labels...)
 	}
 	for name, s := range g.Scripts.Hooks() {
-		if collectDurations(out, m.hook, &s.Took, name.Namespace, name.Module, name.Hook) {
+		if collectDurations(out, m.hookDuration, &s.Took, name.Namespace, name.Module, name.Hook) {
 			out <- counter(m.hookFailures, s.Failures.Load(), name.Namespace, name.Module, name.Hook)
 		}
 	}
 	total := g.Scripts.Engine.VMs()
 	idle := g.Scripts.Engine.Idle()
 	out <- gauge(m.vms, float64(total))
-	out <- gauge(m.idle, float64(idle))
-	m.failures.Collect(out)
+	out <- gauge(m.idleVMs, float64(idle))
+	m.scriptFailures.Collect(out)
 	for _, s := range m.node.Limiter.Stats() {
-		out <- gauge(m.limits, float64(s.Counters), s.Pool.String())
-		out <- counter(m.evictions, s.Evictions, s.Pool.String())
+		out <- gauge(m.limitCounters, float64(s.Counters), s.Pool.String())
+		out <- counter(m.limitEvictions, s.Evictions, s.Pool.String())
 	}
 	if m.node.Open() {
 		index, problem := g.Progress()
-		out <- gauge(m.table, float64(index))
-		collectDurations(out, m.build, g.Builds())
-		out <- gauge(m.built, boolToFloat(problem == nil))
+		out <- gauge(m.tableIndex, float64(index))
+		collectDurations(out, m.buildDuration, g.Builds())
+		out <- gauge(m.buildSuccessful, boolToFloat(problem == nil))
 		failed := m.node.SelfCheck().Checks()
 		for _, check := range adminapi.Checks {
 			out <- gauge(m.selfCheck, boolToFloat(!slices.Contains(failed, check)), check)
@@ -247,21 +247,21 @@ var _ prometheus.Collector = (*metrics)(nil)
 
 // clusterMetrics reports a node's local view of its cluster, without contacting other nodes.
 type clusterMetrics struct {
-	leads, led, term, members, tolerance, member *prometheus.Desc
+	isLeader, hasLeader, term, members, tolerance, isMember *prometheus.Desc
 }
 
-func newClusterMetrics(d *descs) clusterMetrics {
+func newClusterMetrics(d *descList) clusterMetrics {
 	return clusterMetrics{
-		leads: d.add("cluster_is_leader", "1 if this node is the Raft leader, 0 otherwise."),
-		led:   d.add("cluster_has_leader", "1 if this node knows a leader, 0 if writes are unavailable."),
-		term:  d.add("cluster_term", "Current Raft term."),
+		isLeader:  d.add("cluster_is_leader", "1 if this node is the Raft leader, 0 otherwise."),
+		hasLeader: d.add("cluster_has_leader", "1 if this node knows a leader, 0 if writes are unavailable."),
+		term:      d.add("cluster_term", "Current Raft term."),
 		members: d.add(
 			"cluster_members",
 			"Number of cluster members, including this node, by role: voter, nonvoter or edge.",
 			"role",
 		),
 		tolerance: d.add("cluster_fault_tolerance", "Number of voters that can fail without losing quorum."),
-		member: d.add(
+		isMember: d.add(
 			"cluster_is_member",
 			"1 if this node is an active member, 0 if it is joining, removed, superseded or diverged.",
 		),
@@ -271,13 +271,13 @@ func newClusterMetrics(d *descs) clusterMetrics {
 func (m *clusterMetrics) collect(
 	out chan<- prometheus.Metric, s raftstorage.Status, roles map[raftstorage.MemberRole]int,
 ) {
-	out <- gauge(m.leads, boolToFloat(s.Leader != "" && s.Leader == s.ID))
-	out <- gauge(m.led, boolToFloat(s.Leader != ""))
+	out <- gauge(m.isLeader, boolToFloat(s.Leader != "" && s.Leader == s.ID))
+	out <- gauge(m.hasLeader, boolToFloat(s.Leader != ""))
 	out <- gauge(m.term, float64(s.Term))
 	for role, count := range roles {
 		out <- gauge(m.members, float64(count), string(role))
 	}
 	out <- gauge(m.tolerance, float64(s.FaultTolerance))
 	excluded := s.Removed || s.Superseded || s.Diverged != ""
-	out <- gauge(m.member, boolToFloat(s.Joining == "" && !excluded))
+	out <- gauge(m.isMember, boolToFloat(s.Joining == "" && !excluded))
 }

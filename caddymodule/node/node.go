@@ -66,9 +66,9 @@ type Node struct {
 	FirstLoad *FirstLoad
 
 	serving     atomic.Bool // whether the last CheckServing succeeded
-	probes      probes
+	probes      probeState
 	key         Key
-	process     string     // identifies this process in stored records
+	processID   string     // identifies this process in stored records
 	fetchMu     sync.Mutex // serializes calls to Fetch.Configure
 	metrics     *metrics
 	peerCounts  peerCounts
@@ -99,7 +99,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n := &Node{
 		Limiter:         limiter,
 		key:             key,
-		process:         rand.Text(),
+		processID:       rand.Text(),
 		Ready:           make(chan struct{}),
 		FirstLoad:       newFirstLoad(),
 		followDone:      make(chan struct{}),
@@ -128,18 +128,18 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Keys = keyring.New(n.measured(), n.kekSource())
 	n.Keys.Approve = n.approveRewrap
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbiddenAddresses.list()})
-	n.Data = moduledata.New(n.openedComplete, n.Keys)
-	n.Fetch.Services = n.service
-	n.Fetch.Declared = n.declares
+	n.Data = moduledata.New(n.openedAndCaughtUp, n.Keys)
+	n.Fetch.Services = n.lookUpService
+	n.Fetch.Declared = n.declaresHost
 	n.Fetch.OwnsPort = ownsPort
 	n.Fetch.TrustsProxy = trustsProxy
 	cache := storage.New()
 	recorder := traffic.NewRecorder()
 	n.Gateway = n.newGateway(
 		host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter, Events: &recorder.Events},
-		js.Options{Failed: n.metrics.failed},
+		js.Options{Failed: n.metrics.countScriptFailure},
 	)
-	n.Gateway.Attach(n.Data, tail.New(others{n.Store, tailSubject}), recorder)
+	n.Gateway.Attach(n.Data, tail.New(messenger{n.Store, tailSubject}), recorder)
 	n.Gateway.Cache = cache
 	n.Events().Logger = func() *zap.Logger { return n.settings.Load().Logger }
 	n.Gateway.Scripts.Events = n.Events()
@@ -147,7 +147,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Data.Traffic = n.Gateway.Traffic
 	n.Stats = &traffic.Reporter{
 		Recorder: n.Gateway.Traffic,
-		Cluster:  others{n.Store, statsSubject},
+		Cluster:  messenger{n.Store, statsSubject},
 		Node:     &alerts{node: n, scans: map[string]quotaScan{}},
 		InFlight: n.inFlight,
 	}
@@ -191,8 +191,8 @@ func (n *Node) Writer() *change.Writer {
 // measured returns the store, instrumented with metrics for writes.
 func (n *Node) measured() measuredStore { return measuredStore{n.Store, &n.metrics.store} }
 
-// service looks up a service for a script, opening the store if necessary.
-func (n *Node) service(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, err error) {
+// lookUpService looks up a service for a script, opening the store if necessary.
+func (n *Node) lookUpService(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, err error) {
 	if !n.Open() {
 		if _, err := n.Opened(ctx); err != nil {
 			return nil, nil, err

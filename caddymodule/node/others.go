@@ -16,28 +16,28 @@ const (
 	rewrapSubject    = "rewrap"
 )
 
-// others exchanges messages on one subject with the other nodes of the cluster.
-type others struct {
+// messenger exchanges messages on one subject with the other nodes of the cluster.
+type messenger struct {
 	store   *raftstorage.Node
 	subject string
 }
 
 // Self returns the ID of this node.
-func (o others) Self() string { return o.store.ID() }
+func (m messenger) Self() string { return m.store.ID() }
 
 // Others returns the IDs of the other nodes.
-func (o others) Others() []string { return o.store.Others() }
+func (m messenger) Others() []string { return m.store.Others() }
 
 // Tell sends a message to another node.
-func (o others) Tell(ctx context.Context, to string, message []byte) error {
-	return o.store.Tell(ctx, to, o.subject, message)
+func (m messenger) Tell(ctx context.Context, to string, message []byte) error {
+	return m.store.Tell(ctx, to, m.subject, message)
 }
 
 // NameOf returns the name of a node.
-func (o others) NameOf(id string) string { return o.store.NameOf(id) }
+func (m messenger) NameOf(id string) string { return m.store.NameOf(id) }
 
 // Ask sends a request to another node and returns its response.
-func (o others) Ask(ctx context.Context, id string, request []byte) (response []byte, err error) {
-	err = o.store.Ask(ctx, id, o.subject, request, &response)
+func (m messenger) Ask(ctx context.Context, id string, request []byte) (response []byte, err error) {
+	err = m.store.Ask(ctx, id, m.subject, request, &response)
 	return response, err
 }

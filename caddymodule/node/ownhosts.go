@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// declares reports whether a domain, or a site of the request's server, names a canonical host without a wildcard.
-func (n *Node) declares(ctx context.Context, host string) bool {
+// declaresHost reports whether a domain, or a site of the request's server, names a canonical host without a wildcard.
+func (n *Node) declaresHost(ctx context.Context, host string) bool {
 	if server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server); server != nil && hasSite(server, host) {
 		return true
 	}

@@ -51,23 +51,23 @@ func Acquire(key Key) (*Node, error) {
 }
 
 // RunningKey returns the key of the node with an open store, or the argument if there is none.
-func RunningKey(otherwise Key) Key {
+func RunningKey(fallback Key) Key {
 	nodes.Range(func(k, v any) bool {
 		if n, ok := v.(*Node); ok && n.Open() {
-			otherwise = k.(Key)
+			fallback = k.(Key)
 			return false
 		}
 		return true
 	})
-	return otherwise
+	return fallback
 }
 
 // CannotChange returns the error for a reload that changes the store's location.
-func CannotChange(running, asked Key) error {
+func CannotChange(running, requested Key) error {
 	return fmt.Errorf(
 		"data_dir and storage cannot change while Caddy runs (running with %s, requested %s): restart Caddy",
 		running,
-		asked,
+		requested,
 	)
 }
 

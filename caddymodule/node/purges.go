@@ -34,12 +34,12 @@ func (n *Node) Purge(ctx context.Context, what []byte) error {
 		return nil // a standalone node has no peers
 	}
 	for {
-		last, version, err := n.purges()
+		recent, version, err := n.loadPurges()
 		if err != nil {
 			return err
 		}
-		last = append(last, purge{rand.Text(), n.process, what})
-		data, err := json.Marshal(last[max(0, len(last)-maxPurges):])
+		recent = append(recent, purge{rand.Text(), n.processID, what})
+		data, err := json.Marshal(recent[max(0, len(recent)-maxPurges):])
 		if err != nil {
 			return err
 		}
@@ -53,13 +53,13 @@ func (n *Node) Purge(ctx context.Context, what []byte) error {
 	}
 }
 
-// purges returns the latest purges and the version of their record, which is 0 if the record does not exist.
-func (n *Node) purges() (last []purge, version uint64, err error) {
+// loadPurges returns the latest purges and the version of their record, which is 0 if the record does not exist.
+func (n *Node) loadPurges() (recent []purge, version uint64, err error) {
 	rec, found, err := n.Store.DB().Get(purgesKey())
 	if found {
-		err = json.Unmarshal(rec.Data, &last)
+		err = json.Unmarshal(rec.Data, &recent)
 	}
-	return last, rec.Version, err
+	return recent, rec.Version, err
 }
 
 // watchPurges returns a function that applies other nodes' cache purges until its context ends. Purges stored before
@@ -67,22 +67,22 @@ func (n *Node) purges() (last []purge, version uint64, err error) {
 func (n *Node) watchPurges() (follow func(context.Context), err error) {
 	db := n.Store.DB()
 	changes := db.Subscribe(db.Applied())
-	last, _, err := n.purges()
-	done := ""
-	if len(last) > 0 {
-		done = last[len(last)-1].ID
+	recent, _, err := n.loadPurges()
+	handledID := ""
+	if len(recent) > 0 {
+		handledID = recent[len(recent)-1].ID
 	}
 	return func(ctx context.Context) {
 		for {
-			list, all, err := changes.Next(ctx)
+			list, missed, err := changes.Next(ctx)
 			if err != nil {
 				return
 			}
-			if !all &&
+			if !missed &&
 				!slices.ContainsFunc(list, func(c state.Change) bool { return slices.Contains(c.Keys, purgesKey()) }) {
 				continue
 			}
-			last, _, err := n.purges()
+			recent, _, err := n.loadPurges()
 			if err != nil {
 				n.logger().Error(
 					"failed to read the store; cache purges from other nodes are no longer applied", zap.Error(err),
@@ -90,7 +90,7 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 				)
 				return
 			}
-			done = n.purgeSince(last, done)
+			handledID = n.purgeSince(recent, handledID)
 		}
 	}, err
 }
@@ -98,20 +98,20 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 // purgeSince applies the cache purges that this node has not seen, and returns the ID of the newest purge. last is
 // the stored list of recent purges, and done is the ID that was handled most recently. If unseen purges may have
 // been dropped from the list, it clears the whole cache instead.
-func (n *Node) purgeSince(last []purge, done string) string {
-	if len(last) == 0 {
-		return done
+func (n *Node) purgeSince(recent []purge, handledID string) string {
+	if len(recent) == 0 {
+		return handledID
 	}
-	do := n.settings.Load().Purge
-	begin := slices.IndexFunc(last, func(p purge) bool { return p.ID == done }) + 1
-	if begin == 0 && (done != "" || len(last) == maxPurges) {
-		do(nil)
+	applyPurge := n.settings.Load().Purge
+	begin := slices.IndexFunc(recent, func(p purge) bool { return p.ID == handledID }) + 1
+	if begin == 0 && (handledID != "" || len(recent) == maxPurges) {
+		applyPurge(nil)
 	} else {
-		for _, p := range last[begin:] {
-			if p.By != n.process {
-				do(p.What)
+		for _, p := range recent[begin:] {
+			if p.By != n.processID {
+				applyPurge(p.What)
 			}
 		}
 	}
-	return last[len(last)-1].ID
+	return recent[len(recent)-1].ID
 }

@@ -14,7 +14,7 @@ func TestPurgeSince(t *testing.T) {
 		full = append(full, purge{ID: fmt.Sprint("full", i), What: []byte("x")})
 	}
 
-	last := []purge{{"a", "other", []byte("1")}, {"b", n.process, []byte("2")}, {"c", "other", []byte("3")}}
+	last := []purge{{"a", "other", []byte("1")}, {"b", n.processID, []byte("2")}, {"c", "other", []byte("3")}}
 	tests := map[string]struct {
 		last      []purge
 		done      string

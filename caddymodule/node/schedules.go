@@ -18,12 +18,13 @@ import (
 )
 
 const (
-	// scheduledJobs is the prefix of the job name of a scheduled module: "schedule/<namespace>/<module>".
-	scheduledJobs = "schedule/"
-	// doneRuns and failedRuns are prepended to a job name to form the key that records the result of its last run.
-	doneRuns, failedRuns = "done/", "failed/"
-	// recordPause is the delay before retrying to store the result of a run.
-	recordPause = 5 * time.Second
+	// jobPrefix is the prefix of the job name of a scheduled module: "schedule/<namespace>/<module>".
+	jobPrefix = "schedule/"
+	// doneRunPrefix and failedRunPrefix are prepended to a job name to form the key that records the result of its last
+	// run.
+	doneRunPrefix, failedRunPrefix = "done/", "failed/"
+	// recordRetryDelay is the delay before retrying to store the result of a run.
+	recordRetryDelay = 5 * time.Second
 	// maxAhead is how far a run's time may be ahead of the cluster's. Beyond that, it comes from a wrong clock.
 	maxAhead = time.Minute
 )
@@ -34,7 +35,7 @@ func jobOf(m *resource.Module) schedule.Job {
 }
 
 // jobName returns the name of a scheduled module's job, which is also the name of the job's lock.
-func jobName(module resource.Key) string { return scheduledJobs + module.Namespace + "/" + module.Name }
+func jobName(module resource.Key) string { return jobPrefix + module.Namespace + "/" + module.Name }
 
 // scheduler returns the scheduler for modules. Each scheduled run happens on only one node of the cluster.
 func (n *Node) scheduler() *schedule.Keeper {
@@ -56,20 +57,20 @@ func (n *Node) scheduler() *schedule.Keeper {
 			if lock == nil {
 				return err == nil, err
 			}
-			n.holding(ctx, lock, run)
+			n.runWithLock(ctx, lock, run)
 			return false, nil
 		},
 		Once: n.claim,
 		Run: func(ctx context.Context, job schedule.Job, due time.Time) error {
-			namespace, name, _ := strings.Cut(strings.TrimPrefix(job.Name, scheduledJobs), "/")
+			namespace, name, _ := strings.Cut(strings.TrimPrefix(job.Name, jobPrefix), "/")
 			return n.runJob(ctx, resource.Key{Kind: "module", Namespace: namespace, Name: name}, due)
 		},
 		Ended: func(ctx context.Context, job schedule.Job, due time.Time, err error) {
-			ended := doneRuns
+			prefix := doneRunPrefix
 			if err != nil {
-				ended = failedRuns // the cause is in the log
+				prefix = failedRunPrefix // the cause is in the log
 			}
-			n.recordRun(ctx, ended+job.Name, schedule.Slot(due))
+			n.recordRun(ctx, prefix+job.Name, schedule.Slot(due))
 		},
 		Failed: func(job schedule.Job, err error) {
 			n.logger().Warn("failed to start a scheduled run", zap.String("job", job.Name), zap.Error(err))
@@ -106,7 +107,7 @@ func (n *Node) RunScheduled(ctx context.Context, module resource.Key) error {
 	if err != nil {
 		return err
 	}
-	n.holding(ctx, lock, func(ctx context.Context) { err = n.runJob(ctx, module, time.Now()) })
+	n.runWithLock(ctx, lock, func(ctx context.Context) { err = n.runJob(ctx, module, time.Now()) })
 	return err
 }
 
@@ -122,20 +123,20 @@ func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) e
 		run.Error = n.Gateway.ScheduledReason(module, err)
 	}
 	// If the store has no results or cannot be read, this node's own last run counts as the previous one.
-	done, _, _ := n.Store.LastRun(doneRuns + jobName(module))
-	failed, _, _ := n.Store.LastRun(failedRuns + jobName(module))
+	done, _, _ := n.Store.LastRun(doneRunPrefix + jobName(module))
+	failed, _, _ := n.Store.LastRun(failedRunPrefix + jobName(module))
 	previous, _ := time.Parse(time.RFC3339, max(done, failed))
 	n.Events().Ran(run, previous, failed > done)
 	return err
 }
 
-// holding calls run and then releases lock. If the lock is lost, run's context is canceled before another node can
+// runWithLock calls run and then releases lock. If the lock is lost, run's context is canceled before another node can
 // acquire the lock.
-func (n *Node) holding(ctx context.Context, lock *raftstorage.Lock, run func(context.Context)) {
+func (n *Node) runWithLock(ctx context.Context, lock *raftstorage.Lock, run func(context.Context)) {
 	defer func() {
-		late, done := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)
-		defer done()
-		if err := lock.Unlock(late); err != nil {
+		unlockCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)
+		defer cancel()
+		if err := lock.Unlock(unlockCtx); err != nil {
 			n.logger().Warn(
 				"failed to unlock a scheduled job; retrying in the background",
 				zap.String("job", lock.Name),
@@ -143,20 +144,20 @@ func (n *Node) holding(ctx context.Context, lock *raftstorage.Lock, run func(con
 			)
 		}
 	}()
-	locked, cancel := context.WithCancelCause(ctx)
+	lockedCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stop := context.AfterFunc(lock.Context(), func() {
 		cancel(fmt.Errorf("canceled because this node lost the job's lock: %w", context.Cause(lock.Context())))
 	})
 	defer stop()
-	run(locked)
+	run(lockedCtx)
 }
 
 // startSchedules runs scheduled modules in the background until ctx ends or endSchedules is called.
 func (n *Node) startSchedules(ctx context.Context) {
-	ctx, end := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithCancelCause(ctx)
 	ended := make(chan struct{})
-	n.endSchedules = func() { end(errors.New("canceled because Caddy is stopping")); <-ended }
+	n.endSchedules = func() { cancel(errors.New("canceled because Caddy is stopping")); <-ended }
 	go func() {
 		defer close(ended)
 		n.followSchedules(ctx)
@@ -177,32 +178,32 @@ func (n *Node) followSchedules(ctx context.Context) {
 		run, err := n.lastRun(job)
 		if err != nil {
 			n.logger().Warn("failed to read the last run of a scheduled module", zap.String("job", job), zap.Error(err))
-		} else if run.server == n.Store.ID() && !run.done && !run.failed {
+		} else if run.nodeID == n.Store.ID() && !run.done && !run.failed {
 			n.logger().Warn("a scheduled run did not finish before Caddy exited", zap.String("job", job))
-			recording.Go(func() { n.recordRun(ctx, failedRuns+job, run.slot) })
+			recording.Go(func() { n.recordRun(ctx, failedRunPrefix+job, run.slot) })
 		}
 	}
 	n.scheduler().Follow(ctx)
 }
 
 // recordRun stores the result of a scheduled run for [Node.Schedules] to report. name is the job name prefixed with
-// doneRuns or failedRuns, and slot is the run's due time. It retries on errors, such as a missing leader. After ctx
-// is canceled, it makes one final attempt.
+// doneRunPrefix or failedRunPrefix, and slot is the run's due time. It retries on errors, such as a missing leader.
+// After ctx is canceled, it makes one final attempt.
 func (n *Node) recordRun(ctx context.Context, name, slot string) {
 	for {
-		last := ctx.Err() != nil
-		late, done := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)
-		_, err := n.claim(late, name, slot)
-		done()
+		isLastAttempt := ctx.Err() != nil
+		attemptCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)
+		_, err := n.claim(attemptCtx, name, slot)
+		cancel()
 		if err == nil {
 			return
 		}
-		if last {
+		if isLastAttempt {
 			n.logger().Warn("failed to store the result of a scheduled run", zap.String("job", name), zap.Error(err))
 			return
 		}
 		select {
-		case <-time.After(recordPause):
+		case <-time.After(recordRetryDelay):
 		case <-ctx.Done():
 		}
 	}
@@ -210,19 +211,19 @@ func (n *Node) recordRun(ctx context.Context, name, slot string) {
 
 // lastRun describes the most recent run of a job on any node.
 type lastRun struct {
-	slot, server string // the due time and the node's ID; empty if the job never ran
+	slot, nodeID string // the due time and the node's ID; empty if the job never ran
 	done, failed bool   // both false while the run is in progress
 }
 
 func (n *Node) lastRun(job string) (run lastRun, err error) {
-	if run.slot, run.server, err = n.Store.LastRun(job); err != nil || run.slot == "" {
+	if run.slot, run.nodeID, err = n.Store.LastRun(job); err != nil || run.slot == "" {
 		return run, err
 	}
-	done, _, err := n.Store.LastRun(doneRuns + job)
+	done, _, err := n.Store.LastRun(doneRunPrefix + job)
 	if err != nil {
 		return run, err
 	}
-	failed, _, err := n.Store.LastRun(failedRuns + job)
+	failed, _, err := n.Store.LastRun(failedRunPrefix + job)
 	run.done = done == run.slot
 	run.failed = failed == run.slot && !run.done // a restarted node may have marked a completed run as failed
 	return run, err
@@ -247,7 +248,7 @@ func (n *Node) Schedules() ([]adminext.Schedule, error) {
 		}
 		if last, err := time.Parse(time.RFC3339, run.slot); err == nil {
 			list[i].Last = &last
-			list[i].Node = run.server
+			list[i].Node = run.nodeID
 			list[i].Failed = run.failed
 		}
 	}

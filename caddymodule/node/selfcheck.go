@@ -21,9 +21,9 @@ const (
 	compareTimeout = 500 * time.Millisecond
 	// rejoinTimeout bounds the wait for the leader or the peers in the startup probe.
 	rejoinTimeout = 2 * time.Second
-	// probeReuse is how long peer responses are cached. Probes are unauthenticated, so without a cache any client could
-	// make this node flood its peers with requests.
-	probeReuse = time.Second
+	// probeCacheTTL is how long peer responses are cached. Probes are unauthenticated, so without a cache any client
+	// could make this node flood its peers with requests.
+	probeCacheTTL = time.Second
 )
 
 // SelfCheck returns this node's faults: unreadable secrets; modules, policies or routes that failed to load; a
@@ -185,14 +185,14 @@ func compare(faults adminapi.Faults, since uint64, pool string, peers map[string
 	return c
 }
 
-// probes holds what [Node.Compare] and [Node.Rejoined] remember between health probes.
-type probes struct {
+// probeState holds what [Node.Compare] and [Node.Rejoined] remember between health probes.
+type probeState struct {
 	mu     sync.Mutex
 	faults int    // the number of faults at the last comparison
 	since  uint64 // the applied index when the number of faults last changed
 
-	peers    recent[map[string]PeerCheck]
-	rejoined recent[error]
+	peers    cachedValue[map[string]PeerCheck]
+	rejoined cachedValue[error]
 }
 
 // Compare compares this node's faults with those of its peers. Without faults, it makes no network calls.
@@ -218,10 +218,10 @@ func (n *Node) recentPeerChecks() map[string]PeerCheck {
 // faults. Call it only while this node is stalled or known to be behind, because healthy nodes also lag briefly.
 func (n *Node) Outdated() bool {
 	peers := n.recentPeerChecks()
-	return outdated(PeerCheck{Faults: len(n.resourceFaults()), Applied: n.Store.DB().Applied(), Pool: n.pool()}, peers)
+	return isOutdated(PeerCheck{Faults: len(n.resourceFaults()), Applied: n.Store.DB().Applied(), Pool: n.pool()}, peers)
 }
 
-func outdated(self PeerCheck, peers map[string]PeerCheck) bool {
+func isOutdated(self PeerCheck, peers map[string]PeerCheck) bool {
 	serving := 1
 	newer := 0
 	for _, peer := range peers {
@@ -238,7 +238,7 @@ func outdated(self PeerCheck, peers map[string]PeerCheck) bool {
 }
 
 // Rejoined returns nil if this node has rejoined its cluster, as defined by [raftstorage.Node.Rejoined]. The result
-// is cached for probeReuse.
+// is cached for probeCacheTTL.
 func (n *Node) Rejoined() error {
 	return n.probes.rejoined.get(func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), rejoinTimeout)
@@ -247,19 +247,19 @@ func (n *Node) Rejoined() error {
 	})
 }
 
-// recent caches a value for the duration probeReuse.
-type recent[T any] struct {
-	mu    sync.Mutex
-	at    time.Time
-	value T
+// cachedValue caches a value for the duration probeCacheTTL.
+type cachedValue[T any] struct {
+	mu        sync.Mutex
+	fetchedAt time.Time
+	value     T
 }
 
-func (r *recent[T]) get(fetch func() T) T {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if time.Since(r.at) > probeReuse {
-		r.value = fetch()
-		r.at = time.Now()
+func (c *cachedValue[T]) get(fetch func() T) T {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.fetchedAt) > probeCacheTTL {
+		c.value = fetch()
+		c.fetchedAt = time.Now()
 	}
-	return r.value
+	return c.value
 }

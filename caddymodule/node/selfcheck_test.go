@@ -59,7 +59,7 @@ func TestOutdatedNeedsReplacement(t *testing.T) {
 			map[string]PeerCheck{"a": {Serving: true, Applied: 8, Failed: []string{adminapi.CheckLeader}}}, false,
 		},
 	} {
-		if got := outdated(self, tt.peers); got != tt.want {
+		if got := isOutdated(self, tt.peers); got != tt.want {
 			t.Errorf("%s: got %t, want %t", name, got, tt.want)
 		}
 	}

@@ -34,19 +34,19 @@ func (n *Node) CheckServing(ctx context.Context) error {
 	return err
 }
 
-// openedComplete is like [Node.Opened], but fails while this node is catching up with its cluster, because its
+// openedAndCaughtUp is like [Node.Opened], but fails while this node is catching up with its cluster, because its
 // documents and secrets may be incomplete. The dgate handler already rejects requests in that state; this check
 // covers scripts that run outside that handler.
-func (n *Node) openedComplete(ctx context.Context) (*change.Writer, error) {
+func (n *Node) openedAndCaughtUp(ctx context.Context) (*change.Writer, error) {
 	w, err := n.Opened(ctx)
 	if err != nil || n.Serving() {
 		return w, err
 	}
-	now, cancel := context.WithCancel(ctx)
+	canceledCtx, cancel := context.WithCancel(ctx)
 	// A canceled context makes CaughtUp return immediately. Waiting would stall status requests, which read the secrets
 	// of every service.
 	cancel()
-	if _, err := n.Store.CaughtUp(now); err != nil && (len(n.Store.Others()) > 0 || n.Store.DB().ClusterID() == "") {
+	if _, err := n.Store.CaughtUp(canceledCtx); err != nil && (len(n.Store.Others()) > 0 || n.Store.DB().ClusterID() == "") {
 		return nil, resource.Errorf(resource.NoLeader, "%v", err)
 	}
 	return w, nil

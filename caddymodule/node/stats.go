@@ -139,12 +139,13 @@ func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.Key
 const (
 	// maxQuotaChecks bounds the lookups for one namespace to about a second of work.
 	maxQuotaChecks = 2_000_000
-	// reusePerCheck, multiplied by a scan's number of lookups, is how long its result is cached. Larger scans are thus
-	// repeated less often, which limits their cost to a few percent of a CPU core.
-	reusePerCheck = 100 * time.Microsecond
-	// maxReuse is the longest time that a result is cached. Scans with at most minReused lookups are not cached.
-	maxReuse  = time.Minute
-	minReused = 1000
+	// cacheTimePerCheck, multiplied by a scan's number of lookups, is how long its result is cached. Larger scans are
+	// thus repeated less often, which limits their cost to a few percent of a CPU core.
+	cacheTimePerCheck = 100 * time.Microsecond
+	// maxCacheTime is the longest time that a result is cached. Scans with at most minCachedChecks lookups are not
+	// cached.
+	maxCacheTime    = time.Minute
+	minCachedChecks = 1000
 )
 
 // quotaScan is the cached list of nearly exhausted quotas in one namespace.
@@ -165,7 +166,7 @@ func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (all
 		}
 		scan, ok := a.scans[namespace]
 		if !ok {
-			if scan, err = a.scan(ctx, namespace, quotas[namespace]); err != nil {
+			if scan, err = a.scanQuotas(ctx, namespace, quotas[namespace]); err != nil {
 				return all, err
 			}
 			a.scans[namespace] = scan
@@ -177,7 +178,7 @@ func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (all
 	return all, nil
 }
 
-func (a *alerts) scan(ctx context.Context, namespace string, quotas ratelimit.Quotas) (scan quotaScan, err error) {
+func (a *alerts) scanQuotas(ctx context.Context, namespace string, quotas ratelimit.Quotas) (scan quotaScan, err error) {
 	checks := 0
 	err = a.node.Store.DB().View(func(r *state.Reader) error {
 		for record, err := range r.Page(ctx, "consumer", namespace, "", 0) {
@@ -204,8 +205,8 @@ func (a *alerts) scan(ctx context.Context, namespace string, quotas ratelimit.Qu
 		return nil
 	})
 	scan.near.Truncate(traffic.MaxRows)
-	if checks > minReused {
-		scan.expires = time.Now().Add(min(time.Duration(checks)*reusePerCheck, maxReuse))
+	if checks > minCachedChecks {
+		scan.expires = time.Now().Add(min(time.Duration(checks)*cacheTimePerCheck, maxCacheTime))
 	}
 	return scan, err
 }

@@ -24,7 +24,7 @@ type storeMetrics struct {
 }
 
 // newStoreMetrics creates the metrics, and adds to d those that are read at scrape time.
-func newStoreMetrics(d *descs) storeMetrics {
+func newStoreMetrics(d *descList) storeMetrics {
 	bounds := make([]float64, len(telemetry.Bounds))
 	for i, bound := range telemetry.Bounds {
 		bounds[i] = bound.Seconds()
