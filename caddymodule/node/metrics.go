@@ -124,7 +124,8 @@ func newMetrics(n *Node) *metrics {
 		"usage_save_ok",
 		"1 unless the last attempt to save the counts of quotas and usage has failed.",
 	)
-	m.store, m.canaries = newStoreMetrics(d), newCanaryMetrics(d)
+	m.store = newStoreMetrics(d)
+	m.canaries = newCanaryMetrics(d)
 	m.backups = newBackupMetrics(d)
 	m.registry.MustRegister(m)
 	return m
@@ -152,64 +153,90 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 // Collect implements [prometheus.Collector]. The time series of a route, service or module appear when it is first
 // used, and disappear when it is deleted.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
-	g := m.node.Gateway
-	for name, s := range g.Routes() {
+	m.collectRoutes(out)
+	m.collectServices(out)
+	m.collectScripts(out)
+	for _, s := range m.node.Limiter.Stats() {
+		out <- gauge(m.limitCounters, float64(s.Counters), s.Pool.String())
+		out <- counter(m.limitEvictions, s.Evictions, s.Pool.String())
+	}
+	if m.node.Open() {
+		m.collectOpenNode(out)
+	}
+}
+
+func (m *metrics) collectRoutes(out chan<- prometheus.Metric) {
+	for name, s := range m.node.Gateway.Routes() {
 		for response, count := range s.Responses() {
 			out <- counter(m.requests, count, name.Namespace, name.Route, strconv.Itoa(response.Status))
 		}
 		for response, count := range s.PolicyResponses() {
-			out <- counter(m.policyResponses, count, name.Namespace, name.Route, response.Policy, strconv.Itoa(response.Status))
+			status := strconv.Itoa(response.Status)
+			out <- counter(m.policyResponses, count, name.Namespace, name.Route, response.Policy, status)
 		}
+
 		used := collectDurations(out, m.requestDuration, &s.Took, name.Namespace, name.Route)
 		if running := s.InFlight.Load(); name.Route != "" && (used || running > 0) {
 			out <- gauge(m.inFlight, float64(running), name.Namespace, name.Route)
 		}
+
 		for series, count := range s.Counters() {
 			if desc := m.policyCounters[series.Counter]; desc != nil {
 				out <- counter(desc, count, name.Namespace, name.Route, series.Label)
 			}
 		}
 	}
+}
+
+func (m *metrics) collectServices(out chan<- prometheus.Metric) {
+	g := m.node.Gateway
 	for name, s := range g.Services() {
 		if collectDurations(out, m.upstreamDuration, &s.Took, name.Namespace, name.Service) {
 			out <- counter(m.upstreamFailures, s.Failures.Load(), name.Namespace, name.Service)
 		}
 	}
+
 	for name, up := range g.Upstreams() {
 		labels := []string{name.Namespace, name.Service, up.Label, up.Address}
 		out <- gauge(m.upstreamHealthy, boolToFloat(up.Healthy), labels...)
 		out <- gauge(m.upstreamInFlight, float64(up.Requests), labels...)
 		out <- counter(m.addressFailures, up.Failures, labels...)
 	}
+}
+
+func (m *metrics) collectScripts(out chan<- prometheus.Metric) {
+	g := m.node.Gateway
 	for name, s := range g.Scripts.Hooks() {
 		if collectDurations(out, m.hookDuration, &s.Took, name.Namespace, name.Module, name.Hook) {
 			out <- counter(m.hookFailures, s.Failures.Load(), name.Namespace, name.Module, name.Hook)
 		}
 	}
+
 	total := g.Scripts.Engine.VMs()
 	idle := g.Scripts.Engine.Idle()
 	out <- gauge(m.vms, float64(total))
 	out <- gauge(m.idleVMs, float64(idle))
 	m.scriptFailures.Collect(out)
-	for _, s := range m.node.Limiter.Stats() {
-		out <- gauge(m.limitCounters, float64(s.Counters), s.Pool.String())
-		out <- counter(m.limitEvictions, s.Evictions, s.Pool.String())
+}
+
+// collectOpenNode sends the metrics that exist only once the store is open.
+func (m *metrics) collectOpenNode(out chan<- prometheus.Metric) {
+	g := m.node.Gateway
+	index, problem := g.Progress()
+	out <- gauge(m.tableIndex, float64(index))
+	collectDurations(out, m.buildDuration, g.Builds())
+	out <- gauge(m.buildSuccessful, boolToFloat(problem == nil))
+
+	failed := m.node.SelfCheck().Checks()
+	for _, check := range adminapi.Checks {
+		out <- gauge(m.selfCheck, boolToFloat(!slices.Contains(failed, check)), check)
 	}
-	if m.node.Open() {
-		index, problem := g.Progress()
-		out <- gauge(m.tableIndex, float64(index))
-		collectDurations(out, m.buildDuration, g.Builds())
-		out <- gauge(m.buildSuccessful, boolToFloat(problem == nil))
-		failed := m.node.SelfCheck().Checks()
-		for _, check := range adminapi.Checks {
-			out <- gauge(m.selfCheck, boolToFloat(!slices.Contains(failed, check)), check)
-		}
-		out <- gauge(m.usageSaved, boolToFloat(m.node.Limiter.FileError() == nil))
-		m.node.Certs.Collect(out)
-		m.backups.collect(out, m.node.Backups.Status())
-		m.store.collect(out, m.node.Store)
-		m.canaries.collect(out, g.Table())
-	}
+	out <- gauge(m.usageSaved, boolToFloat(m.node.Limiter.FileError() == nil))
+
+	m.node.Certs.Collect(out)
+	m.backups.collect(out, m.node.Backups.Status())
+	m.store.collect(out, m.node.Store)
+	m.canaries.collect(out, g.Table())
 }
 
 // collectDurations sends durations to out as a histogram. If there are no samples, it sends nothing and returns false.

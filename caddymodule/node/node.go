@@ -173,7 +173,9 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 // the live gateway and the gateways on which rehearsals replay requests.
 func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 	deps.Secrets = n.Data
-	o.Modules, o.Globals, o.Env = append(host.Modules(deps), test.Refused()), host.Globals(deps), n.env
+	o.Modules = append(host.Modules(deps), test.Refused())
+	o.Globals = host.Globals(deps)
+	o.Env = n.env
 	return gateway.New(o, gateway.Options{Logger: zap.NewNop()})
 }
 
@@ -192,7 +194,9 @@ func (n *Node) Writer() *change.Writer {
 func (n *Node) measured() measuredStore { return measuredStore{n.Store, &n.metrics.store} }
 
 // lookUpService looks up a service for a script, opening the store if necessary.
-func (n *Node) lookUpService(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, err error) {
+func (n *Node) lookUpService(
+	ctx context.Context, namespace, name string,
+) (base *url.URL, transport http.RoundTripper, err error) {
 	if !n.Open() {
 		if _, err := n.Opened(ctx); err != nil {
 			return nil, nil, err

@@ -16,7 +16,6 @@ import (
 // purgesKey returns the key of the store record through which cache purges are replicated. The record lists the
 // latest purges in order, and each running node watches it. Purges from before a node started do not matter, because
 // its cache starts empty. A node that has missed more purges than the record holds clears all cached responses.
-
 func purgesKey() resource.Key { return resource.Key{Kind: state.Setting, Name: "purges"} }
 
 // maxPurges is how many purges the record holds.
@@ -38,7 +37,7 @@ func (n *Node) Purge(ctx context.Context, what []byte) error {
 		if err != nil {
 			return err
 		}
-		recent = append(recent, purge{rand.Text(), n.processID, what})
+		recent = append(recent, purge{ID: rand.Text(), By: n.processID, What: what})
 		data, err := json.Marshal(recent[max(0, len(recent)-maxPurges):])
 		if err != nil {
 			return err
@@ -78,8 +77,8 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 			if err != nil {
 				return
 			}
-			if !missed &&
-				!slices.ContainsFunc(list, func(c state.Change) bool { return slices.Contains(c.Keys, purgesKey()) }) {
+			changesPurges := func(c state.Change) bool { return slices.Contains(c.Keys, purgesKey()) }
+			if !missed && !slices.ContainsFunc(list, changesPurges) {
 				continue
 			}
 			recent, _, err := n.loadPurges()

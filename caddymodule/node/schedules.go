@@ -157,7 +157,10 @@ func (n *Node) runWithLock(ctx context.Context, lock *raftstorage.Lock, run func
 func (n *Node) startSchedules(ctx context.Context) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	ended := make(chan struct{})
-	n.endSchedules = func() { cancel(errors.New("canceled because Caddy is stopping")); <-ended }
+	n.endSchedules = func() {
+		cancel(errors.New("canceled because Caddy is stopping"))
+		<-ended
+	}
 	go func() {
 		defer close(ended)
 		n.followSchedules(ctx)

@@ -197,10 +197,12 @@ type probeState struct {
 
 // Compare compares this node's faults with those of its peers. Without faults, it makes no network calls.
 func (n *Node) Compare() Comparison {
-	p, faults := &n.probes, n.resourceFaults()
+	p := &n.probes
+	faults := n.resourceFaults()
 	p.mu.Lock()
 	if len(faults) != p.faults {
-		p.faults, p.since = len(faults), n.Store.DB().Applied()
+		p.faults = len(faults)
+		p.since = n.Store.DB().Applied()
 	}
 	since := p.since
 	p.mu.Unlock()
@@ -218,7 +220,8 @@ func (n *Node) recentPeerChecks() map[string]PeerCheck {
 // faults. Call it only while this node is stalled or known to be behind, because healthy nodes also lag briefly.
 func (n *Node) Outdated() bool {
 	peers := n.recentPeerChecks()
-	return isOutdated(PeerCheck{Faults: len(n.resourceFaults()), Applied: n.Store.DB().Applied(), Pool: n.pool()}, peers)
+	self := PeerCheck{Faults: len(n.resourceFaults()), Applied: n.Store.DB().Applied(), Pool: n.pool()}
+	return isOutdated(self, peers)
 }
 
 func isOutdated(self PeerCheck, peers map[string]PeerCheck) bool {
@@ -229,8 +232,8 @@ func isOutdated(self PeerCheck, peers map[string]PeerCheck) bool {
 			continue
 		}
 		serving++
-		if peer.Applied > self.Applied && peer.Faults <= self.Faults &&
-			!slices.Contains(peer.Failed, adminapi.CheckLeader) {
+		hasLeader := !slices.Contains(peer.Failed, adminapi.CheckLeader)
+		if hasLeader && peer.Applied > self.Applied && peer.Faults <= self.Faults {
 			newer++
 		}
 	}

@@ -46,7 +46,8 @@ func (n *Node) openedAndCaughtUp(ctx context.Context) (*change.Writer, error) {
 	// A canceled context makes CaughtUp return immediately. Waiting would stall status requests, which read the secrets
 	// of every service.
 	cancel()
-	if _, err := n.Store.CaughtUp(canceledCtx); err != nil && (len(n.Store.Others()) > 0 || n.Store.DB().ClusterID() == "") {
+	_, err = n.Store.CaughtUp(canceledCtx)
+	if err != nil && (len(n.Store.Others()) > 0 || n.Store.DB().ClusterID() == "") {
 		return nil, resource.Errorf(resource.NoLeader, "%v", err)
 	}
 	return w, nil

@@ -172,7 +172,7 @@ func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (all
 			a.scans[namespace] = scan
 		}
 		all.Quotas = append(all.Quotas, scan.near.Quotas...)
-		all.More = all.More + scan.near.More
+		all.More += scan.near.More
 		all.Incomplete = all.Incomplete || scan.near.Incomplete
 	}
 	return all, nil
@@ -191,9 +191,8 @@ func (a *alerts) scanQuotas(ctx context.Context, namespace string, quotas rateli
 			if err := json.Unmarshal(record.Data, &stored); err != nil {
 				return err
 			}
-			for _, q := range quotas.Near(&resource.Consumer{
-				Namespace: namespace, Name: record.Key.Name, Plan: stored.Plan,
-			}) {
+			consumer := &resource.Consumer{Namespace: namespace, Name: record.Key.Name, Plan: stored.Plan}
+			for _, q := range quotas.Near(consumer) {
 				scan.near.Quotas = append(scan.near.Quotas, traffic.Quota{
 					Namespace: namespace, Consumer: record.Key.Name, Plan: stored.Plan, Quota: q,
 				})
