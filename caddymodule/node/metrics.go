@@ -24,7 +24,7 @@ type metrics struct {
 	store          storeMetrics
 	canaries       canaryMetrics
 	backups        backupMetrics
-	scriptFailures *prometheus.CounterVec // counts script failures
+	scriptFailures *prometheus.CounterVec
 
 	requests, requestDuration                  *prometheus.Desc
 	policyResponses                            *prometheus.Desc
@@ -40,7 +40,7 @@ type metrics struct {
 	usageSaved                                 *prometheus.Desc
 }
 
-// descList describes the metrics whose values are read at scrape time.
+// descList collects the descriptors of the metrics whose values are read at scrape time.
 type descList []*prometheus.Desc
 
 func (d *descList) add(name, help string, labels ...string) *prometheus.Desc {
@@ -59,6 +59,7 @@ func newMetrics(n *Node) *metrics {
 			Help:      "Failed script calls, loads and compilations, by error kind and hook. The hook is empty for failures outside a hook.",
 		}, []string{"kind", "hook"}),
 	}
+
 	d := &m.descs
 	m.requests = d.add(
 		"requests_total", "Requests handled, by route. The route is empty for unmatched requests.", "namespace",
@@ -71,10 +72,12 @@ func newMetrics(n *Node) *metrics {
 		"policy_answers_total", "Responses sent by a policy, such as rejections.", "namespace", "route", "policy",
 		"code",
 	)
+
 	m.policyCounters = map[string]*prometheus.Desc{}
 	for _, c := range policyinfo.Counters() {
 		m.policyCounters[c.Name] = d.add(c.Name, c.Help, "namespace", "route", c.Label)
 	}
+
 	m.upstreamDuration = d.add(
 		"upstream_duration_seconds", "Duration of upstream attempts, until the response headers or an error.",
 		"namespace", "service",
@@ -85,6 +88,7 @@ func newMetrics(n *Node) *metrics {
 	m.inFlight = d.add(
 		"requests_in_flight", "Requests that have not ended, including open WebSockets.", "namespace", "route",
 	)
+
 	upstreamLabels := []string{"namespace", "service", "url", "address"}
 	m.upstreamHealthy = d.add(
 		"upstream_healthy",
@@ -99,12 +103,14 @@ func newMetrics(n *Node) *metrics {
 		"Attempts at the upstream that failed, or got a status of retryOn.",
 		upstreamLabels...,
 	)
+
 	m.hookDuration = d.add(
 		"hook_duration_seconds", "Hook duration, including time spent waiting.", "namespace", "module", "hook",
 	)
 	m.hookFailures = d.add("hook_failures_total", "Hooks that failed.", "namespace", "module", "hook")
 	m.vms = d.add("script_vms", "Number of JavaScript VMs.")
 	m.idleVMs = d.add("script_vms_idle", "Number of idle JavaScript VMs.")
+
 	m.tableIndex = d.add("table_index", "Index of the last change applied to the routing table.")
 	m.buildDuration = d.add("table_build_duration_seconds", "Time taken to compile resource changes.")
 	m.buildSuccessful = d.add(
@@ -116,6 +122,7 @@ func newMetrics(n *Node) *metrics {
 		"1 if this part of the node's self-check passes: secrets, modules, policies, routes or leader.",
 		"check",
 	)
+
 	m.limitCounters = d.add("rate_limit_counters", "Number of rate limit counters in memory.", "pool")
 	m.limitEvictions = d.add(
 		"rate_limit_evictions_total", "Rate limit counters that lost their counts because their pool was full.", "pool",
@@ -127,6 +134,7 @@ func newMetrics(n *Node) *metrics {
 	m.store = newStoreMetrics(d)
 	m.canaries = newCanaryMetrics(d)
 	m.backups = newBackupMetrics(d)
+
 	m.registry.MustRegister(m)
 	return m
 }
@@ -247,6 +255,7 @@ func collectDurations(
 	if count == 0 {
 		return false
 	}
+
 	buckets := make(map[float64]uint64, len(atMost))
 	for i, n := range atMost {
 		buckets[telemetry.Bounds[i].Seconds()] = n
@@ -304,6 +313,7 @@ func (m *clusterMetrics) collect(
 	for role, count := range roles {
 		out <- gauge(m.members, float64(count), string(role))
 	}
+
 	out <- gauge(m.tolerance, float64(s.FaultTolerance))
 	excluded := s.Removed || s.Superseded || s.Diverged != ""
 	out <- gauge(m.isMember, boolToFloat(s.Joining == "" && !excluded))

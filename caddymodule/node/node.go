@@ -1,6 +1,18 @@
 // Package node holds the DGate state that outlives Caddy configurations: the store, the gateway and the certificates
 // of domains. A configuration's apps and modules look the node up by its data directory (see [Acquire]) and apply
 // their settings to it (see [Config]).
+//
+// # Source files
+//
+//   - node.go, pool.go, lifecycle.go and exit.go: creating, finding, starting and closing a node
+//   - config.go, env.go, forbidden.go and ownhosts.go: the settings of a configuration, and what scripts may reach
+//   - serving.go, firstload.go, selfcheck.go and health.go: whether the node and its services can take traffic
+//   - candidate.go, canary.go, coverage.go and replay.go: rehearsals and canaries
+//   - keys.go and rewrap.go: the encryption keys of secrets
+//   - messenger.go and purges.go: messages to the other nodes
+//   - stats.go, events.go and the files named for metrics: statistics, Caddy events and Prometheus metrics
+//   - schedules.go and backups.go: scheduled modules and backups
+//   - limits.go and the remaining files: rate limits, usage totals and the certificate storage
 package node
 
 import (
@@ -62,7 +74,7 @@ type Node struct {
 	Backups *backup.Scheduler
 	// Ready is closed once the first routing table is built.
 	Ready chan struct{}
-	// FirstLoad ends when that table has routes, or the resource files have been dealt with.
+	// FirstLoad ends when that table has routes, or the resource files have been stored, skipped or rejected.
 	FirstLoad *FirstLoad
 
 	serving     atomic.Bool // whether the last CheckServing succeeded
@@ -108,6 +120,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.settings.Store(&Settings{Logger: zap.NewNop()})
 	n.configs.Store(new([]*Config))
 	n.metrics = newMetrics(n)
+
 	n.Store = raftstorage.New(raftstorage.Config{
 		Dir: key.Dir, Memory: key.Memory,
 		Logger:  func() *zap.Logger { return n.logger().Named("raft") },
@@ -125,6 +138,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		},
 		BackupUsage: limiter.Backup, RestoreUsage: limiter.Restore,
 	})
+
 	n.Keys = keyring.New(n.measured(), n.kekSource())
 	n.Keys.Approve = n.approveRewrap
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbiddenAddresses.list()})
@@ -133,6 +147,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Fetch.Declared = n.declaresHost
 	n.Fetch.OwnsPort = ownsPort
 	n.Fetch.TrustsProxy = trustsProxy
+
 	cache := storage.New()
 	recorder := traffic.NewRecorder()
 	n.Gateway = n.newGateway(
@@ -145,15 +160,18 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Gateway.Scripts.Events = n.Events()
 	n.PolicyValues.Store(event.ValueKey{}, n.Events())
 	n.Data.Traffic = n.Gateway.Traffic
+
 	n.Stats = &traffic.Reporter{
 		Recorder: n.Gateway.Traffic,
 		Cluster:  messenger{n.Store, statsSubject},
 		Node:     &alerts{node: n, scans: map[string]quotaScan{}},
 		InFlight: n.inFlight,
 	}
+
 	n.Gateway.NewReplayGateway = func() *gateway.Gateway {
 		return n.newGateway(n.replayDeps(cache), js.Options{Replays: true})
 	}
+
 	n.Storage = newStorage(n)
 	n.Backups = backup.New(backupSource{n.Store}, n.logger)
 	n.Certs = certs.New(certs.Node{

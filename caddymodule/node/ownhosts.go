@@ -18,6 +18,7 @@ func (n *Node) declaresHost(ctx context.Context, host string) bool {
 	if server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server); server != nil && hasSite(server, host) {
 		return true
 	}
+
 	table := n.Gateway.Table()
 	if table == nil {
 		return false
@@ -42,6 +43,7 @@ func trustsProxy(ctx context.Context, remoteAddr string) bool {
 	return trusted
 }
 
+// hasSite reports whether a top-level route of the server matches host by its exact name.
 func hasSite(server *caddyhttp.Server, host string) bool {
 	same := func(name string) bool { return strings.EqualFold(name, host) }
 	for _, route := range server.Routes {

@@ -50,7 +50,7 @@ func Acquire(key Key) (*Node, error) {
 	return v.(*Node), nil
 }
 
-// RunningKey returns the key of the node with an open store, or the argument if there is none.
+// RunningKey returns the key of the node with an open store, or fallback if there is none.
 func RunningKey(fallback Key) Key {
 	nodes.Range(func(k, v any) bool {
 		if n, ok := v.(*Node); ok && n.Open() {

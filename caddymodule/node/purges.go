@@ -32,6 +32,7 @@ func (n *Node) Purge(ctx context.Context, what []byte) error {
 	if n.settings.Load().Cluster == nil {
 		return nil // a standalone node has no peers
 	}
+
 	for {
 		recent, version, err := n.loadPurges()
 		if err != nil {
@@ -42,6 +43,7 @@ func (n *Node) Purge(ctx context.Context, what []byte) error {
 		if err != nil {
 			return err
 		}
+
 		op := state.Op{Key: purgesKey(), Data: data, If: state.IfVersion(version)}
 		if _, err = n.measured().Propose(ctx, op); resource.CodeOf(err) != resource.PreconditionFailed {
 			return err
@@ -71,6 +73,7 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 	if len(recent) > 0 {
 		handledID = recent[len(recent)-1].ID
 	}
+
 	return func(ctx context.Context) {
 		for {
 			list, missed, err := changes.Next(ctx)
@@ -81,6 +84,7 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 			if !missed && !slices.ContainsFunc(list, changesPurges) {
 				continue
 			}
+
 			recent, _, err := n.loadPurges()
 			if err != nil {
 				n.logger().Error(
@@ -94,13 +98,14 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 	}, err
 }
 
-// purgeSince applies the cache purges that this node has not seen, and returns the ID of the newest purge. last is
-// the stored list of recent purges, and done is the ID that was handled most recently. If unseen purges may have
+// purgeSince applies the cache purges that this node has not seen, and returns the ID of the newest purge. recent is
+// the stored list of recent purges, and handledID is the ID that was handled most recently. If unseen purges may have
 // been dropped from the list, it clears the whole cache instead.
 func (n *Node) purgeSince(recent []purge, handledID string) string {
 	if len(recent) == 0 {
 		return handledID
 	}
+
 	applyPurge := n.settings.Load().Purge
 	begin := slices.IndexFunc(recent, func(p purge) bool { return p.ID == handledID }) + 1
 	if begin == 0 && (handledID != "" || len(recent) == maxPurges) {

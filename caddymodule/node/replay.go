@@ -21,6 +21,7 @@ func (n *Node) replayDeps(cache *storage.Cache) host.Deps {
 	data := moduledata.New(func(context.Context) (*change.Writer, error) {
 		return &change.Writer{Store: dryStore{n.Store}, Sealer: n.Keys}, nil
 	}, n.Keys)
+
 	client := fetch.New(fetch.Options{})
 	client.Instead = noRequests{}
 	client.Services = func(_ context.Context, _, name string) (*url.URL, http.RoundTripper, error) {

@@ -24,8 +24,10 @@ func (n *Node) approveRewrap(ctx context.Context, r keyring.Rewrap) error {
 	if err := n.Store.Barrier(ctx); err != nil { // a node that has just started may not reach its peers yet
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, rewrapTimeout)
 	defer cancel()
+
 	errs := make([]error, len(peers))
 	var wg sync.WaitGroup
 	for i, id := range peers {
@@ -40,6 +42,7 @@ func (n *Node) approveRewrap(ctx context.Context, r keyring.Rewrap) error {
 	return errors.Join(errs...)
 }
 
+// serveRewrap tells a peer whether its rewrap would make secrets unreadable on this node.
 func (n *Node) serveRewrap(_ context.Context, message []byte) (any, error) {
 	var r keyring.Rewrap
 	if err := json.Unmarshal(message, &r); err != nil {

@@ -78,7 +78,8 @@ func (n *Node) scheduler() *schedule.Keeper {
 	}
 }
 
-// latestSlot returns the last slot that a node with a correct clock could claim now.
+// latestSlot returns the last slot that a node with a correct clock could claim now. A slot is the due time of a run,
+// as a text that sorts by time.
 func (n *Node) latestSlot() string { return schedule.Slot(n.Store.JobTime().Add(maxAhead)) }
 
 // mustSkip reports whether this node must leave out a run of a job.
@@ -103,6 +104,7 @@ func (n *Node) RunScheduled(ctx context.Context, module resource.Key) error {
 	if err := n.Gateway.CheckScheduled(module); err != nil {
 		return err
 	}
+
 	lock, err := n.Store.Lock(ctx, jobName(module))
 	if err != nil {
 		return err
@@ -118,10 +120,12 @@ func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) e
 	if n.Gateway.CheckScheduled(module) != nil { // deleted meanwhile, so no later run could end a failure
 		return err
 	}
+
 	run := event.Run{Namespace: module.Namespace, Module: module.Name, Time: began.UTC(), Took: time.Since(began)}
 	if err != nil {
 		run.Error = n.Gateway.ScheduledReason(module, err)
 	}
+
 	// If the store has no results or cannot be read, this node's own last run counts as the previous one.
 	done, _, _ := n.Store.LastRun(doneRunPrefix + jobName(module))
 	failed, _, _ := n.Store.LastRun(failedRunPrefix + jobName(module))
@@ -144,6 +148,7 @@ func (n *Node) runWithLock(ctx context.Context, lock *raftstorage.Lock, run func
 			)
 		}
 	}()
+
 	lockedCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stop := context.AfterFunc(lock.Context(), func() {
@@ -173,6 +178,7 @@ func (n *Node) followSchedules(ctx context.Context) {
 	if n.settings.Load().ManualSchedules {
 		return
 	}
+
 	var recording sync.WaitGroup
 	defer recording.Wait()
 	modules, _ := n.Gateway.Scheduled()
@@ -186,6 +192,7 @@ func (n *Node) followSchedules(ctx context.Context) {
 			recording.Go(func() { n.recordRun(ctx, failedRunPrefix+job, run.slot) })
 		}
 	}
+
 	n.scheduler().Follow(ctx)
 }
 
@@ -198,6 +205,7 @@ func (n *Node) recordRun(ctx context.Context, name, slot string) {
 		attemptCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)
 		_, err := n.claim(attemptCtx, name, slot)
 		cancel()
+
 		if err == nil {
 			return
 		}
@@ -205,6 +213,7 @@ func (n *Node) recordRun(ctx context.Context, name, slot string) {
 			n.logger().Warn("failed to store the result of a scheduled run", zap.String("job", name), zap.Error(err))
 			return
 		}
+
 		select {
 		case <-time.After(recordRetryDelay):
 		case <-ctx.Done():
@@ -222,6 +231,7 @@ func (n *Node) lastRun(job string) (run lastRun, err error) {
 	if run.slot, run.nodeID, err = n.Store.LastRun(job); err != nil || run.slot == "" {
 		return run, err
 	}
+
 	done, _, err := n.Store.LastRun(doneRunPrefix + job)
 	if err != nil {
 		return run, err
@@ -242,9 +252,11 @@ func (n *Node) Schedules() ([]adminext.Schedule, error) {
 		if err != nil {
 			return nil, fmt.Errorf("module %s: %w", m.Name, err)
 		}
+
 		list[i] = adminext.Schedule{
 			Namespace: m.Namespace, Module: m.Name, Schedule: m.Schedule, Next: times.Next(time.Now()),
 		}
+
 		run, err := n.lastRun(job.Name)
 		if err != nil {
 			return nil, err

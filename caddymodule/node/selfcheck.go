@@ -32,6 +32,7 @@ func (n *Node) SelfCheck() adminapi.Faults {
 	if !n.Open() {
 		return nil
 	}
+
 	faults := n.resourceFaults()
 	status := n.Store.Status()
 	switch {
@@ -40,6 +41,7 @@ func (n *Node) SelfCheck() adminapi.Faults {
 	case status.LeaderUnreachable != "":
 		faults = append(faults, adminapi.Fault{Check: adminapi.CheckLeader, Error: status.LeaderUnreachable})
 	}
+
 	if status.WithoutJoin {
 		faults = append(faults, adminapi.Fault{Check: adminapi.CheckJoin, Error: adminapi.WithoutJoin})
 	}
@@ -55,6 +57,7 @@ func (n *Node) resourceFaults() (faults adminapi.Faults) {
 			}
 		}
 	}
+
 	for line := range strings.Lines(n.Keys.Locked()) { // one line for each locked data key
 		add(adminapi.CheckSecrets, errors.New(strings.TrimSpace(line)))
 	}
@@ -106,10 +109,12 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	if !n.Open() {
 		return PeerCheck{}, nil
 	}
+
 	applied := n.Store.DB().Applied()
 	_, err := n.Gateway.CurrentTable(ctx, n.Store.DB())
 	caughtUp := err == nil && n.CheckServing(ctx) == nil && n.Gateway.AwaitModules(ctx) == nil
 	serving := caughtUp && !caddy.Exiting()
+
 	faults := n.SelfCheck()
 	check := PeerCheck{Failed: faults.Checks(), Applied: applied, Serving: serving, Pool: n.pool()}
 	check.WithoutJoin = n.Store.Status().WithoutJoin
@@ -125,6 +130,7 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
+
 	checks := map[string]PeerCheck{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -135,8 +141,9 @@ func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 				if resource.CodeOf(err) != resource.NotFound {
 					return
 				}
-				check = PeerCheck{Applied: math.MaxUint64, Serving: true}
+				check = PeerCheck{Applied: math.MaxUint64, Serving: true} // the peer's release has no self-check
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			checks[id] = check
@@ -165,12 +172,13 @@ type Comparison struct {
 // not have received the faulty resource yet.
 func compare(faults adminapi.Faults, since uint64, pool string, peers map[string]PeerCheck) Comparison {
 	c := Comparison{Faults: faults, Unknown: true}
-	serving := 1
+	serving := 1 // this node, and its pool's peers that are counted below
 	better := 0
 	for _, peer := range peers {
 		if !peer.Serving || peer.Applied < since {
 			continue
 		}
+
 		fewer := peer.Faults < len(faults)
 		c.Unknown = false
 		c.Own = c.Own || fewer
@@ -181,6 +189,7 @@ func compare(faults adminapi.Faults, since uint64, pool string, peers map[string
 			}
 		}
 	}
+
 	c.Replaceable = 2*better >= serving
 	return c
 }
@@ -206,6 +215,7 @@ func (n *Node) Compare() Comparison {
 	}
 	since := p.since
 	p.mu.Unlock()
+
 	if len(faults) == 0 || len(n.Store.Others()) == 0 {
 		return Comparison{Faults: faults}
 	}
@@ -224,6 +234,7 @@ func (n *Node) Outdated() bool {
 	return isOutdated(self, peers)
 }
 
+// isOutdated implements [Node.Outdated], given the self-checks of this node and of its peers.
 func isOutdated(self PeerCheck, peers map[string]PeerCheck) bool {
 	serving := 1
 	newer := 0
@@ -231,6 +242,7 @@ func isOutdated(self PeerCheck, peers map[string]PeerCheck) bool {
 		if !peer.Serving || peer.Pool != self.Pool {
 			continue
 		}
+
 		serving++
 		hasLeader := !slices.Contains(peer.Failed, adminapi.CheckLeader)
 		if hasLeader && peer.Applied > self.Applied && peer.Faults <= self.Faults {

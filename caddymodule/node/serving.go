@@ -21,6 +21,7 @@ func (n *Node) CheckServing(ctx context.Context) error {
 	if !n.Open() {
 		return errors.New("the store is not open yet")
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, catchUpWait)
 	defer cancel()
 	index, err := n.Store.CaughtUp(ctx)
@@ -30,6 +31,7 @@ func (n *Node) CheckServing(ctx context.Context) error {
 			err = errors.New("this node is still compiling the resources of its cluster")
 		}
 	}
+
 	n.serving.Store(err == nil)
 	return err
 }
@@ -42,6 +44,7 @@ func (n *Node) openedAndCaughtUp(ctx context.Context) (*change.Writer, error) {
 	if err != nil || n.Serving() {
 		return w, err
 	}
+
 	canceledCtx, cancel := context.WithCancel(ctx)
 	// A canceled context makes CaughtUp return immediately. Waiting would stall status requests, which read the secrets
 	// of every service.

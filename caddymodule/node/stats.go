@@ -31,6 +31,7 @@ func (n *Node) startStats(ctx context.Context) {
 	if !n.key.Memory {
 		path = filepath.Join(n.key.Dir, "statistics")
 	}
+
 	run := n.Gateway.Traffic.Start(path, n.logger)
 	n.background.Go(func() {
 		run(ctx)
@@ -82,7 +83,7 @@ type alerts struct {
 	scans map[string]quotaScan // cached scans, by namespace
 }
 
-// inFlight is for [traffic.Reporter.InFlight].
+// inFlight yields the number of requests in flight on each route, for [traffic.Reporter.InFlight].
 func (n *Node) inFlight(yield func(traffic.InFlight) bool) {
 	for name, stats := range n.Gateway.Routes() {
 		if !yield(traffic.InFlight{Namespace: name.Namespace, Route: name.Route, Requests: stats.InFlight.Load()}) {
@@ -107,6 +108,7 @@ func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.Key
 	if len(q.Namespaces) == 1 {
 		namespace = q.Namespaces[0]
 	}
+
 	err = a.node.Store.DB().View(func(r *state.Reader) error {
 		for record, err := range r.List("key", namespace) {
 			if err := cmp.Or(err, ctx.Err()); err != nil {
@@ -116,6 +118,7 @@ func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.Key
 			if !q.Sees(key.Namespace) || (q.APIKey != "" && q.APIKey != key.Name) {
 				continue
 			}
+
 			var stored struct{ Consumer, Hash string }
 			if err := json.Unmarshal(record.Data, &stored); err != nil {
 				return err
@@ -159,6 +162,7 @@ func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (all
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.scans, func(_ string, s quotaScan) bool { return !time.Now().Before(s.expires) })
+
 	quotas := ratelimit.QuotasOf(a.node.Limiter, a.node.Gateway.Table())
 	for _, namespace := range slices.Sorted(maps.Keys(quotas)) {
 		if !selected(namespace) {
@@ -171,6 +175,7 @@ func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (all
 			}
 			a.scans[namespace] = scan
 		}
+
 		all.Quotas = append(all.Quotas, scan.near.Quotas...)
 		all.More += scan.near.More
 		all.Incomplete = all.Incomplete || scan.near.Incomplete
@@ -178,6 +183,7 @@ func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (all
 	return all, nil
 }
 
+// scanQuotas checks all consumers of a namespace against its quotas.
 func (a *alerts) scanQuotas(ctx context.Context, namespace string, quotas ratelimit.Quotas) (scan quotaScan, err error) {
 	checks := 0
 	err = a.node.Store.DB().View(func(r *state.Reader) error {
@@ -187,6 +193,7 @@ func (a *alerts) scanQuotas(ctx context.Context, namespace string, quotas rateli
 				scan.near.Incomplete = true
 				return err
 			}
+
 			var stored struct{ Plan string }
 			if err := json.Unmarshal(record.Data, &stored); err != nil {
 				return err
@@ -197,12 +204,13 @@ func (a *alerts) scanQuotas(ctx context.Context, namespace string, quotas rateli
 					Namespace: namespace, Consumer: record.Key.Name, Plan: stored.Plan, Quota: q,
 				})
 			}
-			if len(scan.near.Quotas) > 10*traffic.MaxRows {
+			if len(scan.near.Quotas) > 10*traffic.MaxRows { // bounds the memory of a scan
 				scan.near.Truncate(traffic.MaxRows)
 			}
 		}
 		return nil
 	})
+
 	scan.near.Truncate(traffic.MaxRows)
 	if checks > minCachedChecks {
 		scan.expires = time.Now().Add(min(time.Duration(checks)*cacheTimePerCheck, maxCacheTime))
