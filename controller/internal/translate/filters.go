@@ -77,7 +77,7 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, ofBackend 
 		return nil, unsupported("Middleware %s is public, so move it to the filters of the rule", o.Name)
 	}
 
-	m := a.gateway.middleware(o)
+	m := a.gateway.boundMiddleware(o)
 	a.Public = a.Public || o.Spec.Public
 	a.needs = append(a.needs, m.needs...)
 	a.revision += m.revision

@@ -48,25 +48,25 @@ var (
 	literalStart = regexp.MustCompile(`^[\w/~-]*`)
 )
 
-func newMatch(from gatewayv1.HTTPRouteMatch) match {
+func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 	var m match
 	var terms, headers, params []string
-	if term := m.setPath(ptr.Deref(from.Path, gatewayv1.HTTPPathMatch{})); term != "" {
+	if term := m.setPath(ptr.Deref(spec.Path, gatewayv1.HTTPPathMatch{})); term != "" {
 		terms = append(terms, term)
 	}
 	methodRank := "1"
-	if from.Method != nil {
-		terms = append(terms, fmt.Sprintf("method(%q)", *from.Method))
+	if spec.Method != nil {
+		terms = append(terms, fmt.Sprintf("method(%q)", *spec.Method))
 		methodRank = "0"
 	}
 	// Among equivalent names, only the first counts.
-	for _, h := range from.Headers {
+	for _, h := range spec.Headers {
 		if name := strings.ToLower(string(h.Name)); !slices.Contains(headers, name) {
 			headers = append(headers, name)
 			terms = append(terms, m.headerTerm(name, text(h.Type, "Exact"), h.Value))
 		}
 	}
-	for _, p := range from.QueryParams {
+	for _, p := range spec.QueryParams {
 		if name := string(p.Name); !slices.Contains(params, name) {
 			params = append(params, name)
 			terms = append(terms, m.queryTerm(name, text(p.Type, "Exact"), p.Value))
@@ -124,27 +124,29 @@ func normalPath(path string) string {
 
 func (m *match) headerTerm(name, kind, value string) string {
 	// Go keeps Host apart from the other headers, so only the matcher sees it.
-	if isPlain(kind, value) && placeholderName.MatchString(name) && name != "host" {
+	if isPlainValue(kind, value) && placeholderName.MatchString(name) && name != "host" {
 		return fmt.Sprintf("{header.%s} == %q", name, value)
 	}
 	return m.expressionTerm(fmt.Sprintf("header_regexp(%q, ", name), kind, value)
 }
 
 func (m *match) queryTerm(name, kind, value string) string {
-	switch fits := placeholderName.MatchString(name); {
-	case fits && isPlain(kind, value):
+	switch fitsPlaceholder := placeholderName.MatchString(name); {
+	case fitsPlaceholder && isPlainValue(kind, value):
 		return fmt.Sprintf("{query.%s} == %q", name, value)
-	case fits:
+	case fitsPlaceholder:
 		// An expression that matches the empty string still needs the parameter to be present.
 		return allOf(fmt.Sprintf("query({%q: '*'})", name), m.expressionTerm("{query."+name+"}.matches(", kind, value))
-	case isPlain(kind, value) && value != "*":
+	case isPlainValue(kind, value) && value != "*":
 		return fmt.Sprintf("query({%q: %q})", name, value)
 	}
 	m.invalid = unsupported("the query parameter %s can be matched only with an exact value without braces", name)
 	return ""
 }
 
-func isPlain(kind, value string) bool { return kind == "Exact" && !strings.ContainsAny(value, "{}") }
+func isPlainValue(kind, value string) bool {
+	return kind == "Exact" && !strings.ContainsAny(value, "{}")
+}
 
 // expressionTerm completes a call with a regular expression that must match the whole value.
 func (m *match) expressionTerm(call, kind, value string) string {

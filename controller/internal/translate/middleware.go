@@ -70,7 +70,7 @@ func (t *translation) findMiddleware(
 	return nil, problemf("MiddlewareNotFound", "%s does not exist", ref)
 }
 
-func (g *gateway) middleware(o *object.Middleware) *middleware {
+func (g *gateway) boundMiddleware(o *object.Middleware) *middleware {
 	ref := object.RefOf("Middleware", o)
 	if g.middlewares[ref] == nil {
 		g.middlewares[ref] = g.bindMiddleware(o, nil)
@@ -170,15 +170,16 @@ func (m *middleware) nameCounters(options fields, when any) {
 		return
 	}
 	name := m.ref.Namespace + "." + m.ref.Name + "-" + digestOf(fmt.Sprint(options["by"]), fmt.Sprint(when)).short()
-	if own, ok := options["name"]; ok {
-		name = fmt.Sprint(m.ref.Namespace, "_", own)
+	if givenName, ok := options["name"]; ok {
+		name = fmt.Sprint(m.ref.Namespace, "_", givenName)
 	}
 	options["name"] = name
 }
 
-// entry parses a value such as app/main.ts, which names a key of a ConfigMap or Secret in the Middleware's namespace.
-// It also returns the name of the DGate resource. That is unambiguous, because only keys can have underscores.
-func (m *middleware) entry(kind string, value any) (ref object.Ref, key, name string, invalid *problem) {
+// parseEntry parses a value such as app/main.ts, which names a key of a ConfigMap or Secret in the Middleware's
+// namespace. It also returns the name of the DGate resource. That is unambiguous, because only keys can have
+// underscores.
+func (m *middleware) parseEntry(kind string, value any) (ref object.Ref, key, name string, invalid *problem) {
 	written, _ := value.(string)
 	parts := strings.Split(written, "/")
 	if len(parts) != 2 {
@@ -191,7 +192,7 @@ func (m *middleware) entry(kind string, value any) (ref object.Ref, key, name st
 
 // bindModule binds the members module and options of a step, or of the policy authenticate.
 func (m *middleware) bindModule(holder fields) *problem {
-	ref, key, name, invalid := m.entry("ConfigMap", holder["module"])
+	ref, key, name, invalid := m.parseEntry("ConfigMap", holder["module"])
 	if invalid != nil {
 		return invalid.at("module")
 	}
@@ -224,7 +225,7 @@ func (m *middleware) bindSecret(options fields) *problem {
 	if options["secret"] == nil {
 		return nil
 	}
-	ref, key, name, invalid := m.entry("Secret", options["secret"])
+	ref, key, name, invalid := m.parseEntry("Secret", options["secret"])
 	if invalid != nil {
 		return invalid.at("secret")
 	}

@@ -47,10 +47,10 @@ type nginxPath struct {
 func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *nginxIngress {
 	n := &nginxIngress{Ingress: r.object.(*networkingv1.Ingress), class: class, gateway: g, route: r}
 
-	reading := readNginxAnnotations(n.Ingress, class)
-	n.values = reading.values
-	r.invalid = cmp.Or(reading.problem(), checkForwardedFor(class))
-	for _, name := range reading.unknown {
+	annotations := readNginxAnnotations(n.Ingress, class)
+	n.values = annotations.values
+	r.invalid = cmp.Or(annotations.problem(), checkForwardedFor(class))
+	for _, name := range annotations.unknown {
 		g.statusOf("Ingress", n.Ingress).warn("the annotation %s is ignored, as it was by ingress-nginx", name)
 	}
 
@@ -64,7 +64,7 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 			g.nginxHosts[name] = host
 		}
 		n.hosts = append(n.hosts, host)
-		if guard := reading.lostHostGuard(); guard != "" && host.lostGuard == nil {
+		if guard := annotations.lostHostGuard(); guard != "" && host.lostGuard == nil {
 			host.lostGuard = unsupported(
 				"requests get 500, because %s guards the whole host with %s, which DGate does not implement: "+
 					"protect each Ingress of the host in another way, and then remove or ignore that annotation",
@@ -75,7 +75,7 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 			host.tls = host.tls || len(tlsHosts(entry, s)) > 0
 		}
 		for i := range s.rules {
-			p := &nginxPath{HTTPIngressPath: *s.rules[i].path, ingress: n, host: host, redirect: n.values.redirect()}
+			p := &nginxPath{HTTPIngressPath: *s.rules[i].path, ingress: n, host: host, redirect: n.values.redirectStep()}
 			p.Path = cmp.Or(p.Path, "/")
 			s.rules[i].nginx, host.paths = p, append(host.paths, p)
 			host.regex = host.regex || p.isExpression()
@@ -120,15 +120,15 @@ func (n *nginxIngress) adapt() {
 			r := n.redirectRule("app-root", host, gatewayv1.PathMatchExact, redirectTo(root, "302"))
 			n.route.sites[i].rules = slices.Insert(s.rules, 0, r)
 		}
-		other, hasWWW := strings.CutPrefix(host.name, "www.")
+		otherHost, hasWWW := strings.CutPrefix(host.name, "www.")
 		if !hasWWW {
-			other = "www." + host.name
+			otherHost = "www." + host.name
 		}
-		if n.values.flag("from-to-www-redirect", false) && isExactHost(host.name) && n.gateway.nginxHosts[other] == nil {
+		if n.values.flag("from-to-www-redirect", false) && isExactHost(host.name) && n.gateway.nginxHosts[otherHost] == nil {
 			step := fields{"redirect": fields{"host": host.name, "status": http.StatusPermanentRedirect}}
 			r := n.redirectRule("from-to-www-redirect", &nginxHost{}, gatewayv1.PathMatchPathPrefix, step)
 			r.lastResort = true
-			hostnames := []gatewayv1.Hostname{gatewayv1.Hostname(other)}
+			hostnames := []gatewayv1.Hostname{gatewayv1.Hostname(otherHost)}
 			n.route.sites = append(n.route.sites, site{hostnames: hostnames, rules: []rule{r}})
 		}
 	}
@@ -146,7 +146,7 @@ func (n *nginxIngress) checkPathless() *problem {
 	if n.route.invalid != nil {
 		return n.route.invalid
 	}
-	if n.values.redirect() != nil {
+	if n.values.redirectStep() != nil {
 		return unsupported("its redirect has no effect without a path: add the path /, with any Service")
 	}
 	return nil
@@ -154,7 +154,7 @@ func (n *nginxIngress) checkPathless() *problem {
 
 // warnOfPathlessHosts names the hosts that lose the redirect of an Ingress whose other hosts get it.
 func (n *nginxIngress) warnOfPathlessHosts() {
-	if n.values.redirect() == nil {
+	if n.values.redirectStep() == nil {
 		return
 	}
 
@@ -186,9 +186,9 @@ func (n *nginxIngress) adaptRule(r *rule) {
 	kind := text(p.PathType, "Prefix")
 	switch {
 	case p.host.regex:
-		r.matches = []match{p.expression(p.Path)}
+		r.matches = []match{p.expressionMatch(p.Path)}
 		if kind == "Prefix" && !p.isExpression() && !strings.HasSuffix(p.Path, "/") {
-			r.matches = append(r.matches, p.expression(p.Path+"/")) // it is longer, and so ranks higher
+			r.matches = append(r.matches, p.expressionMatch(p.Path+"/")) // it is longer, and so ranks higher
 		}
 	case kind != "Exact":
 		m := newMatch(gatewayv1.HTTPRouteMatch{Path: pathMatch(gatewayv1.PathMatchPathPrefix, p.Path)})
@@ -203,9 +203,9 @@ func (n *nginxIngress) adaptRule(r *rule) {
 	}
 }
 
-// expression returns the match for a path of a host with expressions. ingress-nginx tries the longest first, and those
-// of equal length in reverse alphabetical order.
-func (p *nginxPath) expression(path string) match {
+// expressionMatch returns the match for a path of a host with expressions. ingress-nginx tries the longest first, and
+// those of equal length in reverse alphabetical order.
+func (p *nginxPath) expressionMatch(path string) match {
 	m := prefixExpression(path)
 	invalid := m.invalid.at(nginxPrefix + "use-regex")
 	if invalid != nil && !p.ingress.mayGuard() {
@@ -252,5 +252,5 @@ func certainStart(expression string) string {
 
 // mayGuard reports whether an Ingress keeps some clients out. An annotation that is refused may have done so.
 func (n *nginxIngress) mayGuard() bool {
-	return n.hasLogin() || len(n.values.ranges()) > 0 || n.route.invalid != nil
+	return n.hasLogin() || len(n.values.ipOptions()) > 0 || n.route.invalid != nil
 }

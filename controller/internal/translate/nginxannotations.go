@@ -38,7 +38,7 @@ type valueSyntax struct {
 	accepts            func(value string) bool
 }
 
-func matching(expression string) func(string) bool {
+func matcherFor(expression string) func(string) bool {
 	return regexp.MustCompile(`^(?:` + expression + `)$`).MatchString
 }
 
@@ -47,50 +47,50 @@ var nginxTable = []valueSyntax{
 	{
 		"ssl-redirect force-ssl-redirect from-to-www-redirect use-regex enable-cors cors-allow-credentials " +
 			"session-cookie-secure",
-		"true or false", matching(`true|True|TRUE|false|False|FALSE|[01tTfF]`),
+		"true or false", matcherFor(`true|True|TRUE|false|False|FALSE|[01tTfF]`),
 	},
 	{
 		"permanent-redirect temporal-redirect",
 		"a URL" + urlVariables,
-		matching(`(https?|\$scheme)://(` + urlText + `)+`),
+		matcherFor(`(https?|\$scheme)://(` + urlText + `)+`),
 	},
-	{"permanent-redirect-code temporal-redirect-code", "a status from 300 to 308", matching(`30[0-8]`)},
-	{"app-root", "a path", matching(`/(` + pathText + `|[?#])*`)},
+	{"permanent-redirect-code temporal-redirect-code", "a status from 300 to 308", matcherFor(`30[0-8]`)},
+	{"app-root", "a path", matcherFor(`/(` + pathText + `|[?#])*`)},
 	{
 		"rewrite-target", "a path without a query, with no variables but $1 to $9",
-		matching(`(/|\$[1-9])(` + pathText + `|\$[1-9])*`),
+		matcherFor(`(/|\$[1-9])(` + pathText + `|\$[1-9])*`),
 	},
-	{"x-forwarded-prefix session-cookie-path", "a path without variables", matching(`/[\w.~%/-]*`)},
-	{"upstream-vhost session-cookie-domain", "a host name", matching(`[\w.-]+(:\d+)?`)},
-	{"proxy-body-size", "a size such as 8m", matching(`\d{1,15}[kK]?|\d{1,9}[mMgG]`)},
+	{"x-forwarded-prefix session-cookie-path", "a path without variables", matcherFor(`/[\w.~%/-]*`)},
+	{"upstream-vhost session-cookie-domain", "a host name", matcherFor(`[\w.-]+(:\d+)?`)},
+	{"proxy-body-size", "a size such as 8m", matcherFor(`\d{1,15}[kK]?|\d{1,9}[mMgG]`)},
 	{
 		"proxy-connect-timeout proxy-read-timeout proxy-send-timeout cors-max-age session-cookie-max-age " +
 			"session-cookie-expires",
-		"a number of seconds", matching(`\d{1,9}s?`),
+		"a number of seconds", matcherFor(`\d{1,9}s?`),
 	},
-	{"backend-protocol", "HTTP, HTTPS, GRPC or GRPCS", matching(`(?i)(HTTP|GRPC)S?`)},
-	{"whitelist-source-range allowlist-source-range denylist-source-range", "IP addresses or CIDR ranges", isRanges},
-	{"cors-allow-origin", "* or a list of origins", matching(`((\*|[a-z][\w+.-]*://(\*\.)?[\w.-]+(:\d+)?)[,\s]*)+`)},
-	{"cors-allow-methods cors-allow-headers cors-expose-headers", "a list of names", matching(`[\w*,\s-]+`)},
-	{"affinity", "cookie", matching(`cookie`)},
-	{"session-cookie-name auth-signin-redirect-param", "a name", matching(`[\w.-]+`)},
-	{"session-cookie-samesite", "None, Lax or Strict", matching(`(?i)None|Lax|Strict`)},
-	{"auth-url", "a URL" + urlVariables, matching(`https?://(` + authURLText + `)+`)},
-	{"auth-signin auth-request-redirect", "a URL" + urlVariables, matching(`(` + authURLText + `)+`)},
-	{"auth-method", "a method", matching(`GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS`)},
-	{"auth-response-headers", "a list of names", matching(`[\w,\s-]+`)},
-	{"auth-type", "basic", matching(`basic`)},
-	{"auth-secret", "the name of a Secret", matching(`([a-z0-9-]+/)?[a-z0-9.-]+`)},
-	{"auth-secret-type", "auth-file or auth-map", matching(`auth-(file|map)`)},
-	{"auth-realm", "printable ASCII", matching(`[ -~]+`)},
+	{"backend-protocol", "HTTP, HTTPS, GRPC or GRPCS", matcherFor(`(?i)(HTTP|GRPC)S?`)},
+	{"whitelist-source-range allowlist-source-range denylist-source-range", "IP addresses or CIDR ranges", isRangeList},
+	{"cors-allow-origin", "* or a list of origins", matcherFor(`((\*|[a-z][\w+.-]*://(\*\.)?[\w.-]+(:\d+)?)[,\s]*)+`)},
+	{"cors-allow-methods cors-allow-headers cors-expose-headers", "a list of names", matcherFor(`[\w*,\s-]+`)},
+	{"affinity", "cookie", matcherFor(`cookie`)},
+	{"session-cookie-name auth-signin-redirect-param", "a name", matcherFor(`[\w.-]+`)},
+	{"session-cookie-samesite", "None, Lax or Strict", matcherFor(`(?i)None|Lax|Strict`)},
+	{"auth-url", "a URL" + urlVariables, matcherFor(`https?://(` + authURLText + `)+`)},
+	{"auth-signin auth-request-redirect", "a URL" + urlVariables, matcherFor(`(` + authURLText + `)+`)},
+	{"auth-method", "a method", matcherFor(`GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS`)},
+	{"auth-response-headers", "a list of names", matcherFor(`[\w,\s-]+`)},
+	{"auth-type", "basic", matcherFor(`basic`)},
+	{"auth-secret", "the name of a Secret", matcherFor(`([a-z0-9-]+/)?[a-z0-9.-]+`)},
+	{"auth-secret-type", "auth-file or auth-map", matcherFor(`auth-(file|map)`)},
+	{"auth-realm", "printable ASCII", matcherFor(`[ -~]+`)},
 	// With these values, they ask for what DGate does anyway.
 	{
 		"ssl-passthrough canary enable-global-auth enable-modsecurity proxy-ssl-verify",
-		"false or off, because DGate does not implement it", matching(`false|off`),
+		"false or off, because DGate does not implement it", matcherFor(`false|off`),
 	},
-	{"proxy-http-version", "1.1", matching(`1\.1`)},
-	{"load-balance", "round_robin", matching(`round_robin`)},
-	{"satisfy", "all", matching(`all`)},
+	{"proxy-http-version", "1.1", matcherFor(`1\.1`)},
+	{"load-balance", "round_robin", matcherFor(`round_robin`)},
+	{"satisfy", "all", matcherFor(`all`)},
 	// These tune nginx. None decides who may send a request.
 	{
 		"proxy-buffering proxy-request-buffering proxy-buffer-size proxy-buffers-number proxy-busy-buffers-size " +
@@ -99,7 +99,7 @@ var nginxTable = []valueSyntax{
 			"enable-access-log enable-rewrite-log http2-push-preload affinity-mode session-cookie-change-on-failure " +
 			"auth-cache-key auth-cache-duration auth-keepalive auth-keepalive-requests auth-keepalive-timeout " +
 			"auth-always-set-cookie",
-		"", matching(`(?s).*`),
+		"", matcherFor(`(?s).*`),
 	},
 }
 
@@ -133,12 +133,12 @@ func syntaxOf(short string) *valueSyntax {
 	return nil
 }
 
-func isRanges(value string) bool {
+func isRangeList(value string) bool {
 	items := splitList(value)
 	return len(items) > 0 && !slices.ContainsFunc(items, func(item string) bool {
-		_, notRange := netip.ParsePrefix(item)
-		_, notAddress := netip.ParseAddr(item)
-		return notRange != nil && notAddress != nil
+		_, prefixErr := netip.ParsePrefix(item)
+		_, addrErr := netip.ParseAddr(item)
+		return prefixErr != nil && addrErr != nil
 	})
 }
 

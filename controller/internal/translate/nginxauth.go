@@ -20,8 +20,8 @@ var serviceHost = regexp.MustCompile(`^([\w-]+)\.([\w-]+)\.svc(\.cluster\.local\
 
 func (p *nginxPath) authSteps(a *action) []fields {
 	const place = nginxPrefix + "auth-url"
-	v := p.ingress.values
-	target, err := url.Parse(v["auth-url"])
+	values := p.ingress.values
+	target, err := url.Parse(values["auth-url"])
 	if err == nil && isExactHost(p.host.name) {
 		// The rule's host, not the request's: a client must not choose the server or its port.
 		target.Host = strings.NewReplacer("$host", p.host.name, "$http_host", p.host.name).Replace(target.Host)
@@ -33,8 +33,8 @@ func (p *nginxPath) authSteps(a *action) []fields {
 	server, missing := p.authServer(a.route, target)
 	a.fail(missing.at(place))
 	return a.authSteps(authCall{
-		Nginx: true, Path: target.RequestURI(), Method: cmp.Or(v["auth-method"], "GET"), SignIn: v.signIn(),
-		ReturnTo: v["auth-request-redirect"], Copy: splitList(v["auth-response-headers"]),
+		Nginx: true, Path: target.RequestURI(), Method: cmp.Or(values["auth-method"], "GET"), SignIn: values.signInURL(),
+		ReturnTo: values["auth-request-redirect"], Copy: splitList(values["auth-response-headers"]),
 	}, server)
 }
 
@@ -43,8 +43,8 @@ func (n *nginxIngress) hasLogin() bool {
 	return n.values["auth-url"] != "" || n.values["auth-type"] != "" || n.Annotations[middlewareAnnotation] != ""
 }
 
-// signIn returns the URL of the login page, with the parameter that leads back from it.
-func (v nginxValues) signIn() string {
+// signInURL returns the URL of the login page, with the parameter that leads back from it.
+func (v nginxValues) signInURL() string {
 	page, param := v["auth-signin"], cmp.Or(v["auth-signin-redirect-param"], "rd")+"="
 	_, query, hasQuery := strings.Cut(page, "?")
 	if page == "" || strings.Contains("&"+query, "&"+param) {

@@ -13,9 +13,9 @@ import (
 const authentikSnippet = "proxy_set_header X-Forwarded-Host $http_host;"
 
 var (
-	// needsOwnName matches the annotations that ignoring their domain does not cover, because they can keep clients
-	// out.
-	needsOwnName = regexp.MustCompile(`/(auth-.*|.*snippets?|canary.*)$`)
+	// needsExplicitIgnore matches the annotations that ignoring their domain does not cover, because they can keep
+	// clients out.
+	needsExplicitIgnore = regexp.MustCompile(`/(auth-.*|.*snippets?|canary.*)$`)
 
 	// olderGuard matches the names under the older prefix that can keep clients out. Other controllers use it too.
 	olderGuard = regexp.MustCompile(
@@ -40,8 +40,8 @@ var (
 	basicAuthNames = []string{"auth-type", "auth-secret", "auth-secret-type", "auth-realm"}
 )
 
-// nginxReading is the result of reading the annotations of an Ingress in [NginxMode].
-type nginxReading struct {
+// nginxAnnotations is the result of reading the annotations of an Ingress in [NginxMode].
+type nginxAnnotations struct {
 	values  nginxValues
 	refused []string // names that DGate does not implement
 	invalid []string // messages about values
@@ -51,8 +51,8 @@ type nginxReading struct {
 	ignored     []string // names and domains that the user has declared
 }
 
-func readNginxAnnotations(ingress, class object.Object) *nginxReading {
-	r := &nginxReading{values: nginxValues{}, annotations: ingress.GetAnnotations()}
+func readNginxAnnotations(ingress, class object.Object) *nginxAnnotations {
+	r := &nginxAnnotations{values: nginxValues{}, annotations: ingress.GetAnnotations()}
 	r.ignored = splitList(r.annotations[ignoreAnnotation] + "," + class.GetAnnotations()[ignoreAnnotation])
 
 	for _, name := range slices.Sorted(maps.Keys(r.annotations)) { // the newer prefix comes last, and wins
@@ -60,7 +60,7 @@ func readNginxAnnotations(ingress, class object.Object) *nginxReading {
 		switch {
 		case isHarmless(name), slices.Contains(r.ignored, name):
 		case domain+"/" == nginxPrefix:
-			r.readOwn(name, short)
+			r.readCurrent(name, short)
 		case domain+"/" == olderNginxPrefix:
 			r.readOlder(name, short)
 		case domain == object.Group, foreignGuard.MatchString(name):
@@ -72,8 +72,8 @@ func readNginxAnnotations(ingress, class object.Object) *nginxReading {
 	return r
 }
 
-// readOwn reads an annotation with the prefix of ingress-nginx.
-func (r *nginxReading) readOwn(name, short string) {
+// readCurrent reads an annotation with the prefix of ingress-nginx.
+func (r *nginxAnnotations) readCurrent(name, short string) {
 	switch syntax := syntaxOf(short); {
 	case syntax != nil:
 		r.readValue(name, short, syntax)
@@ -87,7 +87,7 @@ func (r *nginxReading) readOwn(name, short string) {
 
 // readOlder reads an annotation with the older prefix. ingress-nginx does not, so charts still carry values that would
 // break them. But a guard is never dropped, because the flag --annotations-prefix may have selected that prefix.
-func (r *nginxReading) readOlder(name, short string) {
+func (r *nginxAnnotations) readOlder(name, short string) {
 	syntax := syntaxOf(short)
 	_, hasNewer := r.annotations[nginxPrefix+short]
 
@@ -105,7 +105,7 @@ func (r *nginxReading) readOlder(name, short string) {
 	}
 }
 
-func (r *nginxReading) readValue(name, short string, syntax *valueSyntax) {
+func (r *nginxAnnotations) readValue(name, short string, syntax *valueSyntax) {
 	value := strings.TrimSpace(r.annotations[name])
 	if syntax.accepts(value) {
 		r.values[short] = value
@@ -124,14 +124,14 @@ func (r *nginxReading) readValue(name, short string, syntax *valueSyntax) {
 	}
 }
 
-func (r *nginxReading) refuse(name string) {
-	if needsOwnName.MatchString(name) || !listsAnnotation(r.ignored, name) {
+func (r *nginxAnnotations) refuse(name string) {
+	if needsExplicitIgnore.MatchString(name) || !listsAnnotation(r.ignored, name) {
 		r.refused = append(r.refused, name)
 	}
 }
 
 // checkBasicAuth rejects half a login. An invalid value has its message already.
-func (r *nginxReading) checkBasicAuth() {
+func (r *nginxAnnotations) checkBasicAuth() {
 	hasType := r.values["auth-type"] != ""
 	hasSecret := r.values["auth-secret"] != ""
 	if hasType != hasSecret && r.invalid == nil {
@@ -140,7 +140,7 @@ func (r *nginxReading) checkBasicAuth() {
 }
 
 // problem names all annotations that are refused or invalid. It is nil if there are none.
-func (r *nginxReading) problem() *problem {
+func (r *nginxAnnotations) problem() *problem {
 	messages := slices.Clone(r.invalid)
 	if refused := rejectAnnotations(r.refused); refused != nil {
 		messages = append(messages, refused.message)
@@ -153,7 +153,7 @@ func (r *nginxReading) problem() *problem {
 }
 
 // lostHostGuard returns a refused annotation that has guarded all Ingresses of the host, or "".
-func (r *nginxReading) lostHostGuard() string {
+func (r *nginxAnnotations) lostHostGuard() string {
 	for _, name := range r.refused {
 		value := strings.TrimSpace(r.annotations[name])
 		if guardOfHost.MatchString(name) && value != "" && value != "off" {

@@ -20,14 +20,14 @@ func (p *nginxPath) spellingSteps() (steps []fields) {
 	var paths []string
 	for _, other := range p.host.paths {
 		if p.isBelow(other) && other.interruptsWiderPath() {
-			paths = appendNew(paths, other.start())
+			paths = appendNew(paths, other.foldedPath())
 		}
 	}
 	slices.Sort(paths)
 
 	for _, path := range paths {
 		// request_body could reject a request, but is no guard. Without options, it changes nothing.
-		steps = append(steps, directive("request_body # rejects other spellings of path %s", digestOf(path).short()))
+		steps = append(steps, caddyStep("request_body # rejects other spellings of path %s", digestOf(path).short()))
 	}
 	return steps
 }
@@ -35,7 +35,7 @@ func (p *nginxPath) spellingSteps() (steps []fields) {
 // interruptsWiderPath reports whether the path lies within another of its host that has another backend.
 func (p *nginxPath) interruptsWiderPath() bool {
 	return slices.ContainsFunc(p.host.paths, func(wider *nginxPath) bool {
-		return wider.start() != p.start() && p.isBelow(wider) && !p.hasBackendOf(wider)
+		return wider.foldedPath() != p.foldedPath() && p.isBelow(wider) && !p.hasBackendOf(wider)
 	})
 }
 
@@ -45,8 +45,8 @@ func (p *nginxPath) hasBackendOf(other *nginxPath) bool {
 
 // isBelow reports whether the path begins with another, or is the same.
 func (p *nginxPath) isBelow(other *nginxPath) bool {
-	return strings.HasPrefix(p.start(), other.start())
+	return strings.HasPrefix(p.foldedPath(), other.foldedPath())
 }
 
-// start returns the path without the differences that strictPaths ignores.
-func (p *nginxPath) start() string { return strings.ToLower(strings.TrimRight(p.Path, "/")) }
+// foldedPath returns the path without the differences that strictPaths ignores.
+func (p *nginxPath) foldedPath() string { return strings.ToLower(strings.TrimRight(p.Path, "/")) }

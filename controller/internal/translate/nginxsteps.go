@@ -24,42 +24,42 @@ var (
 	groupBeforeWord = regexp.MustCompile(`(\$\d)(\w)`)
 )
 
-func directive(format string, args ...any) fields {
+func caddyStep(format string, args ...any) fields {
 	return fields{"caddy": fmt.Sprintf(format, args...)}
 }
 
 // stepsBefore returns the steps that precede those of the Ingress's Middlewares, in the order of nginx's phases.
 func (p *nginxPath) stepsBefore(a *action, isSolver bool) []fields {
-	v := p.ingress.values
+	values := p.ingress.values
 	steps := append(forwardedSteps(), p.spellingSteps()...)
 	if p.redirect != nil {
 		return steps
 	}
 	if p.ingress.forwardsOnlyClient() {
-		steps = append(steps, directive("request_header X-Forwarded-For {client_ip}"))
+		steps = append(steps, caddyStep("request_header X-Forwarded-For {client_ip}"))
 	}
-	if v.flag("force-ssl-redirect", false) || (p.host.tls && v.flag("ssl-redirect", true)) {
+	if values.flag("force-ssl-redirect", false) || (p.host.tls && values.flag("ssl-redirect", true)) {
 		steps = slices.Insert(steps, 0, fields{
 			"redirect": fields{"scheme": "https", "status": http.StatusPermanentRedirect},
 			"when":     "!" + overHTTPS + " && !path('" + challengePath + "*')",
 		})
 	}
-	if v.flag("enable-cors", false) {
-		steps = append(steps, fields{"cors": v.cors()})
+	if values.flag("enable-cors", false) {
+		steps = append(steps, fields{"cors": values.corsOptions()})
 	}
-	if ranges := v.ranges(); len(ranges) > 0 {
+	if ranges := values.ipOptions(); len(ranges) > 0 {
 		steps = append(steps, fields{"ip": ranges})
 	}
-	if size := strings.ToLower(v["proxy-body-size"]); strings.Trim(size, "0kmg") != "" {
-		steps = append(steps, directive("request_body {\nmax_size %s\n}", sizeUnits.Replace(size)))
+	if size := strings.ToLower(values["proxy-body-size"]); strings.Trim(size, "0kmg") != "" {
+		steps = append(steps, caddyStep("request_body {\nmax_size %s\n}", sizeUnits.Replace(size)))
 	}
-	if v["auth-type"] != "" && v["auth-secret"] != "" && !isSolver {
+	if values["auth-type"] != "" && values["auth-secret"] != "" && !isSolver {
 		steps = append(steps, p.ingress.basicAuthStep(a))
 	}
-	if v["auth-url"] != "" && !isSolver {
+	if values["auth-url"] != "" && !isSolver {
 		steps = append(steps, p.authSteps(a)...)
 	}
-	if v["affinity"] != "" {
+	if values["affinity"] != "" {
 		steps = append(steps, p.cookieStep())
 	}
 	return steps
@@ -75,18 +75,18 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 		a.fail(unsupported("%srewrite-target needs a path without spaces, backticks or braces", nginxPrefix))
 		return nil
 	}
-	v := p.ingress.values
-	if prefix := v["x-forwarded-prefix"]; prefix != "" {
+	values := p.ingress.values
+	if prefix := values["x-forwarded-prefix"]; prefix != "" {
 		steps = append(steps, fields{"headers": fields{"request_set": fields{"X-Forwarded-Prefix": prefix}}})
 	}
 	// Go would read $1th as one name, and a step cannot have ${1}. No encoder escapes a hyphen, so that is a marker.
 	const separator = "%2d"
-	target := groupBeforeWord.ReplaceAllString(v["rewrite-target"], "${1}"+separator+"${2}")
+	target := groupBeforeWord.ReplaceAllString(values["rewrite-target"], "${1}"+separator+"${2}")
 	// The expression sees the encoded path. These lines give that one spelling, as nginx does. Otherwise /%61pp and
 	// //app would match the rule but avoid the rewrite.
 	lines := "rewrite * {path}\nuri path_regexp //+ /\n"
 	lines += fmt.Sprintf("uri path_regexp `(?i)^(?:%s).*` `%s`", expression, target)
-	if target != v["rewrite-target"] {
+	if target != values["rewrite-target"] {
 		lines += "\nuri path_regexp " + separator + " ``"
 	}
 	// A group can begin within a segment: with /files(.*), the request /files../x must not lead out of the target.
@@ -112,7 +112,7 @@ func forwardedSteps() []fields {
 		return fields{"X-Scheme": name, "X-Forwarded-Scheme": name, "X-Forwarded-Port": port}
 	}
 	return []fields{
-		directive("request_header X-Real-IP {client_ip}"),
+		caddyStep("request_header X-Real-IP {client_ip}"),
 		{"headers": fields{
 			"request_set":    scheme("http", "80"),
 			"request_remove": []string{"Proxy", "X-Original-Forwarded-For", "X-Original-Forwarded-Host"},
@@ -122,7 +122,7 @@ func forwardedSteps() []fields {
 	}
 }
 
-func (v nginxValues) redirect() fields {
+func (v nginxValues) redirectStep() fields {
 	if url := v["temporal-redirect"]; url != "" {
 		return redirectTo(url, cmp.Or(v["temporal-redirect-code"], "302"))
 	}
@@ -134,10 +134,10 @@ func (v nginxValues) redirect() fields {
 
 // redirectTo does not use the policy redirect, which would keep the query.
 func redirectTo(url, status string) fields {
-	return directive("redir * `%s` %s", nginxVariables.Replace(url), status)
+	return caddyStep("redir * `%s` %s", nginxVariables.Replace(url), status)
 }
 
-func (v nginxValues) ranges() fields {
+func (v nginxValues) ipOptions() fields {
 	options := fields{}
 	if allow := cmp.Or(v["allowlist-source-range"], v["whitelist-source-range"]); allow != "" && allow != allAddresses {
 		options["allow"] = splitList(allow)
@@ -148,7 +148,7 @@ func (v nginxValues) ranges() fields {
 	return options
 }
 
-func (v nginxValues) cors() fields {
+func (v nginxValues) corsOptions() fields {
 	const headers = "DNT Keep-Alive User-Agent X-Requested-With If-Modified-Since Cache-Control Content-Type Range " +
 		"Authorization"
 	options := fields{"origins": "*", "max_age": strings.TrimSuffix(cmp.Or(v["cors-max-age"], "1728000"), "s") + "s"}
@@ -171,50 +171,50 @@ func (v nginxValues) cookieName() string { return cmp.Or(v["session-cookie-name"
 
 // cookieStep replaces the attributes of the sticky cookie, which Caddy does not let us configure.
 func (p *nginxPath) cookieStep() fields {
-	v := p.ingress.values
+	values := p.ingress.values
 	path := "/"
 	if literalStart.FindString(p.Path) == p.Path {
 		path = p.Path
 	}
-	cookie := "$1; Path=" + cmp.Or(v["session-cookie-path"], path) + "; HttpOnly"
-	if v.flag("session-cookie-secure", false) {
+	cookie := "$1; Path=" + cmp.Or(values["session-cookie-path"], path) + "; HttpOnly"
+	if values.flag("session-cookie-secure", false) {
 		cookie += "; Secure"
 	} else {
 		cookie += "$2" // Caddy sets it over HTTPS
 	}
-	if age := cmp.Or(v.seconds("session-cookie-max-age"), v.seconds("session-cookie-expires")); age > 0 {
+	if age := cmp.Or(values.seconds("session-cookie-max-age"), values.seconds("session-cookie-expires")); age > 0 {
 		cookie += fmt.Sprint("; Max-Age=", age)
 	}
-	if domain := v["session-cookie-domain"]; domain != "" {
+	if domain := values["session-cookie-domain"]; domain != "" {
 		cookie += "; Domain=" + domain
 	}
-	if sameSite := v["session-cookie-samesite"]; sameSite != "" {
+	if sameSite := values["session-cookie-samesite"]; sameSite != "" {
 		cookie += "; SameSite=" + sameSite
 	}
-	return directive(
+	return caddyStep(
 		"header >Set-Cookie `^(%s=[^;]*)(?:.*(; Secure))?.*` `%s`",
-		regexp.QuoteMeta(v.cookieName()),
+		regexp.QuoteMeta(values.cookieName()),
 		cookie,
 	)
 }
 
 func (n *nginxIngress) forwarding() forwarding {
-	v := n.values
-	f := forwarding{protocol: strings.ToUpper(cmp.Or(v["backend-protocol"], "HTTP"))}
-	if seconds := v.seconds("proxy-read-timeout"); seconds > 0 {
+	values := n.values
+	f := forwarding{protocol: strings.ToUpper(cmp.Or(values["backend-protocol"], "HTTP"))}
+	if seconds := values.seconds("proxy-read-timeout"); seconds > 0 {
 		// DGate has one limit for the pauses of an upload and the wait for the response.
-		seconds = max(seconds, v.seconds("proxy-send-timeout"))
+		seconds = max(seconds, values.seconds("proxy-send-timeout"))
 		f.timeouts.BackendRequest = new(gatewayv1.Duration(fmt.Sprint(seconds, "s")))
 	}
-	if seconds := v.seconds("proxy-connect-timeout"); seconds > 0 {
+	if seconds := values.seconds("proxy-connect-timeout"); seconds > 0 {
 		f.connectTimeout = fmt.Sprint(seconds, "s")
 	}
-	if host := v["upstream-vhost"]; host != "" {
+	if host := values["upstream-vhost"]; host != "" {
 		f.headers = []gatewayv1.HTTPHeader{{Name: "Host", Value: host}}
 	}
 	f.firstForwardedFor = n.forwardsOnlyClient()
-	if v["affinity"] != "" {
-		f.cookie = v.cookieName()
+	if values["affinity"] != "" {
+		f.cookie = values.cookieName()
 	}
 	return f
 }

@@ -31,14 +31,14 @@ type lastValid struct {
 func (g *gateway) addNamespace() {
 	infrastructure := g.Object.Spec.Infrastructure
 	if infrastructure == nil || infrastructure.ParametersRef == nil {
-		g.add(g.namespace(g.misdirectionSteps()))
+		g.add(g.namespaceResource(g.misdirectionSteps()))
 		return
 	}
 	ref := infrastructure.ParametersRef
 	o, invalid := g.findMiddleware(g.Ref.Namespace, ref.Group, ref.Kind, ref.Name)
 	if invalid == nil {
 		g.settings = ptr.Deref(o.Spec.Gateway, object.GatewaySettings{})
-		invalid = g.useParameters(o, g.middleware(o))
+		invalid = g.useParameters(o, g.boundMiddleware(o))
 	}
 	g.badParameters = invalid.at("infrastructure.parametersRef").as("InvalidParameters")
 	switch {
@@ -49,7 +49,7 @@ func (g *gateway) addNamespace() {
 		// The parameters may have had a guard for all routes.
 		g.closed = g.badParameters
 		g.settings.SafeDefaults = false
-		namespace := g.namespace([]fields{respond(http.StatusInternalServerError)}, reasonTags(g.closed)...)
+		namespace := g.namespaceResource([]fields{respond(http.StatusInternalServerError)}, reasonTags(g.closed)...)
 		namespace.Filler = true
 		g.add(namespace)
 	}
@@ -60,7 +60,7 @@ func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 	if o.Spec.Public {
 		return unsupported("public belongs in the Middleware of a route: remove it from %s", o.Name)
 	}
-	namespace := g.namespace(slices.Concat(g.misdirectionSteps(), m.steps), revisionTags(m.revision)...)
+	namespace := g.namespaceResource(slices.Concat(g.misdirectionSteps(), m.steps), revisionTags(m.revision)...)
 	if invalid := cmp.Or(m.invalid, g.rejection(m.needs...), g.rejection(namespace)); invalid != nil {
 		return invalid
 	}
@@ -95,7 +95,7 @@ func (g *gateway) useLastValid(edited *object.Middleware) bool {
 	return g.useParameters(o, g.bindMiddleware(o, last.Sources)) == nil
 }
 
-func (g *gateway) namespace(steps []fields, tags ...string) *Resource {
+func (g *gateway) namespaceResource(steps []fields, tags ...string) *Resource {
 	safe := g.settings.SafeDefaults
 	body := fields{
 		"denyByDefault": safe, "strictGuards": safe, "strictPaths": safe, "preserveHost": true, "errors": "json",
