@@ -83,7 +83,8 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 	value := text(path.Value, "/")
 	switch kind := text(path.Type, "PathPrefix"); kind {
 	case "Exact":
-		m.rank, m.patterns = rankExact, []string{normalPath(value)}
+		m.rank = rankExact
+		m.patterns = []string{normalPath(value)}
 	case "RegularExpression":
 		value = strings.TrimPrefix(value, "^")
 		rest, ignoresCase := strings.CutPrefix(value, "(?i)")
@@ -98,7 +99,8 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 			m.anyCase = start
 		}
 		// The expression competes with prefixes as if it were its literal start.
-		m.rank, m.patterns = rankExpression, []string{"/" + normalPath(strings.TrimPrefix(start, "/")) + "*"}
+		m.rank = rankExpression
+		m.patterns = []string{"/" + normalPath(strings.TrimPrefix(start, "/")) + "*"}
 		return cmp.Or(m.expressionTerm("path_regexp(", kind, value), m.startCondition())
 	default:
 		if kind != "PathPrefix" {

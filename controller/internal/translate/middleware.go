@@ -215,7 +215,8 @@ func (m *middleware) bindModule(holder fields) *problem {
 		body["moduleType"] = "javascript"
 	}
 	module := m.gateway.resource("module", name, ref, body)
-	holder["module"], m.needs = module.Name, append(m.needs, module)
+	holder["module"] = module.Name
+	m.needs = append(m.needs, module)
 	m.revision += module.Digest.short()
 	options, _ := holder["options"].(fields)
 	return m.bindSecret(options).at("options")
@@ -242,6 +243,7 @@ func (m *middleware) bindSecret(options fields) *problem {
 		m.revision += secret.ResourceVersion // a hash of the value would let readers of the tag test guesses
 	}
 	secret := m.gateway.resource("secret", name, ref, fields{"data": value})
-	options["secret"], m.needs = secret.Name, append(m.needs, secret)
+	options["secret"] = secret.Name
+	m.needs = append(m.needs, secret)
 	return nil
 }

@@ -77,7 +77,8 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 		for i := range s.rules {
 			p := &nginxPath{HTTPIngressPath: *s.rules[i].path, ingress: n, host: host, redirect: n.values.redirectStep()}
 			p.Path = cmp.Or(p.Path, "/")
-			s.rules[i].nginx, host.paths = p, append(host.paths, p)
+			s.rules[i].nginx = p
+			host.paths = append(host.paths, p)
 			host.regex = host.regex || p.isExpression()
 		}
 	}
@@ -182,7 +183,8 @@ func (n *nginxIngress) adaptRule(r *rule) {
 		return
 	}
 	// A canary is refused, but must leave the requests to the Ingress that has the same paths.
-	r.invalid, r.lastResort = nil, n.Annotations[nginxPrefix+"canary"] == "true"
+	r.invalid = nil
+	r.lastResort = n.Annotations[nginxPrefix+"canary"] == "true"
 	kind := text(p.PathType, "Prefix")
 	switch {
 	case p.host.regex:

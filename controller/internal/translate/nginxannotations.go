@@ -34,8 +34,9 @@ const (
 
 // valueSyntax is what some annotations accept.
 type valueSyntax struct {
-	names, description string
-	accepts            func(value string) bool
+	names       string // separated by spaces
+	description string // completes "must be" in a message
+	accepts     func(value string) bool
 }
 
 func matcherFor(expression string) func(string) bool {

@@ -45,7 +45,8 @@ func (n *nginxIngress) hasLogin() bool {
 
 // signInURL returns the URL of the login page, with the parameter that leads back from it.
 func (v nginxValues) signInURL() string {
-	page, param := v["auth-signin"], cmp.Or(v["auth-signin-redirect-param"], "rd")+"="
+	page := v["auth-signin"]
+	param := cmp.Or(v["auth-signin-redirect-param"], "rd") + "="
 	_, query, hasQuery := strings.Cut(page, "?")
 	if page == "" || strings.Contains("&"+query, "&"+param) {
 		return page
@@ -59,19 +60,25 @@ func (v nginxValues) signInURL() string {
 
 // authServer returns the DGate service for an auth-url, as the last of the resources that it needs.
 func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *problem) {
-	g, hosts := p.ingress.gateway, splitList(p.ingress.class.Annotations[authHostsAnnotation])
+	g := p.ingress.gateway
+	hosts := splitList(p.ingress.class.Annotations[authHostsAnnotation])
 	isListed := slices.Contains(hosts, target.Host) || slices.Contains(hosts, target.Hostname())
 	allowed := isListed || g.trusts(from.Namespace)
 	f := forwarding{
 		protocol: strings.ToUpper(target.Scheme),
 		headers:  []gatewayv1.HTTPHeader{{Name: "Host", Value: target.Hostname()}},
 	}
+
+	// The URL names a Service, another path of the same host, or an external server.
 	var to gatewayv1.BackendObjectReference
-	switch parts, sibling := serviceHost.FindStringSubmatch(target.Hostname()), p.host.pathFor(target); {
+	parts := serviceHost.FindStringSubmatch(target.Hostname())
+	sibling := p.host.pathFor(target)
+	switch {
 	case parts != nil:
 		defaultPort := map[string]string{"http": "80", "https": "443"}[target.Scheme]
 		port, _ := strconv.ParseInt(cmp.Or(target.Port(), defaultPort), 10, 32) // no Service has a larger one
-		to.Name, to.Namespace = gatewayv1.ObjectName(parts[1]), new(gatewayv1.Namespace(parts[2]))
+		to.Name = gatewayv1.ObjectName(parts[1])
+		to.Namespace = new(gatewayv1.Namespace(parts[2]))
 		to.Port = new(int32(port))
 	case sibling != nil:
 		to = g.ingressBackend(sibling.ingress.Namespace, sibling.Backend.Service)

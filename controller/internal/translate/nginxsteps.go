@@ -154,7 +154,8 @@ func (v nginxValues) corsOptions() fields {
 	options := fields{"origins": "*", "max_age": strings.TrimSuffix(cmp.Or(v["cors-max-age"], "1728000"), "s") + "s"}
 	// ingress-nginx also allows credentials for *, but browsers ignore that.
 	if origins := splitList(cmp.Or(v["cors-allow-origin"], "*")); !slices.Contains(origins, "*") {
-		options["origins"], options["credentials"] = origins, v.flag("cors-allow-credentials", true)
+		options["origins"] = origins
+		options["credentials"] = v.flag("cors-allow-credentials", true)
 	}
 	for name, fallback := range map[string]string{"methods": "GET PUT POST DELETE PATCH OPTIONS", "headers": headers} {
 		if list := splitList(cmp.Or(v["cors-allow-"+name], fallback)); !slices.Contains(list, "*") {

@@ -71,7 +71,8 @@ func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 	g.add(m.needs...)
 	g.add(namespace)
 	if g.settings.KeepServing && !g.Offline {
-		payload := append([]byte(lastValidPrefix), encode(lastValid{o.Name, o.UID, o.Spec, m.sources})...)
+		content := lastValid{Name: o.Name, UID: o.UID, Spec: o.Spec, Sources: m.sources}
+		payload := append([]byte(lastValidPrefix), encode(content)...)
 		record := g.resource("module", LastValidModule, m.ref, fields{"payload": payload, "moduleType": "javascript"})
 		if rejected := g.rejection(record); rejected != nil {
 			g.status().warn("keepServing cannot record the Middleware: %s", rejected.message)
