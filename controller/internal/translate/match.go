@@ -48,17 +48,20 @@ var (
 	literalStart = regexp.MustCompile(`^[\w/~-]*`)
 )
 
+// newMatch translates a match of an HTTPRoute.
 func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 	var m match
 	var terms, headers, params []string
 	if term := m.setPath(ptr.Deref(spec.Path, gatewayv1.HTTPPathMatch{})); term != "" {
 		terms = append(terms, term)
 	}
+
 	methodRank := "1"
 	if spec.Method != nil {
 		terms = append(terms, fmt.Sprintf("method(%q)", *spec.Method))
 		methodRank = "0"
 	}
+
 	// Among equivalent names, only the first counts.
 	for _, h := range spec.Headers {
 		if name := strings.ToLower(string(h.Name)); !slices.Contains(headers, name) {
@@ -72,8 +75,12 @@ func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 			terms = append(terms, m.queryTerm(name, text(p.Type, "Exact"), p.Value))
 		}
 	}
+
 	slices.Sort(terms)
 	m.when = allOf(terms...)
+
+	// After the path, a match ranks higher with a method, then with more headers, then with more parameters. The counts
+	// are subtracted from 'z', because the lowest rank wins.
 	m.rank += methodRank + string([]byte{'z' - byte(len(headers)), 'z' - byte(len(params))})
 	return m
 }
@@ -91,6 +98,7 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 		if ignoresCase {
 			rest = strings.TrimPrefix(rest, "^")
 		}
+
 		start := literalStart.FindString(rest)
 		if compiled, err := regexp.Compile(rest); err == nil {
 			start, _ = compiled.LiteralPrefix()
@@ -98,6 +106,7 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 		if ignoresCase && len(start) > len("/") {
 			m.anyCase = start
 		}
+
 		// The expression competes with prefixes as if it were its literal start.
 		m.rank = rankExpression
 		m.patterns = []string{"/" + normalPath(strings.TrimPrefix(start, "/")) + "*"}
@@ -116,7 +125,8 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 	return ""
 }
 
-// normalPath returns a literal pattern. Paths that DGate takes for the same get the same one.
+// normalPath returns the pattern that matches a path literally. Spellings that DGate treats as the same path get the
+// same pattern.
 func normalPath(path string) string {
 	if decoded, err := url.PathUnescape(path); err == nil {
 		path = decoded
@@ -124,6 +134,7 @@ func normalPath(path string) string {
 	return literalPath.Replace((&url.URL{Path: path}).EscapedPath())
 }
 
+// headerTerm returns the condition for a header. kind is Exact or RegularExpression.
 func (m *match) headerTerm(name, kind, value string) string {
 	// Go keeps Host apart from the other headers, so only the matcher sees it.
 	if isPlainValue(kind, value) && placeholderName.MatchString(name) && name != "host" {
@@ -132,6 +143,7 @@ func (m *match) headerTerm(name, kind, value string) string {
 	return m.expressionTerm(fmt.Sprintf("header_regexp(%q, ", name), kind, value)
 }
 
+// queryTerm returns the condition for a query parameter. If DGate cannot express it, the match becomes invalid.
 func (m *match) queryTerm(name, kind, value string) string {
 	switch fitsPlaceholder := placeholderName.MatchString(name); {
 	case fitsPlaceholder && isPlainValue(kind, value):
@@ -146,11 +158,13 @@ func (m *match) queryTerm(name, kind, value string) string {
 	return ""
 }
 
+// isPlainValue reports whether a value can be compared directly: it is exact, and has no braces of a placeholder.
 func isPlainValue(kind, value string) bool {
 	return kind == "Exact" && !strings.ContainsAny(value, "{}")
 }
 
-// expressionTerm completes a call with a regular expression that must match the whole value.
+// expressionTerm completes call, the beginning of a function call, with a regular expression that must match the whole
+// value. An invalid expression makes the match invalid.
 func (m *match) expressionTerm(call, kind, value string) string {
 	if kind == "Exact" {
 		value = literalBraces.Replace(regexp.QuoteMeta(value))
@@ -166,7 +180,7 @@ func allOf(terms ...string) string {
 	return strings.Join(slices.DeleteFunc(terms, func(term string) bool { return term == "" }), " && ")
 }
 
-// rewriteFor returns the field rewrite of the route for one pattern.
+// rewriteFor returns the value of the rewrite field for the route with one pattern.
 func rewriteFor(pattern string, path *gatewayv1.HTTPPathModifier) string {
 	if path.Type == gatewayv1.FullPathHTTPPathModifier {
 		return cmp.Or(literalPath.Replace(text(path.ReplaceFullPath, "")), "/")

@@ -70,6 +70,7 @@ func (t *translation) findMiddleware(
 	return nil, problemf("MiddlewareNotFound", "%s does not exist", ref)
 }
 
+// boundMiddleware returns a Middleware bound to this Gateway. It binds each only once.
 func (g *gateway) boundMiddleware(o *object.Middleware) *middleware {
 	ref := object.RefOf("Middleware", o)
 	if g.middlewares[ref] == nil {
@@ -78,17 +79,21 @@ func (g *gateway) boundMiddleware(o *object.Middleware) *middleware {
 	return g.middlewares[ref]
 }
 
+// bindMiddleware decodes the steps of a Middleware, and replaces the names in them with those of DGate resources.
+// recorded has module sources to use instead of the current ones, and may be nil.
 func (g *gateway) bindMiddleware(o *object.Middleware, recorded map[string]string) *middleware {
 	ref := object.RefOf("Middleware", o)
 	m := &middleware{gateway: g, ref: ref, edition: o.Spec.Edition, sources: map[string]string{}, recorded: recorded}
 	if !slices.Contains([]int{0, 2026, 2027}, m.edition) {
 		m.invalid = unsupported("edition must be 2027, or 2026 for the older behavior")
 	}
+
 	decoder := json.NewDecoder(bytes.NewReader(o.Spec.Use))
 	decoder.UseNumber()
 	if o.Spec.Use != nil && decoder.Decode(&m.steps) != nil {
 		m.invalid = unsupported("use must be a list of steps, such as [{key-auth: {}}]")
 	}
+
 	for i, step := range m.steps {
 		m.invalid = cmp.Or(m.invalid, m.bindStep(step).at(fmt.Sprintf("use[%d]", i)))
 	}
@@ -96,6 +101,7 @@ func (g *gateway) bindMiddleware(o *object.Middleware, recorded map[string]strin
 	return m
 }
 
+// bindStep checks that the Middleware's namespace may use a step, and binds its references in place.
 func (m *middleware) bindStep(step fields) *problem {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(step)), func(name string) bool {
 		return slices.Contains(stepSettings, name)
@@ -107,6 +113,7 @@ func (m *middleware) bindStep(step fields) *problem {
 			len(names),
 		)
 	}
+
 	policy := names[0]
 	if !slices.Contains(confinedPolicies, policy) && !m.gateway.trusts(m.ref.Namespace) {
 		return unsupported(
@@ -114,6 +121,7 @@ func (m *middleware) bindStep(step fields) *problem {
 			policy, m.ref.Namespace, strings.Join(confinedPolicies, ", "),
 		)
 	}
+
 	options, _ := step[policy].(fields)
 	switch policy {
 	case "module":
@@ -177,7 +185,7 @@ func (m *middleware) nameCounters(options fields, when any) {
 }
 
 // parseEntry parses a value such as app/main.ts, which names a key of a ConfigMap or Secret in the Middleware's
-// namespace. It also returns the name of the DGate resource. That is unambiguous, because only keys can have
+// namespace. It also returns the name of the DGate resource, which is unambiguous because only keys can have
 // underscores.
 func (m *middleware) parseEntry(kind string, value any) (ref object.Ref, key, name string, invalid *problem) {
 	written, _ := value.(string)
@@ -196,10 +204,12 @@ func (m *middleware) bindModule(holder fields) *problem {
 	if invalid != nil {
 		return invalid.at("module")
 	}
+
 	configMap := get[*corev1.ConfigMap](m.gateway.translation, ref)
 	if configMap == nil || configMap.Data[key] == "" {
 		return unsupported("module: there is no %s with the key %s", ref, key)
 	}
+
 	source := cmp.Or(m.recorded[name], configMap.Data[key])
 	m.sources[name] = source
 	body := fields{"payload": []byte(source)}
@@ -211,9 +221,11 @@ func (m *middleware) bindModule(holder fields) *problem {
 	if source != configMap.Data[key] {
 		name = "last-valid." + name
 	}
+
 	if strings.HasSuffix(key, ".js") || strings.HasSuffix(key, ".mjs") {
 		body["moduleType"] = "javascript"
 	}
+
 	module := m.gateway.resource("module", name, ref, body)
 	holder["module"] = module.Name
 	m.needs = append(m.needs, module)
@@ -222,14 +234,17 @@ func (m *middleware) bindModule(holder fields) *problem {
 	return m.bindSecret(options).at("options")
 }
 
+// bindSecret replaces the option secret, if there is one, with the name of a DGate secret that has its value.
 func (m *middleware) bindSecret(options fields) *problem {
 	if options["secret"] == nil {
 		return nil
 	}
+
 	ref, key, name, invalid := m.parseEntry("Secret", options["secret"])
 	if invalid != nil {
 		return invalid.at("secret")
 	}
+
 	value := offlineSecret
 	if !m.gateway.Offline {
 		secret := get[*corev1.Secret](m.gateway.translation, ref)
@@ -242,6 +257,7 @@ func (m *middleware) bindSecret(options fields) *problem {
 		}
 		m.revision += secret.ResourceVersion // a hash of the value would let readers of the tag test guesses
 	}
+
 	secret := m.gateway.resource("secret", name, ref, fields{"data": value})
 	options["secret"] = secret.Name
 	m.needs = append(m.needs, secret)

@@ -43,7 +43,7 @@ type nginxPath struct {
 }
 
 // newNginxIngress reads the annotations, and adds the Ingress to its hosts. Its rules depend on the other Ingresses of
-// those, so [nginxIngress.adapt] comes after all have been added.
+// those hosts, so call [nginxIngress.adapt] only after all have been added.
 func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *nginxIngress {
 	n := &nginxIngress{Ingress: r.object.(*networkingv1.Ingress), class: class, gateway: g, route: r}
 
@@ -58,11 +58,12 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 	for _, s := range r.sites {
 		name := intersect("", s.hostnames)[0]
 		host := &nginxHost{name: name}
-		// A namespace that may not serve a host has no say in it.
+		// An Ingress that may not serve a host must not affect the others there, so it gets a private nginxHost.
 		if slices.ContainsFunc(listeners, func(l *listener) bool { return g.servesSite(l, s) }) {
 			host = cmp.Or(g.nginxHosts[name], host)
 			g.nginxHosts[name] = host
 		}
+
 		n.hosts = append(n.hosts, host)
 		if guard := annotations.lostHostGuard(); guard != "" && host.lostGuard == nil {
 			host.lostGuard = unsupported(
@@ -71,6 +72,7 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 				r.ref, guard,
 			)
 		}
+
 		for _, entry := range n.Spec.TLS {
 			host.tls = host.tls || len(tlsHosts(entry, s)) > 0
 		}
@@ -101,7 +103,7 @@ func (p *nginxPath) isExpression() bool {
 	return p.rewrites() || p.ingress.values.flag("use-regex", false)
 }
 
-// adapt gives the rules the matches of ingress-nginx, and adds those that annotations ask for.
+// adapt gives the rules the matches of ingress-nginx, and adds the redirects that annotations ask for.
 func (n *nginxIngress) adapt() {
 	n.route.unserved = n.checkPathless()
 
@@ -116,11 +118,13 @@ func (n *nginxIngress) adapt() {
 		if n.route.invalid != nil {
 			continue
 		}
+
 		host := n.hosts[i]
 		if root := n.values["app-root"]; root != "" && root != "/" {
 			r := n.redirectRule("app-root", host, gatewayv1.PathMatchExact, redirectTo(root, "302"))
 			n.route.sites[i].rules = slices.Insert(s.rules, 0, r)
 		}
+
 		otherHost, hasWWW := strings.CutPrefix(host.name, "www.")
 		if !hasWWW {
 			otherHost = "www." + host.name
@@ -174,6 +178,7 @@ func (n *nginxIngress) redirectRule(name string, host *nginxHost, kind gatewayv1
 	}
 }
 
+// adaptRule makes a rule match the requests that ingress-nginx would match for its path.
 func (n *nginxIngress) adaptRule(r *rule) {
 	p := r.nginx
 	if p.redirect != nil {
@@ -182,6 +187,7 @@ func (n *nginxIngress) adaptRule(r *rule) {
 	if r.place == defaultBackend || p.Backend.Service == nil {
 		return
 	}
+
 	// A canary is refused, but must leave the requests to the Ingress that has the same paths.
 	r.invalid = nil
 	r.lastResort = n.Annotations[nginxPrefix+"canary"] == "true"
@@ -215,15 +221,15 @@ func (p *nginxPath) expressionMatch(path string) match {
 		return m
 	}
 
-	// Nobody can tell which requests an invalid expression means, and a shorter rule may be open. So it takes all that
-	// it could match, at its usual rank.
+	// It is unknown which requests an invalid expression means, and a shorter rule may lack the guard. So the rule
+	// takes all requests that it could match, at its usual rank.
 	if invalid != nil {
 		m = prefixExpression(certainStart(path))
 		m.invalid = invalid
 		m.keepsRank = true
 	}
 
-	ahead := 0
+	ahead := 0 // the paths of the same length that do not rank lower
 	for _, other := range p.host.paths {
 		if len(other.Path) == len(path) && other.Path >= path {
 			ahead++

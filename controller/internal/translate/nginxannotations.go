@@ -39,6 +39,7 @@ type valueSyntax struct {
 	accepts     func(value string) bool
 }
 
+// matcherFor returns a function that reports whether a whole value matches a regular expression.
 func matcherFor(expression string) func(string) bool {
 	return regexp.MustCompile(`^(?:` + expression + `)$`).MatchString
 }
@@ -105,7 +106,7 @@ var nginxTable = []valueSyntax{
 }
 
 // unimplemented has the other annotations of ingress-nginx. That project is retired, so no more will be added. The last
-// line has those that only its releases before 1.12 have read.
+// line has those that only its releases before 1.12 read.
 var unimplemented = strings.Fields(`
 	affinity-canary-behavior auth-keepalive-share-vars auth-proxy-set-headers auth-snippet
 	auth-tls-error-page auth-tls-match-cn auth-tls-pass-certificate-to-upstream auth-tls-secret

@@ -18,6 +18,7 @@ const authHostsAnnotation = object.Group + "/auth-hosts"
 
 var serviceHost = regexp.MustCompile(`^([\w-]+)\.([\w-]+)\.svc(\.cluster\.local\.?)?$`)
 
+// authSteps returns the guard for the annotation auth-url.
 func (p *nginxPath) authSteps(a *action) []fields {
 	const place = nginxPrefix + "auth-url"
 	values := p.ingress.values
@@ -26,10 +27,12 @@ func (p *nginxPath) authSteps(a *action) []fields {
 		// The rule's host, not the request's: a client must not choose the server or its port.
 		target.Host = strings.NewReplacer("$host", p.host.name, "$http_host", p.host.name).Replace(target.Host)
 	}
+
 	if err != nil || target.User != nil || target.Host == "" || strings.Contains(target.Host, "$") {
 		a.fail(unsupported("%s must be a URL without a user, and can have $host only in a rule for one host", place))
 		return nil
 	}
+
 	server, missing := p.authServer(a.route, target)
 	a.fail(missing.at(place))
 	return a.authSteps(authCall{
@@ -51,6 +54,7 @@ func (v nginxValues) signInURL() string {
 	if page == "" || strings.Contains("&"+query, "&"+param) {
 		return page
 	}
+
 	separator := "?"
 	if hasQuery {
 		separator = "&"
@@ -64,6 +68,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	hosts := splitList(p.ingress.class.Annotations[authHostsAnnotation])
 	isListed := slices.Contains(hosts, target.Host) || slices.Contains(hosts, target.Hostname())
 	allowed := isListed || g.trusts(from.Namespace)
+
 	f := forwarding{
 		protocol: strings.ToUpper(target.Scheme),
 		headers:  []gatewayv1.HTTPHeader{{Name: "Host", Value: target.Hostname()}},
@@ -96,6 +101,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 			p.ingress.class.Name,
 		)
 	}
+
 	if allowed {
 		from.Namespace = string(*to.Namespace) // it needs no grant
 	}
@@ -116,6 +122,7 @@ func (h *nginxHost) pathFor(target *url.URL) (longest *nginxPath) {
 			longest = p
 		}
 	}
+
 	if target.Host != h.name || longest == nil || longest.Backend.Service == nil {
 		return nil
 	}

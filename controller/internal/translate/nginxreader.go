@@ -13,8 +13,8 @@ import (
 const authentikSnippet = "proxy_set_header X-Forwarded-Host $http_host;"
 
 var (
-	// needsExplicitIgnore matches the annotations that ignoring their domain does not cover, because they can keep
-	// clients out.
+	// needsExplicitIgnore matches the annotations that are ignored only by their full name, and not by their domain,
+	// because they can keep clients out.
 	needsExplicitIgnore = regexp.MustCompile(`/(auth-.*|.*snippets?|canary.*)$`)
 
 	// olderGuard matches the names under the older prefix that can keep clients out. Other controllers use it too.
@@ -48,7 +48,7 @@ type nginxAnnotations struct {
 	unknown []string // names with the prefix of ingress-nginx that it has never read
 
 	annotations map[string]string
-	ignored     []string // names and domains that the user has declared
+	ignored     []string // names and domains that the user has declared safe to ignore
 }
 
 func readNginxAnnotations(ingress, class object.Object) *nginxAnnotations {
@@ -85,8 +85,9 @@ func (r *nginxAnnotations) readCurrent(name, short string) {
 	}
 }
 
-// readOlder reads an annotation with the older prefix. ingress-nginx does not, so charts still carry values that would
-// break them. But a guard is never dropped, because the flag --annotations-prefix may have selected that prefix.
+// readOlder reads an annotation with the older prefix. ingress-nginx ignores those, so charts still carry values that
+// would break them if they took effect. But a guard is never dropped, because the flag --annotations-prefix may have
+// selected that prefix.
 func (r *nginxAnnotations) readOlder(name, short string) {
 	syntax := syntaxOf(short)
 	_, hasNewer := r.annotations[nginxPrefix+short]
@@ -105,6 +106,7 @@ func (r *nginxAnnotations) readOlder(name, short string) {
 	}
 }
 
+// readValue stores the value of an annotation, or records that it is invalid.
 func (r *nginxAnnotations) readValue(name, short string, syntax *valueSyntax) {
 	value := strings.TrimSpace(r.annotations[name])
 	if syntax.accepts(value) {
@@ -124,13 +126,15 @@ func (r *nginxAnnotations) readValue(name, short string, syntax *valueSyntax) {
 	}
 }
 
+// refuse records that an annotation is not implemented, unless the user has declared it safe to ignore.
 func (r *nginxAnnotations) refuse(name string) {
 	if needsExplicitIgnore.MatchString(name) || !listsAnnotation(r.ignored, name) {
 		r.refused = append(r.refused, name)
 	}
 }
 
-// checkBasicAuth rejects half a login. An invalid value has its message already.
+// checkBasicAuth rejects auth-type without auth-secret, and the reverse, unless an invalid value has already been
+// reported.
 func (r *nginxAnnotations) checkBasicAuth() {
 	hasType := r.values["auth-type"] != ""
 	hasSecret := r.values["auth-secret"] != ""

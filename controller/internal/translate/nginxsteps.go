@@ -24,26 +24,31 @@ var (
 	groupBeforeWord = regexp.MustCompile(`(\$\d)(\w)`)
 )
 
+// caddyStep returns a step with Caddyfile directives.
 func caddyStep(format string, args ...any) fields {
 	return fields{"caddy": fmt.Sprintf(format, args...)}
 }
 
 // stepsBefore returns the steps that precede those of the Ingress's Middlewares, in the order of nginx's phases.
+// isSolver is true for a rule that solves ACME challenges, which gets no login.
 func (p *nginxPath) stepsBefore(a *action, isSolver bool) []fields {
 	values := p.ingress.values
 	steps := append(forwardedSteps(), p.spellingSteps()...)
 	if p.redirect != nil {
 		return steps
 	}
+
 	if p.ingress.forwardsOnlyClient() {
 		steps = append(steps, caddyStep("request_header X-Forwarded-For {client_ip}"))
 	}
+
 	if values.flag("force-ssl-redirect", false) || (p.host.tls && values.flag("ssl-redirect", true)) {
 		steps = slices.Insert(steps, 0, fields{
 			"redirect": fields{"scheme": "https", "status": http.StatusPermanentRedirect},
 			"when":     "!" + overHTTPS + " && !path('" + challengePath + "*')",
 		})
 	}
+
 	if values.flag("enable-cors", false) {
 		steps = append(steps, fields{"cors": values.corsOptions()})
 	}
@@ -53,6 +58,7 @@ func (p *nginxPath) stepsBefore(a *action, isSolver bool) []fields {
 	if size := strings.ToLower(values["proxy-body-size"]); strings.Trim(size, "0kmg") != "" {
 		steps = append(steps, caddyStep("request_body {\nmax_size %s\n}", sizeUnits.Replace(size)))
 	}
+
 	if values["auth-type"] != "" && values["auth-secret"] != "" && !isSolver {
 		steps = append(steps, p.ingress.basicAuthStep(a))
 	}
@@ -65,7 +71,8 @@ func (p *nginxPath) stepsBefore(a *action, isSolver bool) []fields {
 	return steps
 }
 
-// stepsAfter returns the steps that follow those of the Middlewares, which so see the client's path.
+// stepsAfter returns the steps for rewrite-target. They follow those of the Middlewares, so that these see the client's
+// path.
 func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 	if p.redirect != nil || !p.rewrites() {
 		return nil
@@ -75,13 +82,17 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 		a.fail(unsupported("%srewrite-target needs a path without spaces, backticks or braces", nginxPrefix))
 		return nil
 	}
+
 	values := p.ingress.values
 	if prefix := values["x-forwarded-prefix"]; prefix != "" {
 		steps = append(steps, fields{"headers": fields{"request_set": fields{"X-Forwarded-Prefix": prefix}}})
 	}
-	// Go would read $1th as one name, and a step cannot have ${1}. No encoder escapes a hyphen, so that is a marker.
+
+	// Go would read $1th as one name, and a step cannot have ${1}. So a marker separates the two, and is removed
+	// afterwards. No encoder escapes a hyphen, so the marker cannot occur otherwise.
 	const separator = "%2d"
 	target := groupBeforeWord.ReplaceAllString(values["rewrite-target"], "${1}"+separator+"${2}")
+
 	// The expression sees the encoded path. These lines give that one spelling, as nginx does. Otherwise /%61pp and
 	// //app would match the rule but avoid the rewrite.
 	lines := "rewrite * {path}\nuri path_regexp //+ /\n"
@@ -89,6 +100,7 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 	if target != values["rewrite-target"] {
 		lines += "\nuri path_regexp " + separator + " ``"
 	}
+
 	// A group can begin within a segment: with /files(.*), the request /files../x must not lead out of the target.
 	lines += "\nuri path_regexp (^|/)([.][.](/|$))+ /"
 	return append(steps, fields{"caddy": lines})
@@ -132,11 +144,12 @@ func (v nginxValues) redirectStep() fields {
 	return nil
 }
 
-// redirectTo does not use the policy redirect, which would keep the query.
+// redirectTo returns a step that redirects to url. It does not use the redirect policy, which would keep the query.
 func redirectTo(url, status string) fields {
 	return caddyStep("redir * `%s` %s", nginxVariables.Replace(url), status)
 }
 
+// ipOptions returns the options of an ip step. They are empty if no source range limits the clients.
 func (v nginxValues) ipOptions() fields {
 	options := fields{}
 	if allow := cmp.Or(v["allowlist-source-range"], v["whitelist-source-range"]); allow != "" && allow != allAddresses {
@@ -148,6 +161,7 @@ func (v nginxValues) ipOptions() fields {
 	return options
 }
 
+// corsOptions returns the options of a cors step, with the defaults of ingress-nginx.
 func (v nginxValues) corsOptions() fields {
 	const headers = "DNT Keep-Alive User-Agent X-Requested-With If-Modified-Since Cache-Control Content-Type Range " +
 		"Authorization"
@@ -157,6 +171,7 @@ func (v nginxValues) corsOptions() fields {
 		options["origins"] = origins
 		options["credentials"] = v.flag("cors-allow-credentials", true)
 	}
+
 	for name, fallback := range map[string]string{"methods": "GET PUT POST DELETE PATCH OPTIONS", "headers": headers} {
 		if list := splitList(cmp.Or(v["cors-allow-"+name], fallback)); !slices.Contains(list, "*") {
 			options[name] = list
@@ -177,6 +192,8 @@ func (p *nginxPath) cookieStep() fields {
 	if literalStart.FindString(p.Path) == p.Path {
 		path = p.Path
 	}
+
+	// $1 is the cookie's name and value, and $2 its Secure attribute, if it has one.
 	cookie := "$1; Path=" + cmp.Or(values["session-cookie-path"], path) + "; HttpOnly"
 	if values.flag("session-cookie-secure", false) {
 		cookie += "; Secure"
@@ -192,6 +209,7 @@ func (p *nginxPath) cookieStep() fields {
 	if sameSite := values["session-cookie-samesite"]; sameSite != "" {
 		cookie += "; SameSite=" + sameSite
 	}
+
 	return caddyStep(
 		"header >Set-Cookie `^(%s=[^;]*)(?:.*(; Secure))?.*` `%s`",
 		regexp.QuoteMeta(values.cookieName()),
@@ -199,6 +217,7 @@ func (p *nginxPath) cookieStep() fields {
 	)
 }
 
+// forwarding returns the settings that the annotations give the services of an Ingress.
 func (n *nginxIngress) forwarding() forwarding {
 	values := n.values
 	f := forwarding{protocol: strings.ToUpper(cmp.Or(values["backend-protocol"], "HTTP"))}
@@ -210,6 +229,7 @@ func (n *nginxIngress) forwarding() forwarding {
 	if seconds := values.seconds("proxy-connect-timeout"); seconds > 0 {
 		f.connectTimeout = fmt.Sprint(seconds, "s")
 	}
+
 	if host := values["upstream-vhost"]; host != "" {
 		f.headers = []gatewayv1.HTTPHeader{{Name: "Host", Value: host}}
 	}

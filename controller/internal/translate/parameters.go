@@ -34,12 +34,14 @@ func (g *gateway) addNamespace() {
 		g.add(g.namespaceResource(g.misdirectionSteps()))
 		return
 	}
+
 	ref := infrastructure.ParametersRef
 	o, invalid := g.findMiddleware(g.Ref.Namespace, ref.Group, ref.Kind, ref.Name)
 	if invalid == nil {
 		g.settings = ptr.Deref(o.Spec.Gateway, object.GatewaySettings{})
 		invalid = g.useParameters(o, g.boundMiddleware(o))
 	}
+
 	g.badParameters = invalid.at("infrastructure.parametersRef").as("InvalidParameters")
 	switch {
 	case invalid == nil:
@@ -60,16 +62,19 @@ func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 	if o.Spec.Public {
 		return unsupported("public belongs in the Middleware of a route: remove it from %s", o.Name)
 	}
+
 	namespace := g.namespaceResource(slices.Concat(g.misdirectionSteps(), m.steps), revisionTags(m.revision)...)
 	if invalid := cmp.Or(m.invalid, g.rejection(m.needs...), g.rejection(namespace)); invalid != nil {
 		return invalid
 	}
+
 	g.steps = m.steps
 	if g.settings.SafeDefaults {
 		g.settingsRevision = digestOf(string(o.Spec.Use)).short()
 	}
 	g.add(m.needs...)
 	g.add(namespace)
+
 	if g.settings.KeepServing && !g.Offline {
 		content := lastValid{Name: o.Name, UID: o.UID, Spec: o.Spec, Sources: m.sources}
 		payload := append([]byte(lastValidPrefix), encode(content)...)
@@ -90,12 +95,14 @@ func (g *gateway) useLastValid(edited *object.Middleware) bool {
 	if err != nil || last.Name != edited.Name || last.UID != edited.UID || last.Spec.Gateway == nil {
 		return false
 	}
+
 	// The safe defaults go with the steps: an edit may turn them on together with the guard that all routes need.
 	g.settings.SafeDefaults = last.Spec.Gateway.SafeDefaults
 	o := &object.Middleware{ObjectMeta: edited.ObjectMeta, Spec: last.Spec}
 	return g.useParameters(o, g.bindMiddleware(o, last.Sources)) == nil
 }
 
+// namespaceResource returns the Gateway's DGate namespace, with steps for all its routes.
 func (g *gateway) namespaceResource(steps []fields, tags ...string) *Resource {
 	safe := g.settings.SafeDefaults
 	body := fields{
