@@ -12,13 +12,13 @@ func (c Calls) plus(other Calls) Calls {
 	return Calls{c.Requests + other.Requests, c.Succeeded + other.Succeeded}
 }
 
-// suffice reports whether the calls have tested an address or a credential. One success shows that it works. A single
-// error or redirect shows neither that nor the opposite, so it takes enough of those for the [Judge] to decide.
-func (c Calls) suffice() bool { return c.Succeeded > 0 || c.Requests >= finalFailures }
+// areSufficient reports whether the calls have tested an address or a credential. One success shows that it works. A
+// single error or redirect shows neither that nor the opposite, so it takes enough of those for the [Judge] to decide.
+func (c Calls) areSufficient() bool { return c.Succeeded > 0 || c.Requests >= finalFailures }
 
 // awaiting returns the awaited changes that lack calls.
 func (r *Record) awaiting(calls map[string]Calls) []string {
-	return slices.DeleteFunc(slices.Clone(r.Awaited), func(name string) bool { return calls[name].suffice() })
+	return slices.DeleteFunc(slices.Clone(r.Awaited), func(name string) bool { return calls[name].areSufficient() })
 }
 
 // Called counts a request of the canary for each of the named changes.

@@ -5,20 +5,20 @@ const (
 	Enough = 20
 	// enoughFailures is how many failures a sequential test needs, and finalFailures how many the final one does.
 	enoughFailures, finalFailures = 5, 3
-	// harm is a rise of the rate, beyond the margin, that would be serious: 10 percentage points. A canary above its
-	// limit counts as elevated until it has served enough requests to rule out such a rise.
-	harm = 0.1
+	// seriousRise is a rise of the rate, beyond the margin, that would be serious: 10 percentage points. A canary above
+	// its limit counts as elevated until it has served enough requests to rule out such a rise.
+	seriousRise = 0.1
 )
 
 // comparison compares one rate of the two groups, on one route or in total.
 type comparison struct {
-	concurrent concurrentTest
-	filter     burstFilter
-	all        pair
-	seconds    [2]int // with requests
-	alone      bool   // whether the canary has had requests in a second in which the baseline had none
-	beside     sample // the baseline in the seconds in which the canary had requests
-	earlier    sample // the route's requests before the canary began
+	concurrent         concurrentTest
+	filter             burstFilter
+	all                pair
+	seconds            [2]int // with requests
+	hasRunAlone        bool   // whether the canary has had requests in a second in which the baseline had none
+	concurrentBaseline sample // the baseline in the seconds in which the canary had requests
+	earlier            sample // the route's requests before the canary began
 
 	// unfiltered is the concurrent test of the last share, including the worst clients, whom the tally leaves out. It
 	// catches a canary that has hardly any other clients. served counts the canary's requests at that share, and judged
@@ -32,10 +32,10 @@ type limits struct {
 	margin float64
 	// tests is the number of comparisons among which the probability of a false alarm is divided.
 	tests float64
-	// usual is the baseline's rate on all routes.
-	usual float64
-	// least is the rate that is harmless even if the baseline's is lower.
-	least float64
+	// usualRate is the baseline's rate on all routes.
+	usualRate float64
+	// harmlessRate is the rate that is harmless even if the baseline's is lower.
+	harmlessRate float64
 	// young is set while the canary has no history that could tell a burst from the usual rate.
 	young bool
 }
@@ -45,9 +45,9 @@ func (c *comparison) add(p pair, second int, margin float64, outage bool) {
 	c.concurrent.add(p, margin)
 	c.all = c.all.plus(p)
 	if p[canary].n > 0 {
-		c.beside = c.beside.plus(p[baseline])
+		c.concurrentBaseline = c.concurrentBaseline.plus(p[baseline])
 	}
-	c.alone = c.alone || (p[canary].n > 0 && p[baseline].n == 0)
+	c.hasRunAlone = c.hasRunAlone || (p[canary].n > 0 && p[baseline].n == 0)
 	for group, s := range p {
 		if s.n > 0 {
 			c.seconds[group]++
@@ -64,15 +64,15 @@ func (c *comparison) addUnfiltered(all, judged pair, margin float64) {
 	c.served, c.judged = c.served+all[canary].n, c.judged+judged[canary].n
 }
 
-// outage reports whether a strong burst is in progress, which quiet routes cannot recognize by themselves.
-func (c *comparison) outage() bool {
-	return c.filter.best.burst.sum().rate() > 0.25 && !c.filter.lasting()
+// inOutage reports whether a strong burst is in progress, which quiet routes cannot recognize by themselves.
+func (c *comparison) inOutage() bool {
+	return c.filter.best.burst.sum().rate() > 0.25 && !c.filter.isLasting()
 }
 
-// young reports whether there is too little history to tell a burst from the usual rate: the baseline has had requests
-// in fewer than 8 seconds, and the canary in at most 30. That is so for a canary that begins at 100%, whose totals then
-// include bursts.
-func (c *comparison) young() bool { return c.seconds[baseline] < 8 && c.seconds[canary] <= 30 }
+// isYoung reports whether there is too little history to tell a burst from the usual rate: the baseline has had
+// requests in fewer than 8 seconds, and the canary in at most 30. That is so for a canary that begins at 100%, whose
+// totals then include bursts.
+func (c *comparison) isYoung() bool { return c.seconds[baseline] < 8 && c.seconds[canary] <= 30 }
 
 // totals returns the requests outside bursts. If that leaves the baseline with fewer than [Enough], it uses the first
 // of these that is large enough: the baseline including bursts, or the baseline plus the route's requests from before
@@ -90,11 +90,11 @@ func (c *comparison) totals(l limits) pair {
 	case c.earlier.n >= Enough:
 		p[baseline] = own.plus(c.earlier)
 	case own.n > 0:
-		p[baseline] = sample{1, min(1, max(own.rate(), l.usual)+harm)}.times(certain)
+		p[baseline] = sample{1, min(1, max(own.rate(), l.usualRate)+seriousRise)}.times(certain)
 	default:
-		p[baseline] = sample{1, l.usual}.times(certain)
+		p[baseline] = sample{1, l.usualRate}.times(certain)
 	}
-	p[baseline].failed = max(p[baseline].failed, l.least*p[baseline].n)
+	p[baseline].failed = max(p[baseline].failed, l.harmlessRate*p[baseline].n)
 	return p
 }
 
@@ -117,16 +117,16 @@ func (c *comparison) rejects(l limits, requests uint64) bool {
 		return false
 	case c.concurrent.rejects(l.margin, alphaConcurrent/l.tests):
 		return true
-	case !c.alone || requests < Enough:
+	case !c.hasRunAlone || requests < Enough:
 		return false
 	}
 	alpha := alphaTotals / l.tests
-	return c.totals(l).rejects(l.margin, alpha) || (c.filter.lasting() && c.burst(l).rejects(l.margin, alpha))
+	return c.totals(l).rejects(l.margin, alpha) || (c.filter.isLasting() && c.burst(l).rejects(l.margin, alpha))
 }
 
-// elevated reports whether the canary is above its limit, and may be so by as much as [harm]. A quiet route must be a
+// isElevated reports whether the canary is above its limit, and may be so by as much as [harm]. A quiet route must be a
 // standard error above it, or one of many would always be elevated.
-func (c *comparison) elevated(l limits) bool {
+func (c *comparison) isElevated(l limits) bool {
 	const busy = 200
 	p := c.totals(l)
 	if p[canary].n < c.all[canary].n*3/4 && excess(c.all[canary], p[baseline], l.margin) > 2 { // too much was set aside
@@ -136,13 +136,13 @@ func (c *comparison) elevated(l limits) bool {
 		p = p.plus(c.filter.best.burst)
 	}
 	z := p.excess(l.margin)
-	harmful := sample{1, min(1, p[baseline].rate()+l.margin+harm)}.times(p[baseline].n)
+	harmful := sample{1, min(1, p[baseline].rate()+l.margin+seriousRise)}.times(p[baseline].n)
 	aboveLimit := z > 1 || (z > 0 && p[canary].n >= busy)
 	return aboveLimit && excess(harmful, p[canary], 0) < 4 // four standard errors below harmful rule it out
 }
 
-// failing reports whether the canary is in what may be a burst or the beginning of lasting harm.
-func (c *comparison) failing(l limits) bool {
+// isFailing reports whether the canary is in what may be a burst or the beginning of lasting harm.
+func (c *comparison) isFailing(l limits) bool {
 	p := c.burst(l)
 	return p[canary].failed >= finalFailures && p.excess(l.margin) > 3
 }
@@ -152,12 +152,12 @@ func (c *comparison) rejectsFinally(l limits) bool {
 	p := c.totals(l)
 	if p[canary].failed == p[canary].n && c.all[canary].n >= Enough { // only the baseline has succeeded outside bursts
 		p[canary] = c.all[canary]
-		if c.beside.failed >= enoughFailures && c.beside.rate() > p[baseline].rate() {
-			p[baseline] = c.beside
+		if c.concurrentBaseline.failed >= enoughFailures && c.concurrentBaseline.rate() > p[baseline].rate() {
+			p[baseline] = c.concurrentBaseline
 		}
 	}
 	clearlyWorse := p[canary].failed >= finalFailures && p.differs(alphaFinal/l.tests) && p.excess(l.margin) > 2
-	return clearlyWorse || c.failing(l)
+	return clearlyWorse || c.isFailing(l)
 }
 
 // recentRate returns the canary's rate in the latest seconds.

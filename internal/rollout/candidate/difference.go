@@ -45,36 +45,36 @@ type Difference struct {
 
 // String is the difference in words.
 func (d Difference) String() string {
-	var what []string
+	var parts []string
 	if d.Status != d.NewStatus && d.NewStatus != 0 {
-		what = append(what, fmt.Sprintf("%d → %d", d.Status, d.NewStatus))
+		parts = append(parts, fmt.Sprintf("%d → %d", d.Status, d.NewStatus))
 	}
 	if d.Route != d.NewRoute {
-		what = append(what, fmt.Sprintf("route %s → %s", cmp.Or(d.Route, "(none)"), cmp.Or(d.NewRoute, "(none)")))
+		parts = append(parts, fmt.Sprintf("route %s → %s", cmp.Or(d.Route, "(none)"), cmp.Or(d.NewRoute, "(none)")))
 	} else if d.Route != "" {
-		what = append(what, "route "+d.Route)
+		parts = append(parts, "route "+d.Route)
 	}
 	if d.Upstream != d.NewUpstream {
-		what = append(what, fmt.Sprintf(
+		parts = append(parts, fmt.Sprintf(
 			"upstream %s → %s", cmp.Or(d.Upstream, "(none)"), cmp.Or(d.NewUpstream, "(none)"),
 		))
 	}
 	if d.Policy != "" {
-		what = append(what, "response from the policy "+d.Policy)
+		parts = append(parts, "response from the policy "+d.Policy)
 	}
 	if d.Error != "" {
-		what = append(what, "error at "+d.Error)
+		parts = append(parts, "error at "+d.Error)
 	}
 	if d.Parts != "" {
-		what = append(what, "differs in "+d.Parts)
+		parts = append(parts, "differs in "+d.Parts)
 	}
 	if d.Cold {
-		what = append(what, "once dgate/storage has no value")
+		parts = append(parts, "once dgate/storage has no value")
 	}
 	if d.Unknown != "" {
-		what = append(what, "response not compared: "+d.Unknown)
+		parts = append(parts, "response not compared: "+d.Unknown)
 	}
-	return strings.Join(what, ", ")
+	return strings.Join(parts, ", ")
 }
 
 // Example is a request that a difference was seen with.
@@ -106,9 +106,9 @@ type Finding struct {
 func (f *Finding) add(examples ...Example) {
 	for _, e := range examples {
 		known := false
-		for _, kept := range f.Examples {
-			known = known || kept == Example{e.Method, e.URL, e.Detail, kept.Body}
-			if kept.Body != (BodyDiff{}) {
+		for _, existing := range f.Examples {
+			known = known || existing == Example{e.Method, e.URL, e.Detail, existing.Body}
+			if existing.Body != (BodyDiff{}) {
 				e.Body = BodyDiff{}
 			}
 		}

@@ -19,23 +19,23 @@ const redirectedVerb = "were redirected by the upstream"
 // IsAboutRedirects reports whether a canary with this reason was aborted because of redirects.
 func IsAboutRedirects(reason string) bool { return strings.Contains(reason, redirectedVerb) }
 
-// doubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a canary, it
-// takes the rates as they are, with all clients and bursts. Only an unattended canary needs evidence.
-func (j *Judge) doubt(enough evidence) string {
+// describeDoubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a
+// canary, it takes the rates as they are, with all clients and bursts. Only an unattended canary needs evidence.
+func (j *Judge) describeDoubt(enough evidenceTest) string {
 	if j.allowsNoise {
-		return j.unexplained(enough)
+		return j.describeUnexplained(enough)
 	}
 	for r, signal := range j.comparisons {
 		l := j.limits[signal]
 		if isLatency(signal) {
-			if r.Canary.Slow[signal].Rate() > l.least+l.margin {
+			if r.Canary.Slow[signal].Rate() > l.harmlessRate+l.margin {
 				return r.describeSlow(signal)
 			}
 			continue
 		}
 		usual := r.Live.sample(signal)
 		if usual.n < Enough {
-			usual = usual.plus(r.by[signal].earlier)
+			usual = usual.plus(r.bySignal[signal].earlier)
 		}
 		if r.Canary.sample(signal).rate() > usual.rate()+l.margin {
 			return r.describe(signal)
@@ -60,7 +60,7 @@ func (r *judgedRoute) describeSlow(signal int) string {
 	}
 	return fmt.Sprintf(
 		"the baseline has too few requests to judge the %s latency, and %d of %d with the changes may be too slow%s",
-		name, slow.Failures, slow.Requests, r.place(),
+		name, slow.Failures, slow.Requests, r.routeSuffix(),
 	)
 }
 
@@ -71,25 +71,25 @@ func (j *Judge) comparisons(yield func(*judgedRoute, int) bool) {
 		if l.margin >= 1 {
 			continue
 		}
-		down := func(r *judgedRoute) bool { return j.down(r, signal) }
-		for i, r := range slices.Backward(j.judged()) {
-			unlike := down(r) || (i == 0 && slices.ContainsFunc(j.routes, down))
-			if !unlike && !yield(r, signal) {
+		isDown := func(r *judgedRoute) bool { return j.isBaselineDown(r, signal) }
+		for i, r := range slices.Backward(j.judgedRoutes()) {
+			incomparable := isDown(r) || (i == 0 && slices.ContainsFunc(j.routes, isDown))
+			if !incomparable && !yield(r, signal) {
 				return
 			}
 		}
 	}
 }
 
-// down reports whether an outage leaves the baseline of a route too few responses for a signal. The canary is then
-// judged only by its failures, since neither a 404 nor a slow response is worse than none.
-func (j *Judge) down(r *judgedRoute, signal int) bool {
+// isBaselineDown reports whether an outage leaves the baseline of a route too few responses for a signal. The canary is
+// then judged only by its failures, since neither a 404 nor a slow response is worse than none.
+func (j *Judge) isBaselineDown(r *judgedRoute, signal int) bool {
 	if signal == failures {
 		return false
 	}
 	if signal == redirects {
 		// Many routes exist to redirect, so the rate of the others cannot stand in for a missing baseline.
-		return r.Canary.Redirected > 0 && r.Live.sample(signal).n+r.by[signal].earlier.n == 0
+		return r.Canary.Redirected > 0 && r.Live.sample(signal).n+r.bySignal[signal].earlier.n == 0
 	}
 
 	usual := r.Live.Served

@@ -77,9 +77,9 @@ type Judge struct {
 	weighsRoutes bool // whether that evidence must be stronger if there are many routes
 	needsSuccess bool // whether latency is limited, and the canary is not meant to reject every request
 
-	share      float64 // of the current step
-	before     uint64  // the canary's requests in earlier steps
-	emptySteps []float64
+	share           float64 // of the current step
+	earlierRequests uint64  // the canary's requests in earlier steps
+	emptySteps      []float64
 
 	due       time.Time // identifies the step that heldSince and waiting belong to
 	heldSince time.Time
@@ -88,7 +88,7 @@ type Judge struct {
 
 type judgedRoute struct {
 	RouteCounts // the latest
-	by          [signals]comparison
+	bySignal    [signals]comparison
 }
 
 func (j *Judge) setEarlier(routes map[Route]Earlier) {
@@ -114,7 +114,7 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 		return Decision{}
 	}
 	j.updateLimits()
-	if reason := j.find(func(r *judgedRoute, c *comparison, l limits) bool {
+	if reason := j.describeFirst(func(r *judgedRoute, c *comparison, l limits) bool {
 		return c.rejects(l, r.Canary.Requests)
 	}); reason != "" {
 		return Decision{Abort: reason}
@@ -125,7 +125,7 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 	if !j.due.Equal(rec.Schedule.Due) {
 		j.due, j.heldSince = rec.Schedule.Due, now
 	}
-	j.waiting = j.hold(rec, rec.awaiting(c.Calls), now)
+	j.waiting = j.holdReason(rec, rec.awaiting(c.Calls), now)
 	if j.waiting != "" {
 		return Decision{}
 	}
@@ -149,7 +149,7 @@ func (j *Judge) setMargins(rec *Record) {
 	j.needsSuccess = rec.MaxLatency > 0 && (rec.Max4xx == nil || *rec.Max4xx < 1)
 	for signal := aboveMedian; signal <= aboveP95; signal++ {
 		l := &j.limits[signal]
-		l.margin, l.least = 1, percentiles[signal].above
+		l.margin, l.harmlessRate = 1, percentiles[signal].above
 		if rec.MaxLatency > 0 {
 			l.margin = slowMargin
 		}
@@ -163,10 +163,10 @@ func (j *Judge) enterStep(schedule *Schedule, share float64) {
 	}
 	if j.share > 0 && len(j.routes) > 0 {
 		served := j.routes[0].Canary.Requests
-		if served == j.before {
+		if served == j.earlierRequests {
 			j.emptySteps = append(j.emptySteps, j.share)
 		}
-		j.before = served
+		j.earlierRequests = served
 	}
 	j.share = share
 }
@@ -174,26 +174,26 @@ func (j *Judge) enterStep(schedule *Schedule, share float64) {
 // record adds what a route has counted since the last call. A backlog is what other nodes counted before this one
 // restarted. They have judged it, and its bursts cannot be told apart here, so only its baseline is kept.
 func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.Time) {
-	r := j.route(counts.Route)
+	r := j.routeFor(counts.Route)
 	live, liveOK := counts.Live.since(r.Live)
-	tried, triedOK := counts.Canary.since(r.Canary)
+	canaryGroup, canaryOK := counts.Canary.since(r.Canary)
 	r.RouteCounts = counts
-	if !liveOK || !triedOK {
+	if !liveOK || !canaryOK {
 		return
 	}
 	if backlog {
-		tried = Group{}
+		canaryGroup = Group{}
 	} else if counts.Route == (Route{}) {
-		j.tested += tried.Requests
-		j.timeline.add(Groups{live, tried}, rec.Share, now)
+		j.tested += canaryGroup.Requests
+		j.timeline.add(Groups{live, canaryGroup}, rec.Share, now)
 	}
 	for signal, l := range j.limits {
 		forLaterLimit := signal == failures || (signal == rejections && r.Live.Rejected+r.Canary.Rejected > 0)
 		if total := j.routes[0]; l.margin < 1 || forLaterLimit {
-			p := pair{sampleOf(live.Judged[signal]), sampleOf(tried.Judged[signal])}
-			r.by[signal].add(p, j.second, l.margin, r != total && total.by[signal].outage())
+			p := pair{sampleOf(live.Judged[signal]), sampleOf(canaryGroup.Judged[signal])}
+			r.bySignal[signal].add(p, j.second, l.margin, r != total && total.bySignal[signal].inOutage())
 			if !rec.widens() {
-				r.by[signal].addUnfiltered(pair{live.sample(signal), tried.sample(signal)}, p, l.margin)
+				r.bySignal[signal].addUnfiltered(pair{live.sample(signal), canaryGroup.sample(signal)}, p, l.margin)
 			}
 		}
 	}
@@ -202,7 +202,7 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 // maxUsual caps the rates that stand in for a baseline. They may be those of an outage, or of an earlier canary.
 var maxUsual = [...]float64{failures: 0.1, rejections: 0.5, aboveMedian: 0.5, aboveP95: 0.05, redirects: 1}
 
-func (j *Judge) route(route Route) *judgedRoute {
+func (j *Judge) routeFor(route Route) *judgedRoute {
 	if r := j.byRoute[route]; r != nil {
 		return r
 	}
@@ -219,14 +219,14 @@ func (j *Judge) route(route Route) *judgedRoute {
 			n -= float64(earlier.Failures)
 		}
 		s := sample{n, min(float64(failed), n*maxUsual[signal])}
-		total := &j.routes[0].by[signal]
-		r.by[signal].earlier, total.earlier = s, total.earlier.plus(s)
+		total := &j.routes[0].bySignal[signal]
+		r.bySignal[signal].earlier, total.earlier = s, total.earlier.plus(s)
 	}
 	return r
 }
 
-// judged returns the total and the routes, or only the total if that is the same as its one route.
-func (j *Judge) judged() []*judgedRoute {
+// judgedRoutes returns the total and the routes, or only the total if that is the same as its one route.
+func (j *Judge) judgedRoutes() []*judgedRoute {
 	if len(j.routes) == 2 && j.routes[0].Groups == j.routes[1].Groups {
 		return j.routes[:1]
 	}
@@ -238,7 +238,7 @@ func (j *Judge) judged() []*judgedRoute {
 // reject count, or a thousand healthy routes would make it harder to catch the one that fails.
 func (j *Judge) updateLimits() {
 	tests := 0.0
-	j.find(func(_ *judgedRoute, c *comparison, _ limits) bool {
+	j.describeFirst(func(_ *judgedRoute, c *comparison, _ limits) bool {
 		if c.all[canary].failed >= finalFailures {
 			tests++
 		}
@@ -246,15 +246,15 @@ func (j *Judge) updateLimits() {
 	})
 	for signal := range j.limits {
 		l := &j.limits[signal]
-		l.young = j.routes[0].by[signal].young()
-		l.tests, l.usual = max(tests, 1), min(j.routes[0].Live.Judged[signal].Rate(), maxUsual[signal])
+		l.young = j.routes[0].bySignal[signal].isYoung()
+		l.tests, l.usualRate = max(tests, 1), min(j.routes[0].Live.Judged[signal].Rate(), maxUsual[signal])
 	}
 }
 
-// find describes the first comparison for which wanted is true, or returns "".
-func (j *Judge) find(wanted func(*judgedRoute, *comparison, limits) bool) string {
+// describeFirst describes the first comparison for which wanted is true, or returns "".
+func (j *Judge) describeFirst(wanted func(*judgedRoute, *comparison, limits) bool) string {
 	for r, signal := range j.comparisons {
-		if wanted(r, &r.by[signal], j.limits[signal]) {
+		if wanted(r, &r.bySignal[signal], j.limits[signal]) {
 			return r.describe(signal)
 		}
 	}
@@ -264,7 +264,7 @@ func (j *Judge) find(wanted func(*judgedRoute, *comparison, limits) bool) string
 func (r *judgedRoute) describeLatency(signal int, slow Served) string {
 	return fmt.Sprintf(
 		"%d of %d requests with the changes exceeded the baseline's %s latency by more than the limit%s",
-		slow.Failures, slow.Requests, percentiles[signal].name, r.place(),
+		slow.Failures, slow.Requests, percentiles[signal].name, r.routeSuffix(),
 	)
 }
 
@@ -273,47 +273,47 @@ func (r *judgedRoute) describe(signal int) string {
 		return r.describeLatency(signal, r.Canary.Judged[signal])
 	}
 	verb := "have failed"
-	tried := r.Canary.Failures
-	live := r.Live.Failures
+	canaryBad := r.Canary.Failures
+	liveBad := r.Live.Failures
 	switch signal {
 	case rejections:
 		verb = "got a 4xx status"
-		tried = r.Canary.Rejected
-		live = r.Live.Rejected
+		canaryBad = r.Canary.Rejected
+		liveBad = r.Live.Rejected
 	case redirects:
 		verb = redirectedVerb
-		tried = r.Canary.Redirected
-		live = r.Live.Redirected
+		canaryBad = r.Canary.Redirected
+		liveBad = r.Live.Redirected
 	}
-	text := fmt.Sprintf("%d of %d requests %s with the changes", tried, r.Canary.Requests, verb)
+	text := fmt.Sprintf("%d of %d requests %s with the changes", canaryBad, r.Canary.Requests, verb)
 	if r.Live.Requests > 0 {
-		text += fmt.Sprintf(", and %d of %d without them", live, r.Live.Requests)
+		text += fmt.Sprintf(", and %d of %d without them", liveBad, r.Live.Requests)
 	}
-	text += r.place()
-	if recent := r.by[signal].recentRate(); recent > 2*(Served{r.Canary.Requests, tried}).Rate() {
+	text += r.routeSuffix()
+	if recent := r.bySignal[signal].recentRate(); recent > 2*(Served{r.Canary.Requests, canaryBad}).Rate() {
 		text += fmt.Sprintf("; the canary's rate has risen to %.1f%%", 100*recent)
 	}
 	return text
 }
 
-func (r *judgedRoute) place() string {
+func (r *judgedRoute) routeSuffix() string {
 	if r.Name == "" {
 		return ""
 	}
 	return ", on route " + r.Namespace + "/" + r.Name
 }
 
-// hold says why a step that is due continues, or returns "". Only a lack of requests holds it without a time limit.
-// awaiting are the changes that have yet to be tried.
-func (j *Judge) hold(rec *Record, awaiting []string, now time.Time) string {
-	more := rec.widens()
+// holdReason says why a step that is due continues, or returns "". Only a lack of requests holds it without a time
+// limit. awaiting are the changes that have yet to be tried.
+func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string {
+	widens := rec.widens()
 	total, held := j.routes[0].Canary, now.Sub(j.heldSince)
 	total.Requests = min(total.Requests, j.tested) // requests that record has skipped are no evidence for a promotion
-	if r := j.hanging(rec, false); r != nil && held < maxWait {
-		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.place())
+	if r := j.hangingRoute(rec, false); r != nil && held < maxWait {
+		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.routeSuffix())
 	}
 	// Only the last step waits for MinRequests. An earlier, smaller share may have no clients at all.
-	if !more && j.hanging(rec, true) == nil && total.Requests < rec.Schedule.MinRequests {
+	if !widens && j.hangingRoute(rec, true) == nil && total.Requests < rec.Schedule.MinRequests {
 		if total.Unanswered == 0 {
 			j.heldSince = now
 		}
@@ -322,39 +322,39 @@ func (j *Judge) hold(rec *Record, awaiting []string, now time.Time) string {
 		)
 	}
 	// There is no need to wait if the calls so far have gone wrong.
-	if !more && len(awaiting) > 0 && j.hanging(rec, true) == nil && j.doubt(beyondChance) == "" {
+	if !widens && len(awaiting) > 0 && j.hangingRoute(rec, true) == nil && j.describeDoubt(beyondChance) == "" {
 		j.heldSince = now
 		return "waiting for a successful request that uses " + strings.Join(awaiting, ", ")
 	}
 
-	extend := held < extraSteps*rec.Schedule.Step || (!more && total.Requests+total.Overdue < Enough)
+	extend := held < extraSteps*rec.Schedule.Step || (!widens && total.Requests+total.Overdue < Enough)
 	awaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
 	for r, signal := range j.comparisons {
-		c := &r.by[signal]
+		c := &r.bySignal[signal]
 		l := j.limits[signal]
-		elevated := c.elevated(l) && !j.isOneOfMany(r, signal)
-		if (extend && elevated) || (awaitRecovery && c.failing(l)) {
+		elevated := c.isElevated(l) && !j.isOneOfMany(r, signal)
+		if (extend && elevated) || (awaitRecovery && c.isFailing(l)) {
 			return "waiting for more requests, because " + r.describe(signal)
 		}
 	}
-	if rec.abortsInDoubt() && !more && held < extraSteps*rec.Schedule.Step {
-		if doubt := j.doubt(suspicious); doubt != "" {
+	if rec.abortsInDoubt() && !widens && held < extraSteps*rec.Schedule.Step {
+		if doubt := j.describeDoubt(suspicious); doubt != "" {
 			return "waiting for more requests, because " + doubt
 		}
 	}
 	return ""
 }
 
-// hanging returns a route on which too many of the canary's requests have no response, or nil. With overdue, one
+// hangingRoute returns a route on which too many of the canary's requests have no response, or nil. With overdue, one
 // of them must have waited for [maxWait].
-func (j *Judge) hanging(rec *Record, overdue bool) *judgedRoute {
-	of := func(g Group) Served { return Served{g.Requests + g.Unanswered, g.Unanswered} }
-	for _, r := range slices.Backward(j.judged()) {
+func (j *Judge) hangingRoute(rec *Record, overdue bool) *judgedRoute {
+	unanswered := func(g Group) Served { return Served{g.Requests + g.Unanswered, g.Unanswered} }
+	for _, r := range slices.Backward(j.judgedRoutes()) {
 		margin := rec.MaxErrors
 		if r.Name != "" { // among many routes, a quiet one always has a request in progress
-			margin += harm
+			margin += seriousRise
 		}
-		if of(r.Canary).Rate() > of(r.Live).Rate()+margin && (!overdue || r.Canary.Overdue > 0) {
+		if unanswered(r.Canary).Rate() > unanswered(r.Live).Rate()+margin && (!overdue || r.Canary.Overdue > 0) {
 			return r
 		}
 	}
@@ -363,17 +363,17 @@ func (j *Judge) hanging(rec *Record, overdue bool) *judgedRoute {
 
 // finalReason says why a canary is aborted at the end of a step, or returns "".
 func (j *Judge) finalReason(rec *Record) string {
-	if r := j.hanging(rec, true); r != nil {
+	if r := j.hangingRoute(rec, true); r != nil {
 		return fmt.Sprintf(
 			"%d requests have no response with the changes, the oldest after %.0f minutes%s", r.Canary.Unanswered,
-			maxWait.Minutes(), r.place(),
+			maxWait.Minutes(), r.routeSuffix(),
 		)
 	}
 	if rec.widens() {
 		return ""
 	}
-	reason := j.find(func(_ *judgedRoute, c *comparison, l limits) bool { return c.rejectsFinally(l) })
-	if doubt := j.doubt(beyondChance); reason == "" && doubt != "" && rec.abortsInDoubt() {
+	reason := j.describeFirst(func(_ *judgedRoute, c *comparison, l limits) bool { return c.rejectsFinally(l) })
+	if doubt := j.describeDoubt(beyondChance); reason == "" && doubt != "" && rec.abortsInDoubt() {
 		return inconclusivePrefix + doubt
 	}
 	return reason
@@ -386,10 +386,10 @@ func (j *Judge) Describe(r *Report) {
 		r.Routes[i].Indirect = false
 	}
 	r.Routes = mergeRoutes(r.Routes)
-	added := func(c RouteCounts) float64 { return float64(c.Canary.Failures) * max(0, c.Canary.Rate()-c.Live.Rate()) }
+	addedFailures := func(c RouteCounts) float64 { return float64(c.Canary.Failures) * max(0, c.Canary.Rate()-c.Live.Rate()) }
 	slices.SortStableFunc(r.Routes, func(a, b RouteCounts) int {
 		return cmp.Or(
-			cmp.Compare(added(b), added(a)),
+			cmp.Compare(addedFailures(b), addedFailures(a)),
 			cmp.Compare(b.Canary.Rejected+b.Canary.Redirected, a.Canary.Rejected+a.Canary.Redirected),
 			cmp.Compare(b.Canary.Requests, a.Canary.Requests),
 		)
@@ -406,10 +406,10 @@ func (j *Judge) Describe(r *Report) {
 	if r.State != Running {
 		return
 	}
-	if doubt := j.doubt(beyondChance); doubt != "" {
+	if doubt := j.describeDoubt(beyondChance); doubt != "" {
 		r.Doubts = []string{doubt}
 	}
-	r.Warning = j.find(func(_ *judgedRoute, c *comparison, l limits) bool { return c.elevated(l) || c.failing(l) })
+	r.Warning = j.describeFirst(func(_ *judgedRoute, c *comparison, l limits) bool { return c.isElevated(l) || c.isFailing(l) })
 	if r.Schedule != nil && r.Schedule.Due.Equal(j.due) {
 		r.Waiting = j.waiting
 	}

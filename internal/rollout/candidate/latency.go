@@ -22,12 +22,12 @@ type Latencies struct {
 
 // sumLatencies merges the histograms of several nodes.
 func sumLatencies(all []Counts) Latencies {
-	var live, tried histogram
+	var live, canaryHist histogram
 	for _, c := range all {
 		live.merge(c.Latency.Live.Buckets)
-		tried.merge(c.Latency.Canary.Buckets)
+		canaryHist.merge(c.Latency.Canary.Buckets)
 	}
-	return Latencies{live.summary(), tried.summary()}
+	return Latencies{live.summary(), canaryHist.summary()}
 }
 
 // perOctave is the number of buckets over which the latency doubles. The first bucket ends at 1 µs.
@@ -57,8 +57,8 @@ func (h *histogram) add(bucket int, n uint64) {
 	h.n += float64(n)
 }
 
-// at returns the upper bound of the bucket with the request of the given rank, counted from the fastest.
-func (h *histogram) at(rank float64) time.Duration {
+// atRank returns the upper bound of the bucket with the request of the given rank, counted from the fastest.
+func (h *histogram) atRank(rank float64) time.Duration {
 	rank = min(rank, h.n)
 	for i, n := range h.buckets {
 		rank -= float64(n)
@@ -69,7 +69,9 @@ func (h *histogram) at(rank float64) time.Duration {
 	return 0
 }
 
-func (h *histogram) summary() Latency { return Latency{P50: h.at(h.n / 2), P95: h.at(h.n * 0.95)} }
+func (h *histogram) summary() Latency {
+	return Latency{P50: h.atRank(h.n / 2), P95: h.atRank(h.n * 0.95)}
+}
 
 // percentiles turn latencies into rates, which the tests for error rates can judge: the canary's median is too high
 // if more than half of its requests take longer than the baseline's median plus the limit.
@@ -87,7 +89,7 @@ var percentiles = [...]struct {
 func (h *histogram) threshold(signal int, earlier Earlier) time.Duration {
 	switch p := percentiles[signal]; {
 	case h.n >= p.enough:
-		return h.at(h.n*(1-p.above) + 3*math.Sqrt(h.n*p.above*(1-p.above)))
+		return h.atRank(h.n*(1-p.above) + 3*math.Sqrt(h.n*p.above*(1-p.above)))
 	case float64(earlier.Requests) < p.enough:
 		return 0
 	case signal == aboveMedian:
@@ -96,15 +98,15 @@ func (h *histogram) threshold(signal int, earlier Earlier) time.Duration {
 	return earlier.P95
 }
 
-// atLeast returns the percentile of the baseline h. With too few requests it errs on the low side, down to 0, so that
-// it can show a canary to be within its limit, but not to be above it.
-func (h *histogram) atLeast(signal int, earlier Earlier) (low time.Duration) {
+// lowerBound returns the percentile of the baseline h. With too few requests it errs on the low side, down to 0, so
+// that it can show a canary to be within its limit, but not to be above it.
+func (h *histogram) lowerBound(signal int, earlier Earlier) (low time.Duration) {
 	const fewest = 3 // so that one slow request is not the median
 	if p := percentiles[signal]; h.n >= p.enough {
-		return h.at(h.n * (1 - p.above))
+		return h.atRank(h.n * (1 - p.above))
 	}
 	if h.n >= fewest {
-		low = h.at(h.n / 2)
+		low = h.atRank(h.n / 2)
 	} else if earlier.Requests >= fewest {
 		low = earlier.P50
 	}

@@ -9,8 +9,8 @@ const (
 	surplusRequests = 3
 )
 
-// evidence reports whether a rate above its limit matters. p has the rates of a route, or of the total.
-type evidence func(p pair, total bool, l limits) bool
+// evidenceTest reports whether a rate above its limit matters. p has the rates of a route, or of the total.
+type evidenceTest func(p pair, total bool, l limits) bool
 
 // suspicious is enough to extend the last step. Waiting is cheap, and more requests tell noise from harm.
 func suspicious(p pair, _ bool, _ limits) bool { return p.excess(0) > 1 }
@@ -24,12 +24,12 @@ func beyondChance(p pair, total bool, l limits) bool {
 	return (total && p.excess(0) > 2) || p.differs(alphaNoise/l.tests)
 }
 
-// unexplained is [Judge.doubt] for an unattended canary. On a quiet route, a single failure is above any limit, so the
-// excess also needs some evidence.
-func (j *Judge) unexplained(enough evidence) string {
+// describeUnexplained is [Judge.doubt] for an unattended canary. On a quiet route, a single failure is above any limit,
+// so the excess also needs some evidence.
+func (j *Judge) describeUnexplained(enough evidenceTest) string {
 	for r, signal := range j.comparisons {
 		l, p := j.limits[signal], j.plainRates(r, signal)
-		if p[canary].rate() <= max(p[baseline].rate(), l.least)+l.margin {
+		if p[canary].rate() <= max(p[baseline].rate(), l.harmlessRate)+l.margin {
 			continue
 		}
 
@@ -59,13 +59,13 @@ func (j *Judge) plainRates(r *judgedRoute, signal int) pair {
 		return pair{usual, sampleOf(r.Canary.Slow[signal])}
 	}
 	usual := r.Live.sample(signal)
-	earlier := r.by[signal].earlier
+	earlier := r.bySignal[signal].earlier
 	if differ := max(excess(usual, earlier, 0), excess(earlier, usual, 0)) > 2; !differ {
 		usual = usual.plus(earlier)
 	}
 	rate := usual.rate()
 	if signal != redirects { // those of one route say nothing about another
-		rate = max(rate, j.limits[signal].usual)
+		rate = max(rate, j.limits[signal].usualRate)
 	}
 	return pair{fill(usual, rate), r.Canary.sample(signal)}
 }

@@ -232,9 +232,9 @@ func (all *routeTallies) countSlow(request *Open, took time.Duration, route *rou
 	usual := &own.usual
 	uncached := &own.uncached
 	for signal := aboveMedian; signal <= aboveP95; signal++ {
-		limit := usual.atLeast(signal, all.earlier[request.Route.direct()])
+		limit := usual.lowerBound(signal, all.earlier[request.Route.direct()])
 		if p := percentiles[signal]; usual.n < p.enough { // a warm cache may leave the baseline without any miss
-			limit = max(limit, uncached.at(uncached.n*(1-p.above)))
+			limit = max(limit, uncached.atRank(uncached.n*(1-p.above)))
 		}
 		one := oneRequest(took > limit+request.maxLatency)
 		all.total.of(request.InCanary).Slow[signal].add(one)
