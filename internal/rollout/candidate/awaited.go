@@ -9,7 +9,7 @@ type Calls struct {
 }
 
 func (c Calls) plus(other Calls) Calls {
-	return Calls{c.Requests + other.Requests, c.Succeeded + other.Succeeded}
+	return Calls{Requests: c.Requests + other.Requests, Succeeded: c.Succeeded + other.Succeeded}
 }
 
 // areSufficient reports whether the calls have tested an address or a credential. One success shows that it works. A

@@ -59,7 +59,9 @@ func (f *burstFilter) add(p pair, second int) {
 	for i, c := range levelCosts() {
 		costs[i] = (weighted.n-weighted.failed)*c[0] + weighted.failed*c[1]
 	}
-	elapsed, lowestCost := second-f.lastSecond, math.Inf(1)
+
+	elapsed := second - f.lastSecond
+	lowestCost := math.Inf(1)
 	f.lastSecond = second
 	for level := range errorLevels {
 		bursts := costs[min(firstBurstLevel(level), len(errorLevels)):]
@@ -74,12 +76,13 @@ func (f *burstFilter) add(p pair, second int) {
 			r.cost += burstSecondCost * float64(elapsed)
 			if r.seconds == 0 || r.cost > from.cost+burstCost {
 				*r = from // a burst that only changes its level continues
-				r.cost = r.cost + burstCost
-				r.seconds = r.seconds + 1
+				r.cost += burstCost
+				r.seconds++
 			} else {
 				r.seconds += elapsed
 			}
-			r.cost, r.burst = r.cost+cost, r.burst.plus(p)
+			r.cost += cost
+			r.burst = r.burst.plus(p)
 		}
 		for i := range candidates {
 			if cost := candidates[i].cost - hysteresis(candidates[i].seconds); cost < lowestCost {

@@ -61,7 +61,8 @@ func (c *comparison) add(p pair, second int, margin float64, outage bool) {
 // addUnfiltered records a second of the last share.
 func (c *comparison) addUnfiltered(all, judged pair, margin float64) {
 	c.unfiltered.add(all, margin)
-	c.served, c.judged = c.served+all[canary].n, c.judged+judged[canary].n
+	c.served += all[canary].n
+	c.judged += judged[canary].n
 }
 
 // inOutage reports whether a strong burst is in progress, which quiet routes cannot recognize by themselves.
@@ -90,9 +91,9 @@ func (c *comparison) totals(l limits) pair {
 	case c.earlier.n >= Enough:
 		p[baseline] = own.plus(c.earlier)
 	case own.n > 0:
-		p[baseline] = sample{1, min(1, max(own.rate(), l.usualRate)+seriousRise)}.times(certain)
+		p[baseline] = sample{n: 1, failed: min(1, max(own.rate(), l.usualRate)+seriousRise)}.times(certain)
 	default:
-		p[baseline] = sample{1, l.usualRate}.times(certain)
+		p[baseline] = sample{n: 1, failed: l.usualRate}.times(certain)
 	}
 	p[baseline].failed = max(p[baseline].failed, l.harmlessRate*p[baseline].n)
 	return p
@@ -100,7 +101,8 @@ func (c *comparison) totals(l limits) pair {
 
 // burst returns the canary's part of the burst in progress. The baseline is the usual one, unless it shares the burst.
 func (c *comparison) burst(l limits) pair {
-	p, usual := c.filter.best.burst, c.totals(l)[baseline]
+	p := c.filter.best.burst
+	usual := c.totals(l)[baseline]
 	if p[baseline].n < Enough || excess(p[baseline], usual, 0) < 3 {
 		p[baseline] = usual
 	}
@@ -112,7 +114,8 @@ func (c *comparison) burst(l limits) pair {
 func (c *comparison) rejects(l limits, requests uint64) bool {
 	switch {
 	case c.served >= Enough && c.judged <= c.served/4 && c.unfiltered.rejects(l.margin, alphaConcurrent/l.tests):
-		return true // it has hardly any clients but those that fail, and no wider share will add some
+		// The canary has hardly any clients but those that fail, and no wider share will add others.
+		return true
 	case c.all[canary].failed < enoughFailures:
 		return false
 	case c.concurrent.rejects(l.margin, alphaConcurrent/l.tests):
@@ -129,14 +132,16 @@ func (c *comparison) rejects(l limits, requests uint64) bool {
 func (c *comparison) isElevated(l limits) bool {
 	const busy = 200
 	p := c.totals(l)
-	if p[canary].n < c.all[canary].n*3/4 && excess(c.all[canary], p[baseline], l.margin) > 2 { // too much was set aside
+	// If over a quarter of the canary's requests were set aside as bursts, judge it by all of them.
+	muchSetAside := p[canary].n < c.all[canary].n*3/4
+	if muchSetAside && excess(c.all[canary], p[baseline], l.margin) > 2 {
 		return true
 	}
 	if !l.young {
 		p = p.plus(c.filter.best.burst)
 	}
 	z := p.excess(l.margin)
-	harmful := sample{1, min(1, p[baseline].rate()+l.margin+seriousRise)}.times(p[baseline].n)
+	harmful := sample{n: 1, failed: min(1, p[baseline].rate()+l.margin+seriousRise)}.times(p[baseline].n)
 	aboveLimit := z > 1 || (z > 0 && p[canary].n >= busy)
 	return aboveLimit && excess(harmful, p[canary], 0) < 4 // four standard errors below harmful rule it out
 }

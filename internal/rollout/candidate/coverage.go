@@ -32,9 +32,12 @@ func (c *Coverage) plus(other *Coverage) *Coverage {
 		return c
 	}
 	return &Coverage{
-		Reached: union(c.Reached, other.Reached), InUse: union(c.InUse, other.InUse),
-		Diverts: c.Diverts || other.Diverts, Shadowing: union(c.Shadowing, other.Shadowing),
-		Requests: sumByKey(c.Requests, other.Requests), Routes: sumByKey(c.Routes, other.Routes),
+		Reached:   union(c.Reached, other.Reached),
+		InUse:     union(c.InUse, other.InUse),
+		Diverts:   c.Diverts || other.Diverts,
+		Shadowing: union(c.Shadowing, other.Shadowing),
+		Requests:  sumByKey(c.Requests, other.Requests),
+		Routes:    sumByKey(c.Routes, other.Routes),
 	}
 }
 

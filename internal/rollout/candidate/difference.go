@@ -107,7 +107,7 @@ func (f *Finding) add(examples ...Example) {
 	for _, e := range examples {
 		known := false
 		for _, existing := range f.Examples {
-			known = known || existing == Example{e.Method, e.URL, e.Detail, existing.Body}
+			known = known || existing == Example{Method: e.Method, URL: e.URL, Detail: e.Detail, Body: existing.Body}
 			if existing.Body != (BodyDiff{}) {
 				e.Body = BodyDiff{}
 			}

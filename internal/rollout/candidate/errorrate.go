@@ -12,11 +12,13 @@ const (
 // sample is a number of requests and of the failures among them. They are fractions once they have been weighted.
 type sample struct{ n, failed float64 }
 
-func sampleOf(s Served) sample { return sample{float64(s.Requests), float64(s.Failures)} }
+func sampleOf(s Served) sample { return sample{n: float64(s.Requests), failed: float64(s.Failures)} }
 
-func (s sample) plus(o sample) sample { return sample{s.n + o.n, s.failed + o.failed} }
+func (s sample) plus(o sample) sample { return sample{n: s.n + o.n, failed: s.failed + o.failed} }
 
-func (s sample) times(weight float64) sample { return sample{s.n * weight, s.failed * weight} }
+func (s sample) times(weight float64) sample {
+	return sample{n: s.n * weight, failed: s.failed * weight}
+}
 
 func (s sample) rate() float64 {
 	if s.n == 0 {

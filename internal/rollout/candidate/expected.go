@@ -28,7 +28,7 @@ func ParseExpectation(text string) (_ Expectation, ok bool) {
 	if match == nil {
 		return Expectation{}, false
 	}
-	return Expectation{match[1], match[2]}, true
+	return Expectation{Resource: match[1], Status: match[2]}, true
 }
 
 // Expects reports whether a status is intended for a request that has used the named resources. A single status code

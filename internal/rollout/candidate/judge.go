@@ -106,7 +106,7 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 	j.enterStep(rec.Schedule, rec.Share)
 	backlog := c.Restarted && nodes > max(j.nodes, 1)
 	j.nodes = nodes
-	j.second = j.second + 1
+	j.second++
 	for _, counts := range c.Routes {
 		j.record(rec, counts, backlog, now)
 	}
@@ -114,28 +114,31 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 		return Decision{}
 	}
 	j.updateLimits()
-	if reason := j.describeFirst(func(r *judgedRoute, c *comparison, l limits) bool {
+	reason := j.describeFirst(func(r *judgedRoute, c *comparison, l limits) bool {
 		return c.rejects(l, r.Canary.Requests)
-	}); reason != "" {
+	})
+	if reason != "" {
 		return Decision{Abort: reason}
 	}
 	if rec.Schedule == nil || now.Before(rec.Schedule.Due) {
 		return Decision{}
 	}
 	if !j.due.Equal(rec.Schedule.Due) {
-		j.due, j.heldSince = rec.Schedule.Due, now
+		j.due = rec.Schedule.Due
+		j.heldSince = now
 	}
 	j.waiting = j.holdReason(rec, rec.awaiting(c.Calls), now)
 	if j.waiting != "" {
 		return Decision{}
 	}
-	reason := j.finalReason(rec)
+	reason = j.finalReason(rec)
 	return Decision{Abort: reason, Advance: reason == ""}
 }
 
 // setMargins takes over the limits of a canary. A margin of 1 turns a signal off.
 func (j *Judge) setMargins(rec *Record) {
-	j.limits[failures].margin, j.limits[rejections].margin = rec.MaxErrors, 1
+	j.limits[failures].margin = rec.MaxErrors
+	j.limits[rejections].margin = 1
 	if rec.Max4xx != nil {
 		j.limits[rejections].margin = *rec.Max4xx
 	}
@@ -149,7 +152,8 @@ func (j *Judge) setMargins(rec *Record) {
 	j.needsSuccess = rec.MaxLatency > 0 && (rec.Max4xx == nil || *rec.Max4xx < 1)
 	for signal := aboveMedian; signal <= aboveP95; signal++ {
 		l := &j.limits[signal]
-		l.margin, l.harmlessRate = 1, percentiles[signal].above
+		l.margin = 1
+		l.harmlessRate = percentiles[signal].above
 		if rec.MaxLatency > 0 {
 			l.margin = slowMargin
 		}
@@ -185,7 +189,7 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 		canaryGroup = Group{}
 	} else if counts.Route == (Route{}) {
 		j.tested += canaryGroup.Requests
-		j.timeline.add(Groups{live, canaryGroup}, rec.Share, now)
+		j.timeline.add(Groups{Live: live, Canary: canaryGroup}, rec.Share, now)
 	}
 	for signal, l := range j.limits {
 		forLaterLimit := signal == failures || (signal == rejections && r.Live.Rejected+r.Canary.Rejected > 0)
@@ -211,14 +215,15 @@ func (j *Judge) routeFor(route Route) *judgedRoute {
 	}
 	r := new(judgedRoute)
 	earlier := j.earlier[route.direct()]
-	j.byRoute[route], j.routes = r, append(j.routes, r)
+	j.byRoute[route] = r
+	j.routes = append(j.routes, r)
 	bad := [signals]uint64{failures: earlier.Failures, rejections: earlier.Rejected, redirects: earlier.Redirected}
 	for signal, failed := range bad {
 		n := float64(earlier.Requests)
 		if signal == rejections || signal == redirects {
 			n -= float64(earlier.Failures)
 		}
-		s := sample{n, min(float64(failed), n*maxUsual[signal])}
+		s := sample{n: n, failed: min(float64(failed), n*maxUsual[signal])}
 		total := &j.routes[0].bySignal[signal]
 		r.bySignal[signal].earlier, total.earlier = s, total.earlier.plus(s)
 	}
@@ -247,7 +252,8 @@ func (j *Judge) updateLimits() {
 	for signal := range j.limits {
 		l := &j.limits[signal]
 		l.young = j.routes[0].bySignal[signal].isYoung()
-		l.tests, l.usualRate = max(tests, 1), min(j.routes[0].Live.Judged[signal].Rate(), maxUsual[signal])
+		l.tests = max(tests, 1)
+		l.usualRate = min(j.routes[0].Live.Judged[signal].Rate(), maxUsual[signal])
 	}
 }
 
@@ -290,7 +296,8 @@ func (r *judgedRoute) describe(signal int) string {
 		text += fmt.Sprintf(", and %d of %d without them", liveBad, r.Live.Requests)
 	}
 	text += r.routeSuffix()
-	if recent := r.bySignal[signal].recentRate(); recent > 2*(Served{r.Canary.Requests, canaryBad}).Rate() {
+	overall := Served{Requests: r.Canary.Requests, Failures: canaryBad}
+	if recent := r.bySignal[signal].recentRate(); recent > 2*overall.Rate() {
 		text += fmt.Sprintf("; the canary's rate has risen to %.1f%%", 100*recent)
 	}
 	return text
@@ -307,7 +314,8 @@ func (r *judgedRoute) routeSuffix() string {
 // limit. awaiting are the changes that have yet to be tried.
 func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string {
 	widens := rec.widens()
-	total, held := j.routes[0].Canary, now.Sub(j.heldSince)
+	total := j.routes[0].Canary
+	held := now.Sub(j.heldSince)
 	total.Requests = min(total.Requests, j.tested) // requests that record has skipped are no evidence for a promotion
 	if r := j.hangingRoute(rec, false); r != nil && held < maxWait {
 		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.routeSuffix())
@@ -348,7 +356,7 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 // hangingRoute returns a route on which too many of the canary's requests have no response, or nil. With overdue, one
 // of them must have waited for [maxWait].
 func (j *Judge) hangingRoute(rec *Record, overdue bool) *judgedRoute {
-	unanswered := func(g Group) Served { return Served{g.Requests + g.Unanswered, g.Unanswered} }
+	unanswered := func(g Group) Served { return Served{Requests: g.Requests + g.Unanswered, Failures: g.Unanswered} }
 	for _, r := range slices.Backward(j.judgedRoutes()) {
 		margin := rec.MaxErrors
 		if r.Name != "" { // among many routes, a quiet one always has a request in progress
@@ -400,7 +408,7 @@ func (j *Judge) Describe(r *Report) {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	r.Timeline = Timeline{j.timeline.Step, slices.Clone(j.timeline.Points)}
+	r.Timeline = Timeline{Step: j.timeline.Step, Points: slices.Clone(j.timeline.Points)}
 	j.enterStep(r.Schedule, r.Share)
 	r.EmptySteps = slices.Clone(j.emptySteps)
 	if r.State != Running {

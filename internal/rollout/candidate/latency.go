@@ -27,7 +27,7 @@ func sumLatencies(all []Counts) Latencies {
 		live.merge(c.Latency.Live.Buckets)
 		canaryHist.merge(c.Latency.Canary.Buckets)
 	}
-	return Latencies{live.summary(), canaryHist.summary()}
+	return Latencies{Live: live.summary(), Canary: canaryHist.summary()}
 }
 
 // perOctave is the number of buckets over which the latency doubles. The first bucket ends at 1 µs.

@@ -28,7 +28,8 @@ func beyondChance(p pair, total bool, l limits) bool {
 // so the excess also needs some evidence.
 func (j *Judge) describeUnexplained(enough evidenceTest) string {
 	for r, signal := range j.comparisons {
-		l, p := j.limits[signal], j.plainRates(r, signal)
+		l := j.limits[signal]
+		p := j.plainRates(r, signal)
 		if p[canary].rate() <= max(p[baseline].rate(), l.harmlessRate)+l.margin {
 			continue
 		}
@@ -50,7 +51,9 @@ func (j *Judge) describeUnexplained(enough evidenceTest) string {
 // plainRates returns the requests of both groups, with all clients and bursts. The baseline hardly grows in the last
 // step, so it is filled up with what else is known.
 func (j *Judge) plainRates(r *judgedRoute, signal int) pair {
-	fill := func(s sample, rate float64) sample { return s.plus(sample{1, rate}.times(max(0, Enough-s.n))) }
+	fill := func(s sample, rate float64) sample {
+		return s.plus(sample{n: 1, failed: rate}.times(max(0, Enough-s.n)))
+	}
 	if isLatency(signal) {
 		usual := sampleOf(r.Live.Slow[signal])
 		if r == j.routes[0] { // a single route without a baseline may always have been slow
