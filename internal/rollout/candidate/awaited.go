@@ -13,10 +13,10 @@ func (c Calls) plus(other Calls) Calls {
 }
 
 // areSufficient reports whether the calls have tested an address or a credential. One success shows that it works. A
-// single error or redirect shows neither that nor the opposite, so it takes enough of those for the [Judge] to decide.
+// single error or redirect proves nothing either way, so it takes enough of those for the [Judge] to decide.
 func (c Calls) areSufficient() bool { return c.Succeeded > 0 || c.Requests >= finalFailures }
 
-// awaiting returns the awaited changes that lack calls.
+// awaiting returns the awaited changes that do not have sufficient calls yet.
 func (r *Record) awaiting(calls map[string]Calls) []string {
 	return slices.DeleteFunc(slices.Clone(r.Awaited), func(name string) bool { return calls[name].areSufficient() })
 }

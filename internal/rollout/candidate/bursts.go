@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// The costs of a burst, as negative logarithms of probabilities. They expect one in a few minutes, for about 10
-// seconds.
+// The costs of starting a burst and of each second in it, as negative logarithms of probabilities. They model a burst
+// every few minutes that lasts about 10 seconds.
 const (
 	burstCost       = 7
 	burstSecondCost = 0.1
@@ -15,7 +15,7 @@ const (
 // maxWeight is the number of requests beyond which a second is no stronger evidence of the state.
 const maxWeight = 20
 
-// errorLevels are the error rates of the states.
+// errorLevels are the error rates of the model's states.
 var errorLevels = [...]float64{0.003, 0.02, 0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.55, 0.7, 0.85, 0.98}
 
 // levelCosts returns the costs of a success and of a failure at each level.
@@ -27,33 +27,40 @@ var levelCosts = sync.OnceValue(func() *[len(errorLevels)][2]float64 {
 	return &costs
 })
 
-// firstBurstLevel returns the lowest level that is a burst for a usual one: about 10 points higher.
+// firstBurstLevel returns the lowest level that counts as a burst, given the usual level. It is about 10 percentage
+// points higher.
 func firstBurstLevel(usual int) int { return max(usual+2, 3) }
 
 // hypothesis is one way to divide the requests so far into usual ones and bursts.
 type hypothesis struct {
-	cost  float64
-	usual pair
-	// burst is the one in progress, if any, and seconds is its length.
+	cost  float64 // its negative log-likelihood
+	usual pair    // the requests outside bursts
+
+	// burst has the requests of the burst in progress, if any, and seconds is its length.
 	burst   pair
 	seconds int
 }
 
 // burstFilter separates usual requests from bursts of failures. It runs the Viterbi algorithm on a Gilbert-Elliott
-// model, once for each level that the usual rate may have. It goes by the sum of both groups, so it favours neither.
+// model, once for each level that the usual rate may have. It looks only at the sum of both groups, so it favours
+// neither.
 type burstFilter struct {
-	// hypotheses has the cheapest one for each usual level. The first ends outside a burst, the others in one of each
-	// level.
+	// hypotheses has the cheapest ones for each usual level. The first of each list ends outside a burst, and the
+	// others end in a burst of each possible level.
 	hypotheses [len(errorLevels)][]hypothesis
-	lastSecond int        // second
-	best       hypothesis // the most likely
+
+	lastSecond int        // the last second with requests
+	best       hypothesis // the most likely hypothesis
 }
 
+// add updates the hypotheses with the requests of one second.
 func (f *burstFilter) add(p pair, second int) {
 	both := p.sum()
 	if both.n == 0 {
 		return
 	}
+
+	// The cost of this second at each level.
 	var costs [len(errorLevels)]float64
 	weighted := both.times(min(1, maxWeight/both.n))
 	for i, c := range levelCosts() {
@@ -63,12 +70,15 @@ func (f *burstFilter) add(p pair, second int) {
 	elapsed := second - f.lastSecond
 	lowestCost := math.Inf(1)
 	f.lastSecond = second
+
 	for level := range errorLevels {
 		bursts := costs[min(firstBurstLevel(level), len(errorLevels)):]
 		if f.hypotheses[level] == nil {
 			f.hypotheses[level] = make([]hypothesis, 1+len(bursts))
 		}
 		candidates := f.hypotheses[level]
+
+		// Each state either continues, or is entered from the cheapest one.
 		from := cheapest(candidates)
 		candidates[0] = hypothesis{cost: from.cost + costs[level], usual: from.usual.plus(p)}
 		for i, cost := range bursts {
@@ -84,6 +94,7 @@ func (f *burstFilter) add(p pair, second int) {
 			r.cost += cost
 			r.burst = r.burst.plus(p)
 		}
+
 		for i := range candidates {
 			if cost := candidates[i].cost - hysteresis(candidates[i].seconds); cost < lowestCost {
 				f.best = candidates[i]
@@ -96,8 +107,8 @@ func (f *burstFilter) add(p pair, second int) {
 // hysteresis is the evidence that it takes to consider a burst of some length over. A few successes are not enough.
 func hysteresis(seconds int) float64 { return float64(min(seconds, 25)) / 5 }
 
-// isLasting reports whether the burst in progress is too long to be one: it has lasted as long as the run before it,
-// within bounds.
+// isLasting reports whether the burst in progress has lasted too long to be a mere burst: as long as the run before it,
+// but from 20 to 90 seconds.
 func (f *burstFilter) isLasting() bool {
 	const shortest, longest = 20, 90
 	return f.best.seconds >= min(max(f.lastSecond-f.best.seconds, shortest), longest)

@@ -15,20 +15,21 @@ type comparison struct {
 	concurrent         concurrentTest
 	filter             burstFilter
 	all                pair
-	seconds            [2]int // with requests
+	seconds            [2]int // for each group, the number of seconds with requests
 	hasRunAlone        bool   // whether the canary has had requests in a second in which the baseline had none
 	concurrentBaseline sample // the baseline in the seconds in which the canary had requests
 	earlier            sample // the route's requests before the canary began
 
 	// unfiltered is the concurrent test of the last share, including the worst clients, whom the tally leaves out. It
 	// catches a canary that has hardly any other clients. served counts the canary's requests at that share, and judged
-	// those of them that the tally has not left out.
+	// counts those of them that the tally has not left out.
 	unfiltered     concurrentTest
 	served, judged float64
 }
 
 // limits are what the comparisons of one signal have in common.
 type limits struct {
+	// margin is by how much the canary's rate may exceed the baseline's.
 	margin float64
 	// tests is the number of comparisons among which the probability of a false alarm is divided.
 	tests float64
@@ -36,7 +37,7 @@ type limits struct {
 	usualRate float64
 	// harmlessRate is the rate that is harmless even if the baseline's is lower.
 	harmlessRate float64
-	// young is set while the canary has no history that could tell a burst from the usual rate.
+	// young is set while there is too little history to distinguish a burst from the usual rate.
 	young bool
 }
 
@@ -48,6 +49,7 @@ func (c *comparison) add(p pair, second int, margin float64, outage bool) {
 		c.concurrentBaseline = c.concurrentBaseline.plus(p[baseline])
 	}
 	c.hasRunAlone = c.hasRunAlone || (p[canary].n > 0 && p[baseline].n == 0)
+
 	for group, s := range p {
 		if s.n > 0 {
 			c.seconds[group]++
@@ -79,11 +81,13 @@ func (c *comparison) isYoung() bool { return c.seconds[baseline] < 8 && c.second
 // of these that is large enough: the baseline including bursts, or the baseline plus the route's requests from before
 // the canary. The last resort is an assumed rate, based on that of all routes.
 func (c *comparison) totals(l limits) pair {
+	// certain is the sample size that gives an assumed rate next to no sampling error.
 	const certain = 1e6
 	p := c.filter.best.usual
 	if l.young {
 		p = c.all
 	}
+
 	switch own := p[baseline]; {
 	case own.n >= Enough:
 	case c.all[baseline].n >= Enough: // it was failing throughout, as when the change is a repair
@@ -95,11 +99,13 @@ func (c *comparison) totals(l limits) pair {
 	default:
 		p[baseline] = sample{n: 1, failed: l.usualRate}.times(certain)
 	}
+
 	p[baseline].failed = max(p[baseline].failed, l.harmlessRate*p[baseline].n)
 	return p
 }
 
-// burst returns the canary's part of the burst in progress. The baseline is the usual one, unless it shares the burst.
+// burst returns the canary's part of the burst in progress, paired with the usual baseline. If the baseline shares the
+// burst, it is paired with the baseline's part instead.
 func (c *comparison) burst(l limits) pair {
 	p := c.filter.best.burst
 	usual := c.totals(l)[baseline]
@@ -109,8 +115,8 @@ func (c *comparison) burst(l limits) pair {
 	return p
 }
 
-// rejects reports whether a sequential test shows that the canary, which has served so many requests, is above its
-// limit.
+// rejects reports whether a sequential test shows that the canary is above its limit. requests is how many the canary
+// has served.
 func (c *comparison) rejects(l limits, requests uint64) bool {
 	switch {
 	case c.served >= Enough && c.judged <= c.served/4 && c.unfiltered.rejects(l.margin, alphaConcurrent/l.tests):
@@ -123,23 +129,27 @@ func (c *comparison) rejects(l limits, requests uint64) bool {
 	case !c.hasRunAlone || requests < Enough:
 		return false
 	}
+
 	alpha := alphaTotals / l.tests
 	return c.totals(l).rejects(l.margin, alpha) || (c.filter.isLasting() && c.burst(l).rejects(l.margin, alpha))
 }
 
-// isElevated reports whether the canary is above its limit, and may be so by as much as [harm]. A quiet route must be a
-// standard error above it, or one of many would always be elevated.
+// isElevated reports whether the canary is above its limit, possibly by as much as [seriousRise]. A quiet route must be
+// a standard error above the limit, or one of many would always be elevated.
 func (c *comparison) isElevated(l limits) bool {
 	const busy = 200
 	p := c.totals(l)
+
 	// If over a quarter of the canary's requests were set aside as bursts, judge it by all of them.
 	muchSetAside := p[canary].n < c.all[canary].n*3/4
 	if muchSetAside && excess(c.all[canary], p[baseline], l.margin) > 2 {
 		return true
 	}
+
 	if !l.young {
 		p = p.plus(c.filter.best.burst)
 	}
+
 	z := p.excess(l.margin)
 	harmful := sample{n: 1, failed: min(1, p[baseline].rate()+l.margin+seriousRise)}.times(p[baseline].n)
 	aboveLimit := z > 1 || (z > 0 && p[canary].n >= busy)
@@ -152,7 +162,8 @@ func (c *comparison) isFailing(l limits) bool {
 	return p[canary].failed >= finalFailures && p.excess(l.margin) > 3
 }
 
-// rejectsFinally decides when no more requests will be awaited. A burst from which the canary has not recovered counts.
+// rejectsFinally reports whether the canary is above its limit, when no more requests will be awaited. A burst from
+// which the canary has not recovered counts against it.
 func (c *comparison) rejectsFinally(l limits) bool {
 	p := c.totals(l)
 	if p[canary].failed == p[canary].n && c.all[canary].n >= Enough { // only the baseline has succeeded outside bursts
@@ -161,6 +172,7 @@ func (c *comparison) rejectsFinally(l limits) bool {
 			p[baseline] = c.concurrentBaseline
 		}
 	}
+
 	clearlyWorse := p[canary].failed >= finalFailures && p.differs(alphaFinal/l.tests) && p.excess(l.margin) > 2
 	return clearlyWorse || c.isFailing(l)
 }

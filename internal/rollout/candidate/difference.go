@@ -15,19 +15,20 @@ const (
 	ImpactUpstream = "upstream"
 )
 
-// Difference is how a request would be answered in another way. Equal ones are counted together.
+// Difference describes how the candidate would change the response to a request. Equal ones are counted together.
 type Difference struct {
 	// Namespace and Route are where the request goes now; NewRoute is its route by the candidate. "" is none.
 	Namespace string `json:"namespace,omitempty"`
 	Route     string `json:"route,omitempty"`
 	NewRoute  string `json:"newRoute,omitempty"`
-	// Status is the answer now, NewStatus that by the candidate, 0 if it is not known: another upstream would give it.
+	// Status is the status now, and NewStatus that with the candidate. NewStatus is 0 if it is unknown, because another
+	// upstream would respond.
 	Status    int `json:"status,omitempty"`
 	NewStatus int `json:"newStatus,omitempty"`
 	// Upstream and NewUpstream are where the request is sent. They are "" where that is the same, or nowhere.
 	Upstream    string `json:"upstream,omitempty"`
 	NewUpstream string `json:"newUpstream,omitempty"`
-	// Policy would answer instead of the service.
+	// Policy is the policy that would respond instead of the service.
 	Policy string `json:"policy,omitempty"`
 	// Error is where a module would fail, such as price.ts:12:9.
 	Error string `json:"error,omitempty"`
@@ -43,7 +44,7 @@ type Difference struct {
 	Unknown string `json:"unknown,omitempty"`
 }
 
-// String is the difference in words.
+// String describes the difference for people.
 func (d Difference) String() string {
 	var parts []string
 	if d.Status != d.NewStatus && d.NewStatus != 0 {
@@ -59,6 +60,7 @@ func (d Difference) String() string {
 			"upstream %s → %s", cmp.Or(d.Upstream, "(none)"), cmp.Or(d.NewUpstream, "(none)"),
 		))
 	}
+
 	if d.Policy != "" {
 		parts = append(parts, "response from the policy "+d.Policy)
 	}
@@ -80,9 +82,9 @@ func (d Difference) String() string {
 // Example is a request that a difference was seen with.
 type Example struct {
 	Method string `json:"method"`
-	// URL has the names of the query, and no values.
+	// URL has the names of the query parameters, but not their values.
 	URL string `json:"url"`
-	// Detail is what the policy or the module says.
+	// Detail is the message of the policy or the module.
 	Detail string `json:"detail,omitempty"`
 	// Body shows a changed response body. Only one example of a finding has it.
 	Body BodyDiff `json:"body,omitzero"`
@@ -102,7 +104,7 @@ type Finding struct {
 	Examples []Example `json:"examples"`
 }
 
-// add keeps some examples, each once.
+// add keeps up to maxExamples distinct examples. Only the first that has a body keeps it.
 func (f *Finding) add(examples ...Example) {
 	for _, e := range examples {
 		known := false
@@ -121,5 +123,5 @@ func (f *Finding) add(examples ...Example) {
 const (
 	maxFindings = 100
 	maxExamples = 3
-	maxText     = 300 // bytes of what an example says
+	maxText     = 300 // the most bytes of an example's text
 )

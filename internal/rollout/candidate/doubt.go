@@ -20,11 +20,13 @@ const redirectedVerb = "were redirected by the upstream"
 func IsAboutRedirects(reason string) bool { return strings.Contains(reason, redirectedVerb) }
 
 // describeDoubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a
-// canary, it takes the rates as they are, with all clients and bursts. Only an unattended canary needs evidence.
+// canary, it takes the rates as they are, with all clients and bursts. enough applies only to an unattended canary,
+// whose doubt needs evidence.
 func (j *Judge) describeDoubt(enough evidenceTest) string {
 	if j.allowsNoise {
 		return j.describeUnexplained(enough)
 	}
+
 	for r, signal := range j.comparisons {
 		l := j.limits[signal]
 		if isLatency(signal) {
@@ -33,6 +35,7 @@ func (j *Judge) describeDoubt(enough evidenceTest) string {
 			}
 			continue
 		}
+
 		usual := r.Live.sample(signal)
 		if usual.n < Enough {
 			usual = usual.plus(r.bySignal[signal].earlier)
@@ -41,6 +44,7 @@ func (j *Judge) describeDoubt(enough evidenceTest) string {
 			return r.describe(signal)
 		}
 	}
+
 	if len(j.routes) == 0 {
 		return ""
 	}
@@ -52,6 +56,7 @@ func (j *Judge) describeDoubt(enough evidenceTest) string {
 	return ""
 }
 
+// describeSlow describes a doubt about the latency of a route.
 func (r *judgedRoute) describeSlow(signal int) string {
 	slow := r.Canary.Slow[signal]
 	name := percentiles[signal].name
@@ -71,8 +76,10 @@ func (j *Judge) comparisons(yield func(*judgedRoute, int) bool) {
 		if l.margin >= 1 {
 			continue
 		}
+
 		isDown := func(r *judgedRoute) bool { return j.isBaselineDown(r, signal) }
 		for i, r := range slices.Backward(j.judgedRoutes()) {
+			// The total, at index 0, cannot be compared if any route cannot.
 			incomparable := isDown(r) || (i == 0 && slices.ContainsFunc(j.routes, isDown))
 			if !incomparable && !yield(r, signal) {
 				return

@@ -27,7 +27,7 @@ func (s sample) rate() float64 {
 	return s.failed / s.n
 }
 
-// logLikelihood is that of the sample at its own rate.
+// logLikelihood returns the log-likelihood of the sample at its own rate.
 func (s sample) logLikelihood() float64 {
 	p := s.rate()
 	if p <= 0 || p >= 1 {
@@ -69,6 +69,7 @@ func (p pair) rejects(margin, alpha float64) bool {
 	if z == 0 {
 		return false
 	}
+
 	n := 1 / (1/p[canary].n + 1/p[baseline].n)
 	return z*z*n/(n+priorRequests)-math.Log1p(n/priorRequests) > -2*math.Log(alpha)
 }
@@ -90,22 +91,26 @@ type concurrentTest struct {
 	recent    pair // decays over about a minute
 }
 
+// add records one interval. It is skipped unless both groups have had requests.
 func (t *concurrentTest) add(p pair, margin float64) {
 	const decay, maxLog = 1 - 1.0/60, 40
 	if p[canary].n == 0 || p[baseline].n == 0 {
 		return
 	}
+
 	t.intervals++
 	t.recent = pair{t.recent[0].times(decay), t.recent[1].times(decay)}.plus(p)
 	share := p[canary].n / (p[canary].n + p[baseline].n)
 	failed := p[canary].failed - margin*p[canary].n
 	prior := 1 / (t.intervals * (t.intervals + 1)) // these add up to 1
+
 	for i, risk := range riskRatios {
 		evidence := failed*math.Log(risk) - (failed+p[baseline].failed)*math.Log1p(share*(risk-1))
 		t.ratios[i] = math.Exp(min(maxLog, math.Log(t.ratios[i]+prior)+evidence))
 	}
 }
 
+// rejects reports whether the mean likelihood ratio exceeds 1/alpha, and the canary is still above the margin.
 func (t *concurrentTest) rejects(margin, alpha float64) bool {
 	mean := 0.0
 	for _, ratio := range t.ratios {

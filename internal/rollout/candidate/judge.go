@@ -64,12 +64,12 @@ type Decision struct {
 // 90 failed each second too, the canary would have had just its share of the failures, and continued.
 type Judge struct {
 	mu       sync.Mutex
-	earlier  map[Route]Earlier
+	earlier  map[Route]Earlier // the traffic of each route before the canary began
 	byRoute  map[Route]*judgedRoute
 	routes   []*judgedRoute // the total first
-	nodes    int
-	second   int    // counts the observations
-	tested   uint64 // requests of the canary that record has not skipped
+	nodes    int            // the number of nodes in the last observation
+	second   int            // counts the observations
+	tested   uint64         // requests of the canary that record has not skipped
 	limits   [signals]limits
 	timeline Timeline
 
@@ -83,11 +83,12 @@ type Judge struct {
 
 	due       time.Time // identifies the step that heldSince and waiting belong to
 	heldSince time.Time
-	waiting   string
+	waiting   string // why the step is held
 }
 
+// judgedRoute is what the judge knows about a route, or about the total.
 type judgedRoute struct {
-	RouteCounts // the latest
+	RouteCounts // the latest counts
 	bySignal    [signals]comparison
 }
 
@@ -102,6 +103,7 @@ func (j *Judge) setEarlier(routes map[Route]Earlier) {
 func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decision {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	j.setMargins(rec)
 	j.enterStep(rec.Schedule, rec.Share)
 	backlog := c.Restarted && nodes > max(j.nodes, 1)
@@ -110,9 +112,11 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 	for _, counts := range c.Routes {
 		j.record(rec, counts, backlog, now)
 	}
+
 	if len(j.routes) == 0 {
 		return Decision{}
 	}
+
 	j.updateLimits()
 	reason := j.describeFirst(func(r *judgedRoute, c *comparison, l limits) bool {
 		return c.rejects(l, r.Canary.Requests)
@@ -120,6 +124,7 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 	if reason != "" {
 		return Decision{Abort: reason}
 	}
+
 	if rec.Schedule == nil || now.Before(rec.Schedule.Due) {
 		return Decision{}
 	}
@@ -131,11 +136,12 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 	if j.waiting != "" {
 		return Decision{}
 	}
+
 	reason = j.finalReason(rec)
 	return Decision{Abort: reason, Advance: reason == ""}
 }
 
-// setMargins takes over the limits of a canary. A margin of 1 turns a signal off.
+// setMargins copies the limits of a canary from its record. A margin of 1 turns a signal off.
 func (j *Judge) setMargins(rec *Record) {
 	j.limits[failures].margin = rec.MaxErrors
 	j.limits[rejections].margin = 1
@@ -150,6 +156,7 @@ func (j *Judge) setMargins(rec *Record) {
 	j.allowsNoise = rec.Unattended && !rec.Conclusive
 	j.weighsRoutes = j.allowsNoise && rec.Rules >= Rules2
 	j.needsSuccess = rec.MaxLatency > 0 && (rec.Max4xx == nil || *rec.Max4xx < 1)
+
 	for signal := aboveMedian; signal <= aboveP95; signal++ {
 		l := &j.limits[signal]
 		l.margin = 1
@@ -165,6 +172,7 @@ func (j *Judge) enterStep(schedule *Schedule, share float64) {
 	if schedule == nil || share <= j.share {
 		return
 	}
+
 	if j.share > 0 && len(j.routes) > 0 {
 		served := j.routes[0].Canary.Requests
 		if served == j.earlierRequests {
@@ -176,7 +184,7 @@ func (j *Judge) enterStep(schedule *Schedule, share float64) {
 }
 
 // record adds what a route has counted since the last call. A backlog is what other nodes counted before this one
-// restarted. They have judged it, and its bursts cannot be told apart here, so only its baseline is kept.
+// restarted. They have judged it, and its bursts cannot be recognized here, so only its baseline is kept.
 func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.Time) {
 	r := j.routeFor(counts.Route)
 	live, liveOK := counts.Live.since(r.Live)
@@ -185,12 +193,14 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 	if !liveOK || !canaryOK {
 		return
 	}
+
 	if backlog {
 		canaryGroup = Group{}
 	} else if counts.Route == (Route{}) {
 		j.tested += canaryGroup.Requests
 		j.timeline.add(Groups{Live: live, Canary: canaryGroup}, rec.Share, now)
 	}
+
 	for signal, l := range j.limits {
 		forLaterLimit := signal == failures || (signal == rejections && r.Live.Rejected+r.Canary.Rejected > 0)
 		if total := j.routes[0]; l.margin < 1 || forLaterLimit {
@@ -206,6 +216,8 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 // maxUsual caps the rates that stand in for a baseline. They may be those of an outage, or of an earlier canary.
 var maxUsual = [...]float64{failures: 0.1, rejections: 0.5, aboveMedian: 0.5, aboveP95: 0.05, redirects: 1}
 
+// routeFor returns the state of a route. If it is new, its traffic from before the canary is added to it and to the
+// total.
 func (j *Judge) routeFor(route Route) *judgedRoute {
 	if r := j.byRoute[route]; r != nil {
 		return r
@@ -213,10 +225,12 @@ func (j *Judge) routeFor(route Route) *judgedRoute {
 	if j.byRoute == nil {
 		j.byRoute = map[Route]*judgedRoute{}
 	}
+
 	r := new(judgedRoute)
 	earlier := j.earlier[route.direct()]
 	j.byRoute[route] = r
 	j.routes = append(j.routes, r)
+
 	bad := [signals]uint64{failures: earlier.Failures, rejections: earlier.Rejected, redirects: earlier.Redirected}
 	for signal, failed := range bad {
 		n := float64(earlier.Requests)
@@ -225,7 +239,7 @@ func (j *Judge) routeFor(route Route) *judgedRoute {
 		}
 		s := sample{n: n, failed: min(float64(failed), n*maxUsual[signal])}
 		total := &j.routes[0].bySignal[signal]
-		r.bySignal[signal].earlier, total.earlier = s, total.earlier.plus(s)
+		r.bySignal[signal].earlier, total.earlier = s, total.earlier.plus(s) // r may be the total itself
 	}
 	return r
 }
@@ -249,6 +263,7 @@ func (j *Judge) updateLimits() {
 		}
 		return false
 	})
+
 	for signal := range j.limits {
 		l := &j.limits[signal]
 		l.young = j.routes[0].bySignal[signal].isYoung()
@@ -274,10 +289,12 @@ func (r *judgedRoute) describeLatency(signal int, slow Served) string {
 	)
 }
 
+// describe compares the bad requests of both groups for a signal, in words.
 func (r *judgedRoute) describe(signal int) string {
 	if isLatency(signal) {
 		return r.describeLatency(signal, r.Canary.Judged[signal])
 	}
+
 	verb := "have failed"
 	canaryBad := r.Canary.Failures
 	liveBad := r.Live.Failures
@@ -291,11 +308,13 @@ func (r *judgedRoute) describe(signal int) string {
 		canaryBad = r.Canary.Redirected
 		liveBad = r.Live.Redirected
 	}
+
 	text := fmt.Sprintf("%d of %d requests %s with the changes", canaryBad, r.Canary.Requests, verb)
 	if r.Live.Requests > 0 {
 		text += fmt.Sprintf(", and %d of %d without them", liveBad, r.Live.Requests)
 	}
 	text += r.routeSuffix()
+
 	overall := Served{Requests: r.Canary.Requests, Failures: canaryBad}
 	if recent := r.bySignal[signal].recentRate(); recent > 2*overall.Rate() {
 		text += fmt.Sprintf("; the canary's rate has risen to %.1f%%", 100*recent)
@@ -303,6 +322,7 @@ func (r *judgedRoute) describe(signal int) string {
 	return text
 }
 
+// routeSuffix returns the end of a message that names the route. It is empty for the total.
 func (r *judgedRoute) routeSuffix() string {
 	if r.Name == "" {
 		return ""
@@ -310,16 +330,18 @@ func (r *judgedRoute) routeSuffix() string {
 	return ", on route " + r.Namespace + "/" + r.Name
 }
 
-// holdReason says why a step that is due continues, or returns "". Only a lack of requests holds it without a time
+// holdReason returns why a step that is due must continue, or "". Only a lack of requests holds it without a time
 // limit. awaiting are the changes that have yet to be tried.
 func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string {
 	widens := rec.widens()
 	total := j.routes[0].Canary
 	held := now.Sub(j.heldSince)
 	total.Requests = min(total.Requests, j.tested) // requests that record has skipped are no evidence for a promotion
+
 	if r := j.hangingRoute(rec, false); r != nil && held < maxWait {
 		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.routeSuffix())
 	}
+
 	// Only the last step waits for MinRequests. An earlier, smaller share may have no clients at all.
 	if !widens && j.hangingRoute(rec, true) == nil && total.Requests < rec.Schedule.MinRequests {
 		if total.Unanswered == 0 {
@@ -329,6 +351,7 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 			"waiting for requests that exercise the changes: %d of %d so far", total.Requests, rec.Schedule.MinRequests,
 		)
 	}
+
 	// There is no need to wait if the calls so far have gone wrong.
 	if !widens && len(awaiting) > 0 && j.hangingRoute(rec, true) == nil && j.describeDoubt(beyondChance) == "" {
 		j.heldSince = now
@@ -345,6 +368,7 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 			return "waiting for more requests, because " + r.describe(signal)
 		}
 	}
+
 	if rec.abortsInDoubt() && !widens && held < extraSteps*rec.Schedule.Step {
 		if doubt := j.describeDoubt(suspicious); doubt != "" {
 			return "waiting for more requests, because " + doubt
@@ -380,6 +404,7 @@ func (j *Judge) finalReason(rec *Record) string {
 	if rec.widens() {
 		return ""
 	}
+
 	reason := j.describeFirst(func(_ *judgedRoute, c *comparison, l limits) bool { return c.rejectsFinally(l) })
 	if doubt := j.describeDoubt(beyondChance); reason == "" && doubt != "" && rec.abortsInDoubt() {
 		return inconclusivePrefix + doubt
@@ -394,6 +419,7 @@ func (j *Judge) Describe(r *Report) {
 		r.Routes[i].Indirect = false
 	}
 	r.Routes = mergeRoutes(r.Routes)
+
 	addedFailures := func(c RouteCounts) float64 { return float64(c.Canary.Failures) * max(0, c.Canary.Rate()-c.Live.Rate()) }
 	slices.SortStableFunc(r.Routes, func(a, b RouteCounts) int {
 		return cmp.Or(
@@ -406,6 +432,7 @@ func (j *Judge) Describe(r *Report) {
 	for i := range r.Routes {
 		r.Routes[i].Groups = r.Routes[i].public()
 	}
+
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	r.Timeline = Timeline{Step: j.timeline.Step, Points: slices.Clone(j.timeline.Points)}
@@ -414,6 +441,7 @@ func (j *Judge) Describe(r *Report) {
 	if r.State != Running {
 		return
 	}
+
 	if doubt := j.describeDoubt(beyondChance); doubt != "" {
 		r.Doubts = []string{doubt}
 	}

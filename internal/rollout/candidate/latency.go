@@ -105,6 +105,7 @@ func (h *histogram) lowerBound(signal int, earlier Earlier) (low time.Duration) 
 	if p := percentiles[signal]; h.n >= p.enough {
 		return h.atRank(h.n * (1 - p.above))
 	}
+
 	if h.n >= fewest {
 		low = h.atRank(h.n / 2)
 	} else if earlier.Requests >= fewest {

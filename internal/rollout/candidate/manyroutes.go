@@ -3,9 +3,9 @@ package candidate
 import "math"
 
 // With 60 routes and 0.7% errors in both groups, some route nearly always has a failure with the changes and none
-// without. This file tells whether a route is such a one.
+// without. This file decides whether chance explains such a route.
 
-// alphaHold is how often chance may make some route extend a step.
+// alphaHold is the probability that chance alone makes some route extend a step.
 const alphaHold = 0.05
 
 // isOneOfMany reports whether, among so many routes, one with as many bad requests as r is to be expected.
@@ -30,6 +30,7 @@ func (j *Judge) isOneOfManyQuiet(r *judgedRoute, signal int) bool {
 	return routes*j.chanceOf(r, signal) > alphaNoise
 }
 
+// mayBeChance reports whether the number of routes may explain a result. That is never so for the total or for latency.
 func (j *Judge) mayBeChance(r *judgedRoute, signal int) bool {
 	isTotal := r == j.routes[0]
 	return j.weighsRoutes && !isTotal && !isLatency(signal)

@@ -12,10 +12,12 @@ const (
 // evidenceTest reports whether a rate above its limit matters. p has the rates of a route, or of the total.
 type evidenceTest func(p pair, total bool, l limits) bool
 
-// suspicious is enough to extend the last step. Waiting is cheap, and more requests tell noise from harm.
+// suspicious is the evidenceTest for extending the last step. Waiting is cheap, and more requests separate noise from
+// harm.
 func suspicious(p pair, _ bool, _ limits) bool { return p.excess(0) > 1 }
 
-// beyondChance is enough to abort a canary. The total needs less, because it is not one comparison among many.
+// beyondChance is the evidenceTest for aborting a canary. The total needs less, because it is not one comparison among
+// many.
 func beyondChance(p pair, total bool, l limits) bool {
 	surplus := math.Round(p[canary].failed - p[canary].n*p[baseline].rate())
 	if surplus < surplusRequests {
@@ -24,8 +26,8 @@ func beyondChance(p pair, total bool, l limits) bool {
 	return (total && p.excess(0) > 2) || p.differs(alphaNoise/l.tests)
 }
 
-// describeUnexplained is [Judge.doubt] for an unattended canary. On a quiet route, a single failure is above any limit,
-// so the excess also needs some evidence.
+// describeUnexplained is [Judge.describeDoubt] for an unattended canary. On a quiet route, a single failure is above
+// any limit, so the excess also needs some evidence.
 func (j *Judge) describeUnexplained(enough evidenceTest) string {
 	for r, signal := range j.comparisons {
 		l := j.limits[signal]
@@ -61,13 +63,16 @@ func (j *Judge) plainRates(r *judgedRoute, signal int) pair {
 		}
 		return pair{usual, sampleOf(r.Canary.Slow[signal])}
 	}
+
+	// The requests from before the canary count as baseline, unless their rate is clearly different.
 	usual := r.Live.sample(signal)
 	earlier := r.bySignal[signal].earlier
 	if differ := max(excess(usual, earlier, 0), excess(earlier, usual, 0)) > 2; !differ {
 		usual = usual.plus(earlier)
 	}
+
 	rate := usual.rate()
-	if signal != redirects { // those of one route say nothing about another
+	if signal != redirects { // the redirects of one route say nothing about another
 		rate = max(rate, j.limits[signal].usualRate)
 	}
 	return pair{fill(usual, rate), r.Canary.sample(signal)}

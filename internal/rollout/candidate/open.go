@@ -56,7 +56,7 @@ func (t *Tally) Close(request *Open) bool {
 	return true
 }
 
-// End follows [Tally.Close].
+// End reports that the request for which [Tally.Close] returned true has been counted.
 func (t *Tally) End() { t.pending.Add(-1) }
 
 // Idle reports whether no request is open or being decided.
@@ -75,6 +75,7 @@ func (t *Tally) Finish(giveUp bool, reason string) {
 	if !giveUp {
 		return
 	}
+
 	for request := range t.open {
 		if reason != "" && request.Affected() {
 			t.Touched()
@@ -96,6 +97,7 @@ func (t *Tally) unanswered() map[Route]Groups {
 		if request.latency.Load() != 0 || !request.Affected() {
 			continue
 		}
+
 		groups := waiting[request.Route]
 		g := groups.of(request.InCanary)
 		g.Unanswered++
