@@ -34,7 +34,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 		return c.Runs() && (c.Record.Namespace == "" || selected(c.Record.Namespace))
 	})
 
-	classifier := classes{}
+	classifier := traitCache{}
 	program := storedPrograms(func(modules []*resource.Module) (*js.Program, error) {
 		return g.Scripts.Engine.Compile(context.Background(), script.Sources(modules), g.Options().LimitsOf(modules[0]))
 	})
@@ -76,7 +76,7 @@ func hostsOf(d *resource.Domain) (hosts []string) {
 }
 
 // audit returns the endpoints of the namespace, sorted by path.
-func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
+func (c traitCache) audit(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
 	var routes []*router.Route // a route with a split has one entry for each share
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
 		routes = append(routes, n.Routes[name].Ways()...)
@@ -84,13 +84,13 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 
 	guardedByService := map[string]string{} // the name of the first guarded route of each service
 	for _, route := range slices.Backward(routes) {
-		if route.Resource.Service != "" && len(c.admitting(route)) > 0 {
+		if route.Resource.Service != "" && len(c.admittingGuards(route)) > 0 {
 			guardedByService[route.Resource.Service] = route.Resource.Name
 		}
 	}
 
 	avoidsGuard := func(route, other *router.Route) bool {
-		return route != other && !c.closed(other) &&
+		return route != other && !c.isClosed(other) &&
 			slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return !other.Enforces(g) })
 	}
 
@@ -127,7 +127,7 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 			endpoint.Guards = append(endpoint.Guards, audit.Guard{
 				Name:    g.String(),
 				When:    g.When,
-				Unknown: !c.certain(route, g),
+				Unknown: !c.isCertainGuard(route, g),
 				Partial: g.Known && !c.admits(route, g),
 			})
 		}
@@ -182,7 +182,7 @@ func withServesRefused(caveat string, steps []resource.Step) string {
 
 // accessInOrder is like accessOf, but takes into account that a step may respond before a guard has run. caveat says
 // why a guard does not run.
-func (c classes) accessInOrder(route *router.Route, n *resource.Namespace, program programOf) (access, caveat string) {
+func (c traitCache) accessInOrder(route *router.Route, n *resource.Namespace, program programOf) (access, caveat string) {
 	steps := route.Steps
 	order := c.orderOf(route, n.StrictGuards, program)
 
@@ -227,11 +227,11 @@ func (c classes) accessInOrder(route *router.Route, n *resource.Namespace, progr
 }
 
 // accessOf returns the value of [audit.Endpoint.Access] for a route, assuming that all its guards run.
-func (c classes) accessOf(route *router.Route) string {
+func (c traitCache) accessOf(route *router.Route) string {
 	switch {
 	case route.Guarded, c.exemptAddresses(route) != nil:
 		return audit.Guarded
-	case len(c.admitting(route)) > 0:
+	case len(c.admittingGuards(route)) > 0:
 		return audit.Conditional
 	case slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return !g.Known }):
 		return audit.Unknown

@@ -160,7 +160,7 @@ type checker struct {
 	changed        map[resource.Key]bool    // the routed resources that the changes put
 	proxies        []*resource.Service      // changed services with a `proxy` object
 	changedHolders []resource.PolicyHolder  // valid changed resources that can have steps
-	runs           []run                    // the lists of steps that the changes affect
+	runs           []stepRun                // the lists of steps that the changes affect
 	changedModules []*resource.Module
 	touchedRoutes  []*resource.Route // routes that run modules, if either change
 

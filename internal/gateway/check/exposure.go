@@ -78,7 +78,7 @@ type exposure struct {
 	anyMove bool
 
 	// Caches.
-	classes
+	traitCache
 	loosened map[[2]router.Guard][]string
 }
 
@@ -93,13 +93,13 @@ type opening struct {
 
 func newExposure(before *gateway.Table, programs programs) *exposure {
 	return &exposure{
-		before:   before,
-		after:    map[string]*draft{},
-		programs: programs,
-		budget:   baseBudget,
-		funded:   map[*router.Route]bool{},
-		classes:  classes{},
-		loosened: map[[2]router.Guard][]string{},
+		before:     before,
+		after:      map[string]*draft{},
+		programs:   programs,
+		budget:     baseBudget,
+		funded:     map[*router.Route]bool{},
+		traitCache: traitCache{},
+		loosened:   map[[2]router.Guard][]string{},
 	}
 }
 
@@ -321,7 +321,7 @@ func (e *exposure) compareHost(move *hostMove, from *gateway.Namespace, to *draf
 
 	var guarded []*router.Route
 	for _, route := range from.Routes {
-		if len(route.Guards) > 0 || denies(route.Route) {
+		if len(route.Guards) > 0 || deniesUnguarded(route.Route) {
 			guarded = append(guarded, route.Route)
 		}
 	}

@@ -67,7 +67,7 @@ func (e *exposure) compareGuards(from, to *router.Route, how handover) (l loss) 
 
 // compareShareGuards is compareGuards for two shares, or for routes without a split.
 func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l loss) {
-	if e.closed(to) {
+	if e.isClosed(to) {
 		return l
 	}
 
@@ -79,7 +79,7 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 			phrase, _ = e.weakening(from, i, to, policyinfo.Reads.May)
 		}
 
-		known := e.certain(from, g)
+		known := e.isCertainGuard(from, g)
 		// The empty cases are losses that do not matter.
 		switch {
 		case stillPresent && phrase == "", !stillPresent && how.acknowledged:
@@ -96,7 +96,7 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 	}
 
 	openToAll := !to.NeedsGuard() && !to.Guarded
-	if denies(from) && openToAll && !how.acknowledged {
+	if deniesUnguarded(from) && openToAll && !how.acknowledged {
 		l.add(lint.GuardRemoved, "use", "no longer gets 403 from denyByDefault", true)
 	}
 
@@ -137,7 +137,7 @@ func isDeclaredNoGuard(route *router.Route, module string) bool {
 // moduleHasGuarded reports whether the module g of from may have held back requests, so that losing it matters.
 // stillPresent says whether to still has the module.
 func (e *exposure) moduleHasGuarded(from, to *router.Route, g router.Guard, stillPresent bool, how handover) bool {
-	if !how.vacated && e.isDestination(from, g) && responder(to, to.Steps, e.programs.after) >= 0 {
+	if !how.vacated && e.isDestination(from, g) && responderIndex(to, to.Steps, e.programs.after) >= 0 {
 		return false // the change edits the handler's step, or puts another handler in its place
 	}
 	if interceptsOn(from, e.programs.before(from, g.Module), g) {
@@ -150,7 +150,7 @@ func (e *exposure) moduleHasGuarded(from, to *router.Route, g router.Guard, stil
 // isDestination reports whether the module g only produces the responses of a stored route. That is assumed of a
 // requestHandler with nothing behind it, if the route is declared public or has another guard.
 func (e *exposure) isDestination(route *router.Route, g router.Guard) bool {
-	i := responder(route, route.Steps, e.programs.before)
+	i := responderIndex(route, route.Steps, e.programs.before)
 	if i < 0 || route.Steps[i].Module != g.Module {
 		return false
 	}
@@ -286,7 +286,7 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	reads := when.Reads(newGuard.When)
 	switch {
 	case newGuard.When == "":
-	case to.NeedsGuard() && slices.Equal(e.admitting(to), []router.Guard{newGuard}):
+	case to.NeedsGuard() && slices.Equal(e.admittingGuards(to), []router.Guard{newGuard}):
 		// A request that skips the guard gets 403.
 	case oldGuard.When == "":
 		return oldGuard.String() + " now has a condition"

@@ -69,7 +69,7 @@ type guardedPaths struct {
 // checkRewrites records an opening for each route whose rewritten paths can now lead to what another route to its
 // service guards: with stripPath, /public/admin/x reaches the upstream as /admin/x.
 func (e *exposure) checkRewrites(d *draft) {
-	rewrites := func(p *router.Route) bool { return p.RewriteKey != "" && p.Resource.Service != "" && !e.closed(p) }
+	rewrites := func(p *router.Route) bool { return p.RewriteKey != "" && p.Resource.Service != "" && !e.isClosed(p) }
 	destinationChanges := func(p *router.Route) bool {
 		stored := d.storedCounterpart(p)
 		return stored == nil || stored.RewriteKey != p.RewriteKey || stored.Resource.Service != p.Resource.Service
@@ -106,7 +106,7 @@ func (e *exposure) checkRewrites(d *draft) {
 			if destinationChanges(route) {
 				return true
 			}
-			wasProtected := stored.Enforces(g) || denies(stored)
+			wasProtected := stored.Enforces(g) || deniesUnguarded(stored)
 			return d.publishes(route) && wasProtected
 		})
 	}
@@ -155,7 +155,7 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 		var paths *upstreamPaths
 		for _, g := range route.Guards {
 			k := key{route.Resource.Service, g}
-			if k.service == "" || !d.classes.certain(route, g) {
+			if k.service == "" || !d.classes.isCertainGuard(route, g) {
 				continue
 			}
 
@@ -196,5 +196,5 @@ func (d *draft) gainsGuard(p *router.Route) bool {
 	if p.Shares != nil {
 		return slices.ContainsFunc(p.Shares, d.gainsGuard)
 	}
-	return slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return d.classes.certain(p, g) && d.isNewGuard(p, g) })
+	return slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return d.classes.isCertainGuard(p, g) && d.isNewGuard(p, g) })
 }

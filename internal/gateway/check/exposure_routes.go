@@ -85,7 +85,7 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 
 	for _, route := range removed {
 		t.moved[route] = true
-		if len(route.Protections) == 0 && !denies(route) && !e.anyMove {
+		if len(route.Protections) == 0 && !deniesUnguarded(route) && !e.anyMove {
 			continue // it has nothing to lose
 		}
 

@@ -154,7 +154,7 @@ func sameService(a, b *router.Route) bool { return a.Resource.Service == b.Resou
 func (d *draft) shareAvoidsGuard(route, other *router.Route) bool {
 	service := d.service(route.Resource.Service)
 	otherService := d.service(other.Resource.Service)
-	if service == nil || otherService == nil || d.classes.closed(other) {
+	if service == nil || otherService == nil || d.classes.isClosed(other) {
 		return false
 	}
 
@@ -162,7 +162,7 @@ func (d *draft) shareAvoidsGuard(route, other *router.Route) bool {
 	sameUpstream := service == otherService || sameList ||
 		slices.ContainsFunc(service.URLs, func(u string) bool { return slices.Contains(otherService.URLs, u) })
 	return sameUpstream &&
-		slices.ContainsFunc(d.classes.admitting(route), func(g router.Guard) bool { return !other.Enforces(g) })
+		slices.ContainsFunc(d.classes.admittingGuards(route), func(g router.Guard) bool { return !other.Enforces(g) })
 }
 
 // findBypass looks for another spelling of a route's i-th path that goes to a route which avoids its guards, unless

@@ -21,7 +21,7 @@ type denial struct {
 }
 
 // denialOf judges a route as if its namespace had denyByDefault.
-func (c classes) denialOf(route *router.Route, program programOf) (d denial) {
+func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) {
 	if route.Resource.Public {
 		return d
 	}
@@ -86,9 +86,9 @@ func (c classes) denialOf(route *router.Route, program programOf) (d denial) {
 }
 
 // exemptAddresses returns the condition of a guard that only some addresses skip, or nil.
-func (c classes) exemptAddresses(p *router.Route) *policyinfo.AddressTest {
+func (c traitCache) exemptAddresses(p *router.Route) *policyinfo.AddressTest {
 	everyone := func(cidr string) bool { return strings.HasSuffix(cidr, "/0") }
-	for _, g := range c.admitting(p) {
+	for _, g := range c.admittingGuards(p) {
 		test := when.Reads(g.When).Address
 		if test != nil && test.Negated && !slices.ContainsFunc(test.Ranges, everyone) {
 			return test
@@ -98,7 +98,7 @@ func (c classes) exemptAddresses(p *router.Route) *policyinfo.AddressTest {
 }
 
 // skippedStep names the first step that never runs because no guard precedes it, or returns "".
-func (c classes) skippedStep(p *router.Route) string {
+func (c traitCache) skippedStep(p *router.Route) string {
 	for _, step := range p.Steps {
 		g := asGuard(step)
 		traits := c.traitsOf(g).Declared(step.Guard)
@@ -139,7 +139,7 @@ func (c *checker) checkDenials() {
 			if to.Resource.Service != "" && d.service(to.Resource.Service) == nil { // reported elsewhere
 				continue
 			}
-			if len(c.errs) > 0 && slices.ContainsFunc(to.Steps, c.invalidStep) { // once corrected, it may be a guard
+			if len(c.errs) > 0 && slices.ContainsFunc(to.Steps, c.isInvalidStep) { // once corrected, it may be a guard
 				continue
 			}
 

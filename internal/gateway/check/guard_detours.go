@@ -14,8 +14,8 @@ import (
 // change.
 func (c *checker) detourWarnings() {
 	for _, run := range c.runs {
-		for _, ref := range resource.ServiceUses(run.of) {
-			c.detourWarning(run.of.Key(), run.steps, ref)
+		for _, ref := range resource.ServiceUses(run.holder) {
+			c.detourWarning(run.holder.Key(), run.steps, ref)
 		}
 	}
 

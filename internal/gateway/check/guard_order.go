@@ -16,7 +16,7 @@ import (
 
 // lateGuards returns what goes wrong because a guard of a route runs after another step. Warnings and the audit both
 // report it, so the messages do not name the route.
-func (c classes) lateGuards(route *router.Route, n *resource.Namespace, program programOf) lint.Findings {
+func (c traitCache) lateGuards(route *router.Route, n *resource.Namespace, program programOf) lint.Findings {
 	found := append(c.avoidedServiceGuards(route, n, program), c.anonymousQuota(route, c.isUserQuota)...)
 	if n.StrictGuards {
 		found = append(found, c.withheldResponses(route, program)...)
@@ -46,7 +46,7 @@ func (c *checker) lateGuardWarnings() {
 
 // avoidedServiceGuards reports the modules that get around a guard of the route's service or share. Those guards run
 // after all steps of the route, an order that the user has not chosen.
-func (c classes) avoidedServiceGuards(route *router.Route, n *resource.Namespace, program programOf) (found lint.Findings) {
+func (c traitCache) avoidedServiceGuards(route *router.Route, n *resource.Namespace, program programOf) (found lint.Findings) {
 	common := route.Steps[:min(len(route.Steps), len(n.Steps())+len(route.Resource.Steps()))] // those of the namespace and the route
 	for _, late := range route.Steps[len(common):] {
 		guard := asGuard(late)
@@ -79,7 +79,7 @@ func (c classes) avoidedServiceGuards(route *router.Route, n *resource.Namespace
 }
 
 // anonymousQuota reports a per-user quota that runs before all authentication.
-func (c classes) anonymousQuota(route *router.Route, isQuota func(resource.Step) bool) (found lint.Findings) {
+func (c traitCache) anonymousQuota(route *router.Route, isQuota func(resource.Step) bool) (found lint.Findings) {
 	login := slices.IndexFunc(route.Steps, func(step resource.Step) bool { return c.traitsOf(asGuard(step)).Identifies })
 	if login > 0 && slices.ContainsFunc(route.Steps[:login], isQuota) {
 		found.Add(lint.QuotaBeforeAuthentication, "",
@@ -92,7 +92,7 @@ func (c classes) anonymousQuota(route *router.Route, isQuota func(resource.Step)
 
 // isUserQuota reports whether a step is a quota or a budget that counts users by default. A limit with by or plans is
 // left to the rule step-before-authentication, and one with a sliding window may be there to protect the login.
-func (c classes) isUserQuota(step resource.Step) bool {
+func (c traitCache) isUserQuota(step resource.Step) bool {
 	options := gjson.Parse(step.OptionsText())
 	if step.Policy != "rate-limit" || options.Get("by").Str != "" || options.Get("plans").IsObject() {
 		return false
@@ -111,7 +111,7 @@ func namesUser(step resource.Step) bool {
 }
 
 // withheldResponses reports the steps whose content strictGuards rejects.
-func (c classes) withheldResponses(route *router.Route, program programOf) (found lint.Findings) {
+func (c traitCache) withheldResponses(route *router.Route, program programOf) (found lint.Findings) {
 	guard := c.orderOf(route, true, program).required
 	for _, step := range route.Steps[:max(guard, 0)] {
 		if !step.Public && c.servesContent(route, step, program) {
@@ -126,7 +126,7 @@ func (c classes) withheldResponses(route *router.Route, program programOf) (foun
 
 // servesContent reports whether a step is known to respond to some requests with content. A requestHandler that
 // responds to all of them is left to checkResponders.
-func (c classes) servesContent(route *router.Route, step resource.Step, program programOf) bool {
+func (c traitCache) servesContent(route *router.Route, step resource.Step, program programOf) bool {
 	if reads := when.Reads(step.When); reads.May(policyinfo.Method) && !reads.May(policyinfo.Path) {
 		return false // probably for CORS preflight requests, which pass
 	}

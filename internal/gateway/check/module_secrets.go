@@ -20,12 +20,12 @@ func (c *checker) secretsOf(m *resource.Module) func(name string) bool {
 				return ch.Object != nil
 			}
 		}
-		return c.secretStored(key)
+		return c.isSecretStored(key)
 	}
 }
 
-// secretStored reports whether a secret exists before the changes. A damaged one is not worth a warning.
-func (c *checker) secretStored(key resource.Key) bool {
+// isSecretStored reports whether a secret exists before the changes. A damaged one is not worth a warning.
+func (c *checker) isSecretStored(key resource.Key) bool {
 	secret, _, _ := state.Load[*resource.Secret](c.db, key)
 	return secret != nil
 }
@@ -37,14 +37,14 @@ func (c *checker) newSecretWarnings() {
 		key := ch.Target()
 		if key.Kind == "module" {
 			changed[key] = true
-		} else if key.Kind == "secret" && ch.Object != nil && !c.secretStored(key) {
+		} else if key.Kind == "secret" && ch.Object != nil && !c.isSecretStored(key) {
 			created[key.Namespace] = append(created[key.Namespace], key.Name)
 		}
 	}
 	for _, namespace := range slices.Sorted(maps.Keys(created)) {
 		names := created[namespace]
 		isNew := func(name string) bool { return slices.Contains(names, name) }
-		for _, m := range c.modulesNaming(namespace, names) {
+		for _, m := range c.modulesMentioning(namespace, names) {
 			if changed[m.Key()] {
 				continue
 			}
@@ -56,9 +56,9 @@ func (c *checker) newSecretWarnings() {
 	}
 }
 
-// modulesNaming returns the stored modules that mention process and one of the names. Compiling all modules would make
-// creating a secret slow. A module that computes the name is reported when it runs.
-func (c *checker) modulesNaming(namespace string, names []string) (modules []*resource.Module) {
+// modulesMentioning returns the stored modules that mention process and one of the names. Compiling all modules would
+// make creating a secret slow. A module that computes the name is reported when it runs.
+func (c *checker) modulesMentioning(namespace string, names []string) (modules []*resource.Module) {
 	_ = c.db.View(func(r *state.Reader) error { // a damaged module is no reason to reject a secret
 		for rec, err := range r.List("module", namespace) {
 			if err != nil {

@@ -21,15 +21,15 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 		RouteChanged: changed, EntryChanged: slices.Contains(c.changedModules, modules[0]),
 	}
 	mayReject := hooks.RequestModifier || hooks.InFront
-	hooks.Cached = changed && mayReject && c.caches(route) // the last is slow
-	for i, m := range modules[1:len(route.Modules)] {      // the imports of modules follow
+	hooks.Cached = changed && mayReject && c.hasCache(route) // the last is slow
+	for i, m := range modules[1:len(route.Modules)] {        // the imports of modules follow
 		used := prog.Imports(m.Name) || slices.Contains(route.Entries(), m.Name)
 		affected := changed || slices.Contains(c.changedModules, m)
 		if used || !affected {
 			continue
 		}
-		alone := append([]*resource.Module{m}, slices.Delete(slices.Clone(modules), i+1, i+2)...)
-		if own, err := c.compile(alone); err == nil && script.HasHooks(own) {
+		withThisEntry := append([]*resource.Module{m}, slices.Delete(slices.Clone(modules), i+1, i+2)...)
+		if ownProg, err := c.compile(withThisEntry); err == nil && script.HasHooks(ownProg) {
 			hooks.Unused = append(hooks.Unused, m.Name)
 		}
 	}
@@ -40,7 +40,7 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 func (c *checker) workerWarnings(route *resource.Route, use moduleUse, prog *js.Program) {
 	isWorker := !use.Authenticates && script.RunsInFront(prog)
 	if isWorker && c.changed[route.Key()] && route.Proxies() {
-		c.warn(lint.WorkerStep(route, use.stepField, use.step, use.step.Origin && c.caches(route))...)
+		c.warn(lint.WorkerStep(route, use.stepField, use.step, use.step.Origin && c.hasCache(route))...)
 	}
 }
 
@@ -58,19 +58,19 @@ func (c *checker) ownWarnings() {
 
 // missingServices warns of policies that name a service that does not exist. For routes, that is an error.
 func (c *checker) missingServices() {
-	var after map[resource.Key]bool
-	for _, user := range c.changedHolders {
-		if user.Key().Kind == "route" {
+	var existsAfter map[resource.Key]bool
+	for _, holder := range c.changedHolders {
+		if holder.Key().Kind == "route" {
 			continue
 		}
-		for _, ref := range resource.ServiceUses(user) {
-			if after == nil {
-				after = make(map[resource.Key]bool, len(c.changes))
+		for _, ref := range resource.ServiceUses(holder) {
+			if existsAfter == nil {
+				existsAfter = make(map[resource.Key]bool, len(c.changes))
 				for _, ch := range c.changes {
-					after[ch.Target()] = ch.Object != nil
+					existsAfter[ch.Target()] = ch.Object != nil
 				}
 			}
-			exists, changed := after[ref.Target]
+			exists, changed := existsAfter[ref.Target]
 			if !changed {
 				_, err := c.table.Service(ref.Target.Namespace, ref.Target.Name)
 				exists = err == nil
@@ -78,7 +78,7 @@ func (c *checker) missingServices() {
 			if !exists {
 				var f lint.Findings
 				f.Add(lint.MissingService, ref.Field, "%s: service %s does not exist", ref.Field, ref.Target.Name)
-				c.warn(f.Of(user.Key())...)
+				c.warn(f.Of(holder.Key())...)
 			}
 		}
 	}

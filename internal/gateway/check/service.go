@@ -54,18 +54,18 @@ func (c *checker) affinityWarnings() {
 		}
 	}
 	for _, route := range routes {
-		services := map[string]bool{}
+		stickyByService := map[string]bool{}
 		for _, share := range route.Shares() {
 			if share.Weight == 0 || share.Service == "" {
 				continue
 			}
-			has, changed := sticky[resource.Key{Kind: "service", Namespace: route.Namespace, Name: share.Service}]
+			isSticky, changed := sticky[resource.Key{Kind: "service", Namespace: route.Namespace, Name: share.Service}]
 			if s, err := c.table.Service(route.Namespace, share.Service); err == nil && !changed {
-				has = hasAffinity(s.Resource)
+				isSticky = hasAffinity(s.Resource)
 			}
-			services[share.Service] = has
+			stickyByService[share.Service] = isSticky
 		}
-		if len(services) > 1 && slices.Contains(slices.Collect(maps.Values(services)), true) {
+		if len(stickyByService) > 1 && slices.Contains(slices.Collect(maps.Values(stickyByService)), true) {
 			f := lint.SplitAffinity.At(route.Key(), "split",
 				"%s: split ignores the cookie affinity of its services, so sessions move between them; use a canary",
 				route.Key())

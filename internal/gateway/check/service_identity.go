@@ -18,14 +18,14 @@ func (c *checker) identityWarnings() {
 		return
 	}
 	for _, d := range c.exposure.drafts() {
-		apps := c.applicationsOf(d)
-		c.forgeableElsewhere(d, apps)
-		c.removedHeaders(d, apps)
+		trusted := c.trustedHeadersOf(d)
+		c.warnOfSharedUpstreams(d, trusted)
+		c.warnOfRemovedHeaders(d, trusted)
 		routes := d.routesOfAffectedServices()
 		for _, name := range slices.Sorted(maps.Keys(routes)) {
 			if service := d.service(name); service != nil {
-				c.forgeableHeaders(d, service, routes[name], apps.reserved)
-				c.replacedHeaders(d, service, routes[name])
+				c.warnOfForgeableHeaders(d, service, routes[name], trusted.reserved)
+				c.warnOfReplacedHeaders(d, service, routes[name])
 			}
 		}
 	}
@@ -36,10 +36,10 @@ func (c *checker) identityWarnings() {
 func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
 	routes := map[string][]*router.Route{}
 	setsHeaders := false
-	for _, p := range d.expandSplits(d.affected()) {
-		if p.Resource.Service != "" {
-			routes[p.Resource.Service] = append(routes[p.Resource.Service], p)
-			setsHeaders = setsHeaders || len(p.Protections) > len(p.Guards)
+	for _, route := range d.expandSplits(d.affected()) {
+		if route.Resource.Service != "" {
+			routes[route.Resource.Service] = append(routes[route.Resource.Service], route)
+			setsHeaders = setsHeaders || len(route.Protections) > len(route.Guards)
 		}
 	}
 	if d.base == nil || len(routes) == 0 {
@@ -49,9 +49,9 @@ func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
 		return routes
 	}
 	for _, stored := range d.base.Routes {
-		for _, p := range stored.Ways() {
-			if others := routes[p.Resource.Service]; others != nil && !d.affects(stored.Route) {
-				routes[p.Resource.Service] = append(others, p)
+		for _, route := range stored.Ways() {
+			if others := routes[route.Resource.Service]; others != nil && !d.affects(stored.Route) {
+				routes[route.Resource.Service] = append(others, route)
 			}
 		}
 	}
@@ -63,8 +63,8 @@ func (d *draft) affects(p *router.Route) bool {
 	return changed || d.inheritsChange(p.Resource)
 }
 
-// example returns the route that a warning should name: an affected one, and then the first by name. a may be nil.
-func (d *draft) example(a, b *router.Route) *router.Route {
+// routeToName returns the route that a warning should name: an affected one, and then the first by name. a may be nil.
+func (d *draft) routeToName(a, b *router.Route) *router.Route {
 	switch {
 	case a == nil, d.affects(b) && !d.affects(a):
 		return b
@@ -74,8 +74,9 @@ func (d *draft) example(a, b *router.Route) *router.Route {
 	return a
 }
 
-// forgeableHeaders reports the headers that a service has reason to trust, and that clients can send on some route.
-func (c *checker) forgeableHeaders(
+// warnOfForgeableHeaders reports the headers that a service has reason to trust, and that clients can send on some
+// route.
+func (c *checker) warnOfForgeableHeaders(
 	d *draft, service *resource.Service, routes []*router.Route, reserved map[string]bool,
 ) {
 	setters := map[string]*router.Route{} // nil for a header that only the service has set
@@ -84,9 +85,9 @@ func (c *checker) forgeableHeaders(
 			setters[header] = nil
 		}
 	}
-	for _, p := range routes {
-		for _, g := range p.Protections[len(p.Guards):] {
-			setters[g.Header()] = d.example(setters[g.Header()], p)
+	for _, route := range routes {
+		for _, g := range route.Protections[len(route.Guards):] {
+			setters[g.Header()] = d.routeToName(setters[g.Header()], route)
 		}
 	}
 	for header := range resource.IdentityHeadersOf(service) {
@@ -94,13 +95,13 @@ func (c *checker) forgeableHeaders(
 	}
 	count := 0
 	for _, header := range slices.Sorted(maps.Keys(setters)) {
-		var open *router.Route
-		for _, p := range routes {
-			if d.classes.forwards(p, header) {
-				open = d.example(open, p)
+		var forgeableOn *router.Route
+		for _, route := range routes {
+			if d.classes.forwardsHeader(route, header) {
+				forgeableOn = d.routeToName(forgeableOn, route)
 			}
 		}
-		if open == nil || reserved[header] {
+		if forgeableOn == nil || reserved[header] {
 			continue
 		}
 		if setter := setters[header]; setter == nil {
@@ -110,13 +111,13 @@ func (c *checker) forgeableHeaders(
 				"service %s: clients can now send %s on route %s: keep it in identityHeaders while the upstream trusts it",
 				service.Name,
 				header,
-				open.Resource.Name,
+				forgeableOn.Resource.Name,
 			))
-		} else if d.affects(setter) || d.affects(open) {
+		} else if d.affects(setter) || d.affects(forgeableOn) {
 			c.warn(lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
 				"service %s: route %s sets %s from credentials, but route %s lets clients send it: "+
 					"add it to identityHeaders of the service, or remove it on that route",
-				service.Name, setter.Resource.Name, header, open.Resource.Name))
+				service.Name, setter.Resource.Name, header, forgeableOn.Resource.Name))
 		}
 		count++
 		if count == maxOpenings { // which keeps the work linear
@@ -125,9 +126,9 @@ func (c *checker) forgeableHeaders(
 	}
 }
 
-// forwards reports whether a client's value of a header may pass the steps of a route.
-func (c classes) forwards(p *router.Route, header string) bool {
-	if c.closed(p) || slices.ContainsFunc(p.Protections, func(g router.Guard) bool { return g.Header() == header }) {
+// forwardsHeader reports whether a client's value of a header may pass the steps of a route.
+func (c traitCache) forwardsHeader(p *router.Route, header string) bool {
+	if c.isClosed(p) || slices.ContainsFunc(p.Protections, func(g router.Guard) bool { return g.Header() == header }) {
 		return false
 	}
 	matches := func(pattern string) bool {
@@ -139,20 +140,21 @@ func (c classes) forwards(p *router.Route, header string) bool {
 	})
 }
 
-// replacedHeaders reports the first step that sets an identity header of its service without setting the identity.
-func (c *checker) replacedHeaders(d *draft, service *resource.Service, routes []*router.Route) {
+// warnOfReplacedHeaders reports the first step that sets an identity header of its service without setting the
+// identity.
+func (c *checker) warnOfReplacedHeaders(d *draft, service *resource.Service, routes []*router.Route) {
 	owned := resource.IdentityHeadersOf(service)
-	for _, p := range routes {
-		if owned == nil || !d.affects(p) {
+	for _, route := range routes {
+		if owned == nil || !d.affects(route) {
 			continue
 		}
-		for _, step := range p.Steps {
+		for _, step := range route.Steps {
 			traits := d.classes.traitsOf(asGuard(step))
 			for _, header := range traits.IdentityHeaders {
 				if !traits.Identifies && owned[http.CanonicalHeaderKey(header)].Claim != "" {
-					c.warn(lint.ReplacedIdentity.At(p.Resource.Key(), "use",
+					c.warn(lint.ReplacedIdentity.At(route.Resource.Key(), "use",
 						"route %s: identityHeaders of service %s replaces the %s that the step %s sets: remove one",
-						p.Resource.Name, service.Name, header, step.Policy))
+						route.Resource.Name, service.Name, header, step.Policy))
 					return
 				}
 			}

@@ -15,9 +15,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
-// applications says which identity headers the upstreams of a namespace trust. A service lists them, but its upstream
+// trustedHeaders says which identity headers the upstreams of a namespace trust. A service lists them, but its upstream
 // trusts them through every service that leads there.
-type applications struct {
+type trustedHeaders struct {
 	services  map[string]*resource.Service // the changed ones, nil if deleted; see service
 	stored    *gateway.Table
 	namespace string
@@ -26,8 +26,8 @@ type applications struct {
 	reserved  map[string]bool              // the headers that strictGuards removes
 }
 
-func (c *checker) applicationsOf(d *draft) applications {
-	a := applications{
+func (c *checker) trustedHeadersOf(d *draft) trustedHeaders {
+	th := trustedHeaders{
 		services: map[string]*resource.Service{}, changed: map[string]bool{},
 		stored: c.table, namespace: d.res.Name,
 		trusted: map[string]map[string]string{}, reserved: map[string]bool{},
@@ -35,48 +35,48 @@ func (c *checker) applicationsOf(d *draft) applications {
 	for _, ch := range c.changes {
 		if key := ch.Target(); key.Kind == "service" && key.Namespace == d.res.Name {
 			after, _ := ch.Object.(*resource.Service)
-			if after == nil || slices.Equal(addressesOf(after), addressesOf(a.service(key.Name))) {
-				a.trust(a.service(key.Name))
+			if after == nil || slices.Equal(addressesOf(after), addressesOf(th.service(key.Name))) {
+				th.trust(th.service(key.Name))
 			}
-			a.services[key.Name], a.changed[key.Name] = after, true
+			th.services[key.Name], th.changed[key.Name] = after, true
 		}
 	}
-	all := slices.Collect(maps.Values(a.services))
+	all := slices.Collect(maps.Values(th.services))
 	if d.base != nil {
 		for name, s := range d.base.Services {
-			if s.IdentityHeaders != nil && !a.changed[name] {
+			if s.IdentityHeaders != nil && !th.changed[name] {
 				all = append(all, s.Resource)
 			}
 		}
 	}
 	for _, s := range all {
-		for header := range a.trust(s) {
-			a.reserved[header] = d.res.StrictGuards
+		for header := range th.trust(s) {
+			th.reserved[header] = d.res.StrictGuards
 		}
 	}
-	return a
+	return th
 }
 
 // service returns a service as the change leaves it, or nil.
-func (a applications) service(name string) *resource.Service {
-	if stored, err := a.stored.Service(a.namespace, name); err == nil && !a.changed[name] {
+func (th trustedHeaders) service(name string) *resource.Service {
+	if stored, err := th.stored.Service(th.namespace, name); err == nil && !th.changed[name] {
 		return stored.Resource
 	}
-	return a.services[name]
+	return th.services[name]
 }
 
 // trust records and returns the identity headers of a service, which may be nil.
-func (a applications) trust(s *resource.Service) map[string]resource.IdentityHeader {
+func (th trustedHeaders) trust(s *resource.Service) map[string]resource.IdentityHeader {
 	headers := resource.IdentityHeadersOf(s)
 	if headers == nil {
 		return nil
 	}
 	for _, address := range addressesOf(s) {
-		if a.trusted[address] == nil {
-			a.trusted[address] = map[string]string{}
+		if th.trusted[address] == nil {
+			th.trusted[address] = map[string]string{}
 		}
 		for header := range headers {
-			a.trusted[address][header] = max(a.trusted[address][header], s.Name)
+			th.trusted[address][header] = max(th.trusted[address][header], s.Name)
 		}
 	}
 	return headers
@@ -101,48 +101,49 @@ func addressesOf(s *resource.Service) (addresses []string) {
 	return addresses
 }
 
-// forgeableElsewhere reports the routes that pass a client's value of another service's identity header, if that
+// warnOfSharedUpstreams reports the routes that pass a client's value of another service's identity header, if that
 // service has the same upstream, or was the route's until now. It names one route of each service.
-func (c *checker) forgeableElsewhere(d *draft, a applications) {
-	if len(a.trusted) == 0 {
+func (c *checker) warnOfSharedUpstreams(d *draft, th trustedHeaders) {
+	if len(th.trusted) == 0 {
 		return
 	}
 	reported := map[string]bool{}
 	names := d.affected()
-	if len(a.changed) > 0 {
+	if len(th.changed) > 0 {
 		names = d.names(func(*resource.Route) bool { return true })
 	}
-	for _, p := range d.expandSplits(names) {
-		if reported[p.Resource.Service] || len(reported) == maxOpenings {
+	for _, route := range d.expandSplits(names) {
+		if reported[route.Resource.Service] || len(reported) == maxOpenings {
 			continue
 		}
-		header, owner := a.forgeable(d, p)
+		header, owner := th.forgeableHeader(d, route)
 		if header == "" {
 			continue
 		}
-		service := a.service(p.Resource.Service)
+		service := th.service(route.Resource.Service)
 		fix := "add it to identityHeaders of service " + service.Name
-		if _, stillListed := a.reserved[header]; stillListed {
+		if _, stillListed := th.reserved[header]; stillListed {
 			fix += ", or set strictGuards on namespace " + d.res.Name
 		}
 		reported[service.Name] = true
 		c.warn(lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
 			"service %s: clients can send %s on route %s, and its upstream may trust that header from service %s: %s",
-			service.Name, header, p.Resource.Name, owner, fix))
+			service.Name, header, route.Resource.Name, owner, fix))
 	}
 }
 
-// forgeable returns such a header of a route and the service that lists it, if the change concerns either of them.
-func (a applications) forgeable(d *draft, p *router.Route) (header, owner string) {
-	service := a.service(p.Resource.Service)
+// forgeableHeader returns such a header of a route and the service that lists it, if the change concerns either of
+// them.
+func (th trustedHeaders) forgeableHeader(d *draft, route *router.Route) (header, owner string) {
+	service := th.service(route.Resource.Service)
 	owners := map[string]string{}
 	if service == nil {
 		return "", ""
 	}
 	for _, address := range addressesOf(service) {
-		maps.Copy(owners, a.trusted[address])
+		maps.Copy(owners, th.trusted[address])
 	}
-	if stored := d.storedCounterpart(p); stored != nil && stored.Resource.Service != service.Name {
+	if stored := d.storedCounterpart(route); stored != nil && stored.Resource.Service != service.Name {
 		if previous := d.base.Services[stored.Resource.Service]; previous != nil {
 			for header := range previous.IdentityHeaders {
 				owners[header] = previous.Resource.Name
@@ -151,20 +152,20 @@ func (a applications) forgeable(d *draft, p *router.Route) (header, owner string
 	}
 	for _, header := range slices.Sorted(maps.Keys(owners)) {
 		owner := owners[header]
-		concerned := d.affects(p) || a.changed[owner] || a.changed[service.Name]
-		if !concerned || owner == service.Name || a.reserved[header] { // forgeableHeaders covers a service's own
+		concerned := d.affects(route) || th.changed[owner] || th.changed[service.Name]
+		if !concerned || owner == service.Name || th.reserved[header] { // warnOfForgeableHeaders covers a service's own
 			continue
 		}
-		if resource.IdentityHeadersOf(service)[header].Claim == "" && d.classes.forwards(p, header) {
+		if resource.IdentityHeadersOf(service)[header].Claim == "" && d.classes.forwardsHeader(route, header) {
 			return header, owner
 		}
 	}
 	return "", ""
 }
 
-// removedHeaders reports, for each header that strictGuards removes, one route whose steps read it.
-func (c *checker) removedHeaders(d *draft, a applications) {
-	if !d.res.StrictGuards || len(a.reserved) == 0 {
+// warnOfRemovedHeaders reports, for each header that strictGuards removes, one route whose steps read it.
+func (c *checker) warnOfRemovedHeaders(d *draft, th trustedHeaders) {
+	if !d.res.StrictGuards || len(th.reserved) == 0 {
 		return
 	}
 	changed := map[string]resource.IdentityHeader{}
@@ -177,16 +178,16 @@ func (c *checker) removedHeaders(d *draft, a applications) {
 		names = d.names(func(*resource.Route) bool { return true })
 	}
 	for _, name := range names {
-		p := d.route(name)
-		if p == nil {
+		route := d.route(name)
+		if route == nil {
 			continue
 		}
-		for _, header := range d.classes.clientHeaders(p) {
-			concerned := d.affects(p) || changed[header].Claim != ""
-			if concerned && a.reserved[header] && !reported[header] {
+		for _, header := range d.classes.clientHeaders(route) {
+			concerned := d.affects(route) || changed[header].Claim != ""
+			if concerned && th.reserved[header] && !reported[header] {
 				reported[header] = true
 				c.warn(lint.RemovedHeader.At(
-					p.Resource.Key(),
+					route.Resource.Key(),
 					"use",
 					"route %s: a step reads %s, which strictGuards removes because a service lists it in identityHeaders",
 					name,
@@ -199,9 +200,9 @@ func (c *checker) removedHeaders(d *draft, a applications) {
 
 // clientHeaders returns the request headers that the steps of a route read, except those that a step sets from
 // credentials.
-func (c classes) clientHeaders(p *router.Route) (names []string) {
+func (c traitCache) clientHeaders(p *router.Route) (names []string) {
 	for _, step := range p.Steps {
 		names = slices.Concat(names, when.Reads(step.When).Headers, c.traitsOf(asGuard(step)).Reads.Headers)
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return !c.forwards(p, name) })
+	return slices.DeleteFunc(names, func(name string) bool { return !c.forwardsHeader(p, name) })
 }

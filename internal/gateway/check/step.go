@@ -14,9 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// run is the list of steps that requests pass because of a changed resource.
-type run struct {
-	of     resource.PolicyHolder
+// stepRun is the list of steps that requests pass because of a changed resource.
+type stepRun struct {
+	holder resource.PolicyHolder
 	steps  []resource.Step
 	places []stepPlace // of the steps
 }
@@ -29,49 +29,49 @@ type stepPlace struct {
 }
 
 // newRun joins the steps of some resources, of which one changes. Others can be nil.
-func newRun(of resource.PolicyHolder, chain []resource.PolicyHolder) run {
-	out := run{of: of}
-	for _, user := range chain {
-		if user == nil {
+func newRun(changed resource.PolicyHolder, chain []resource.PolicyHolder) stepRun {
+	out := stepRun{holder: changed}
+	for _, holder := range chain {
+		if holder == nil {
 			continue
 		}
 		list := "use"
-		if share, ok := user.(*resource.Share); ok {
+		if share, ok := holder.(*resource.Share); ok {
 			list = fmt.Sprintf("split[%d].use", share.Index)
 		}
-		for i, step := range user.Steps() {
+		for i, step := range holder.Steps() {
 			name := step.Policy
 			if step.Module != "" {
 				name = "module " + step.Module
 			}
-			if user.Key() != of.Key() {
-				name += " of " + user.Key().Kind + " " + user.Key().Name
+			if holder.Key() != changed.Key() {
+				name += " of " + holder.Key().Kind + " " + holder.Key().Name
 			}
 			out.steps = append(out.steps, step)
-			out.places = append(out.places, stepPlace{name, user.Key(), fmt.Sprintf("%s[%d]", list, i)})
+			out.places = append(out.places, stepPlace{name, holder.Key(), fmt.Sprintf("%s[%d]", list, i)})
 		}
 	}
 	return out
 }
 
-// leads returns a function that reports whether a path has a route in the same namespace after the changes. It returns
-// nil unless of is a route.
-func (c *checker) leads(of resource.PolicyHolder, changes func() map[string]*changedRoutes) func(path string) bool {
-	own, ok := of.(*resource.Route)
+// hasRouteFunc returns a function that reports whether a path has a route in the same namespace after the changes. It
+// returns nil unless of is a route.
+func (c *checker) hasRouteFunc(holder resource.PolicyHolder, changes func() map[string]*changedRoutes) func(path string) bool {
+	route, ok := holder.(*resource.Route)
 	if !ok {
 		return nil
 	}
-	namespace := own.Namespace
+	namespace := route.Namespace
 	return func(path string) bool {
-		q := router.Probe{Host: draftRoute(own, nil, false).HostKeys()[0], When: [2]string{own.When}}
+		probe := router.Probe{Host: draftRoute(route, nil, false).HostKeys()[0], When: [2]string{route.When}}
 		changed := changes()[namespace]
-		if found := changed.router.Find(q, http.MethodGet, path); found != nil {
+		if found := changed.router.Find(probe, http.MethodGet, path); found != nil {
 			return true
 		}
 		if c.table.Namespaces[namespace] == nil {
 			return false
 		}
-		found := c.table.Namespaces[namespace].Router.Find(q, http.MethodGet, path)
+		found := c.table.Namespaces[namespace].Router.Find(probe, http.MethodGet, path)
 		return found != nil && changed.byName[found.Route.Resource.Name] == nil
 	}
 }
@@ -86,7 +86,7 @@ type changedRoutes struct {
 func (c *checker) changedRoutes() map[string]*changedRoutes {
 	namespaces := map[string]*changedRoutes{}
 	for _, run := range c.runs {
-		if route, ok := run.of.(*resource.Route); ok {
+		if route, ok := run.holder.(*resource.Route); ok {
 			if namespaces[route.Namespace] == nil {
 				namespaces[route.Namespace] = &changedRoutes{byName: map[string]*router.Route{}}
 			}
@@ -99,10 +99,10 @@ func (c *checker) changedRoutes() map[string]*changedRoutes {
 	return namespaces
 }
 
-// caches reports whether a changed route has a cache.
-func (c *checker) caches(route *resource.Route) bool {
-	return slices.ContainsFunc(c.runs, func(r run) bool {
-		return r.of.Key() == route.Key() &&
+// hasCache reports whether a changed route has a cache.
+func (c *checker) hasCache(route *resource.Route) bool {
+	return slices.ContainsFunc(c.runs, func(r stepRun) bool {
+		return r.holder.Key() == route.Key() &&
 			slices.ContainsFunc(r.steps, func(step resource.Step) bool {
 				return policyinfo.TraitsOf(step.Policy, step.Options).Caches
 			})
@@ -125,19 +125,19 @@ func (c *checker) tryPolicies() {
 		return
 	}
 	c.validSteps = map[[sha256.Size]byte]bool{}
-	for _, user := range c.changedHolders {
-		for at, step := range resource.ListedSteps(user) {
-			if key := step.Digest(); !c.validSteps[key] {
-				err := c.options.Policies.Try(at, step)
-				c.validSteps[key] = err == nil
-				c.reject(user.Key(), err)
+	for _, holder := range c.changedHolders {
+		for stepField, step := range resource.ListedSteps(holder) {
+			if digest := step.Digest(); !c.validSteps[digest] {
+				err := c.options.Policies.Try(stepField, step)
+				c.validSteps[digest] = err == nil
+				c.reject(holder.Key(), err)
 			}
 		}
 	}
 }
 
-// invalidStep reports whether tryPolicies has rejected a step.
-func (c *checker) invalidStep(step resource.Step) bool {
+// isInvalidStep reports whether tryPolicies has rejected a step.
+func (c *checker) isInvalidStep(step resource.Step) bool {
 	valid, tried := c.validSteps[step.Digest()]
 	return tried && !valid
 }
@@ -166,35 +166,35 @@ func (c *checker) stepWarnings() {
 	described := map[[sha256.Size]byte]lint.Step{}
 	changes := sync.OnceValue(c.changedRoutes) // few policies ask, but one of a namespace asks for each route
 	for _, run := range c.runs {
-		leads := c.leads(run.of, changes)
+		hasRoute := c.hasRouteFunc(run.holder, changes)
 		steps := make([]*lint.Step, len(run.steps))
 		for i, step := range run.steps {
-			steps[i] = c.describe(step, leads, described)
+			steps[i] = c.describeStep(step, hasRoute, described)
 			place := run.places[i]
 			steps[i].Name, steps[i].Holder, steps[i].Field = place.name, place.holder, place.field
 		}
-		c.warn(lint.Steps(steps, leads != nil).Of(run.of.Key())...)
+		c.warn(lint.Steps(steps, hasRoute != nil).Of(run.holder.Key())...)
 	}
 }
 
-// describe returns a new description of a step. Many routes can inherit one step, so known keeps its description for
-// the next route, unless it has consulted leads, which differs between routes.
-func (c *checker) describe(
-	step resource.Step, leads func(path string) bool, known map[[sha256.Size]byte]lint.Step,
+// describeStep returns a new description of a step. Many routes can inherit one step, so known keeps its description
+// for the next route, unless it has consulted leads, which differs between routes.
+func (c *checker) describeStep(
+	step resource.Step, hasRoute func(path string) bool, cache map[[sha256.Size]byte]lint.Step,
 ) *lint.Step {
-	if leads == nil {
+	if hasRoute == nil {
 		return c.options.Policies.Describe(step, nil)
 	}
-	if described, ok := known[step.Digest()]; ok {
+	if described, ok := cache[step.Digest()]; ok {
 		return &described
 	}
 	dependsOnRoute := false
 	described := c.options.Policies.Describe(step, func(path string) bool {
 		dependsOnRoute = true
-		return leads(path)
+		return hasRoute(path)
 	})
 	if !dependsOnRoute {
-		known[step.Digest()] = *described
+		cache[step.Digest()] = *described
 	}
 	return described
 }

@@ -45,8 +45,8 @@ func (c *checker) loginPathWarnings() {
 		takers := map[loginPath]*router.Route{}
 		for p := range d.eachRoute {
 			for _, step := range p.Steps {
-				for _, path := range l.read(step).needed {
-					if taker := l.taker(p, path); taker != nil && d.example(first[path], p) == p {
+				for _, path := range l.pathsOf(step).needed {
+					if taker := l.misroutedTo(p, path); taker != nil && d.routeToName(first[path], p) == p {
 						first[path], takers[path] = p, taker
 					}
 				}
@@ -65,46 +65,46 @@ func hasLogin(p *router.Route) bool {
 	return p != nil && slices.ContainsFunc(p.Steps, func(step resource.Step) bool { return step.Policy == "oidc" })
 }
 
-// read returns the paths of a step. Other policies than oidc have none.
-func (l loginRouting) read(step resource.Step) loginStep {
+// pathsOf returns the paths of a step. Other policies than oidc have none.
+func (l loginRouting) pathsOf(step resource.Step) loginStep {
 	if step.Policy != "oidc" {
 		return loginStep{}
 	}
 	if s, known := l.steps[string(step.Options)]; known {
 		return s
 	}
-	var o struct {
+	var options struct {
 		Issuer, Cookie, Callback, Logout string
 
 		ClientID  string `json:"client_id"`
 		LoggedOut string `json:"logged_out"`
 	}
-	_ = json.Unmarshal(step.Options, &o) // tryPolicies reports errors
+	_ = json.Unmarshal(step.Options, &options) // tryPolicies reports errors
 	paths := []loginPath{
-		{"callback", cmp.Or(o.Callback, "/oauth2/callback"), o.Issuer, o.ClientID, o.Cookie},
-		{"logout", cmp.Or(o.Logout, "/oauth2/logout"), o.Issuer, o.ClientID, o.Cookie},
+		{"callback", cmp.Or(options.Callback, "/oauth2/callback"), options.Issuer, options.ClientID, options.Cookie},
+		{"logout", cmp.Or(options.Logout, "/oauth2/logout"), options.Issuer, options.ClientID, options.Cookie},
 	}
 	s := loginStep{served: paths, needed: paths}
-	if o.Logout == "" && o.LoggedOut == "" {
+	if options.Logout == "" && options.LoggedOut == "" {
 		s.needed = paths[:1]
 	}
 	l.steps[string(step.Options)] = s
 	return s
 }
 
-// taker returns the route that gets a login path of p and does not serve it, or nil. A mistake that the change does not
-// touch is left out.
-func (l loginRouting) taker(p *router.Route, want loginPath) *router.Route {
-	for _, host := range p.HostKeys() {
-		q := router.Probe{Host: host, When: [2]string{p.Resource.When}}
-		found := l.routerFor(want.path).Find(q, http.MethodGet, want.path)
+// misroutedTo returns the route that gets a login path of p and does not serve it, or nil. A mistake that the change
+// does not touch is left out.
+func (l loginRouting) misroutedTo(route *router.Route, want loginPath) *router.Route {
+	for _, host := range route.HostKeys() {
+		probe := router.Probe{Host: host, When: [2]string{route.Resource.When}}
+		found := l.routerFor(want.path).Find(probe, http.MethodGet, want.path)
 		if found == nil || l.serves(found.Route, want) {
 			continue
 		}
-		if l.affects(p) || l.affects(found.Route) {
+		if l.affects(route) || l.affects(found.Route) {
 			return found.Route
 		}
-		if before := l.base.Router.Find(q, http.MethodGet, want.path); before == nil || l.affects(before.Route) {
+		if before := l.base.Router.Find(probe, http.MethodGet, want.path); before == nil || l.affects(before.Route) {
 			return found.Route
 		}
 	}
@@ -114,7 +114,7 @@ func (l loginRouting) taker(p *router.Route, want loginPath) *router.Route {
 // serves reports whether a request for a login path can reach the right step of a route.
 func (l loginRouting) serves(p *router.Route, want loginPath) bool {
 	for _, step := range p.Steps {
-		paths := l.read(step).served
+		paths := l.pathsOf(step).served
 		if slices.Contains(paths, want) {
 			return true
 		}
@@ -145,13 +145,13 @@ func (l loginRouting) routerFor(path string) *router.Router {
 	return l.routers[path]
 }
 
-func misroutedLogin(p, taker *router.Route, path loginPath) lint.Finding {
-	problem := "has no oidc step: add the path to route " + p.Resource.Name
+func misroutedLogin(route, taker *router.Route, path loginPath) lint.Finding {
+	problem := "has no oidc step: add the path to route " + route.Resource.Name
 	if hasLogin(taker) {
 		problem = "has an oidc step with another issuer, client_id, cookie or path: set a separate " + path.option +
-			", and add it to the paths of route " + p.Resource.Name
+			", and add it to the paths of route " + route.Resource.Name
 	}
-	return lint.MisroutedLogin.At(p.Resource.Key(), "use",
+	return lint.MisroutedLogin.At(route.Resource.Key(), "use",
 		"route %s: the %s path %s of oidc goes to route %s, which %s",
-		p.Resource.Name, path.option, path.path, taker.Resource.Name, problem)
+		route.Resource.Name, path.option, path.path, taker.Resource.Name, problem)
 }

@@ -12,16 +12,16 @@ import (
 
 // planWarnings reports consumers whose plan is almost one that a rate limit lists.
 func (c *checker) planWarnings() {
-	listed := map[string][]string{}
+	plansByNamespace := map[string][]string{}
 	for _, ch := range c.changes {
 		consumer, ok := ch.Object.(*resource.Consumer)
 		if !ok || consumer.Plan == "" {
 			continue
 		}
-		plans, known := listed[consumer.Namespace]
+		plans, known := plansByNamespace[consumer.Namespace]
 		if !known {
 			plans = c.plansOf(consumer.Namespace)
-			listed[consumer.Namespace] = plans
+			plansByNamespace[consumer.Namespace] = plans
 		}
 		c.warn(lint.Plan(consumer, plans)...)
 	}
@@ -38,20 +38,20 @@ func (c *checker) plansOf(namespace string) []string {
 		}
 	}
 	seen := map[string]bool{} // many routes have the same steps
-	stored := func(holder resource.PolicyHolder, use []byte) {
+	addStored := func(holder resource.PolicyHolder, use []byte) {
 		if bytes.Contains(use, []byte(`"plans"`)) && !seen[string(use)] && !c.changed[holder.Key()] {
 			seen[string(use)] = true
 			add(holder)
 		}
 	}
 	if n := c.table.Namespaces[namespace]; n != nil && n.Resource != nil {
-		stored(n.Resource, n.Resource.Use)
+		addStored(n.Resource, n.Resource.Use)
 		for _, s := range n.Services {
-			stored(s.Resource, s.Resource.Use)
+			addStored(s.Resource, s.Resource.Use)
 		}
 		for _, r := range n.Routes {
-			stored(r.Resource, r.Resource.Use)
-			stored(r.Resource, r.Resource.Split)
+			addStored(r.Resource, r.Resource.Use)
+			addStored(r.Resource, r.Resource.Split)
 		}
 	}
 	for _, holder := range c.changedHolders {

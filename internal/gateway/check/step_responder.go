@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// responder returns the index of the first step that no request gets past, or -1. That is a module with a
+// responderIndex returns the index of the first step that no request gets past, or -1. That is a module with a
 // requestHandler and without a condition.
-func responder(p *router.Route, steps []resource.Step, program programOf) int {
+func responderIndex(p *router.Route, steps []resource.Step, program programOf) int {
 	return slices.IndexFunc(steps, func(step resource.Step) bool {
 		return step.Module != "" && step.When == "" && hasHook(program(p, step.Module), hook.RequestHandler)
 	})
@@ -31,73 +31,73 @@ type stepOrder struct {
 	withheld bool // strictGuards rejects the successful responses of responder
 }
 
-func (c classes) orderOf(p *router.Route, strictGuards bool, program programOf) stepOrder {
-	o := stepOrder{guard: -1, required: -1, early: -1}
-	first := -1
-	for i, step := range slices.Backward(p.Steps) {
+func (c traitCache) orderOf(route *router.Route, strictGuards bool, program programOf) stepOrder {
+	order := stepOrder{guard: -1, required: -1, early: -1}
+	firstGuard := -1
+	for i, step := range slices.Backward(route.Steps) {
 		if c.traitsOf(asGuard(step)).Declared(step.Guard).Admits {
-			o.guard = max(o.guard, i)
-			first = i
-			if router.GuardsTheRest(p.Steps, i) {
-				o.required = max(o.required, i)
+			order.guard = max(order.guard, i)
+			firstGuard = i
+			if router.GuardsTheRest(route.Steps, i) {
+				order.required = max(order.required, i)
 			}
 		}
 	}
-	before := p.Steps[:max(o.guard, 0)]
-	o.responder = responder(p, before, program)
-	o.public = slices.IndexFunc(before, func(step resource.Step) bool { return step.Public })
+	before := route.Steps[:max(order.guard, 0)]
+	order.responder = responderIndex(route, before, program)
+	order.public = slices.IndexFunc(before, func(step resource.Step) bool { return step.Public })
 	for i, step := range slices.Backward(before) {
-		unadmitted := p.NeedsGuard() && i < first
+		beforeAnyGuard := route.NeedsGuard() && i < firstGuard
 		switch {
 		case step.Public:
-		case strictGuards && (i < o.required || unadmitted):
-			o.withheld = o.withheld || i == o.responder
-		case (i < o.required || o.required < 0) && c.mayServe(p, step, unadmitted, program):
-			o.early = i
+		case strictGuards && (i < order.required || beforeAnyGuard):
+			order.withheld = order.withheld || i == order.responder
+		case (i < order.required || order.required < 0) && c.mayServe(route, step, beforeAnyGuard, program):
+			order.early = i
 		}
 	}
-	return o
+	return order
 }
 
 // mayServe reports whether a step can respond with content. unadmitted is true if denyByDefault has yet to see a
 // guard, and so runs neither a requestHandler nor a step that may reach an upstream.
-func (c classes) mayServe(p *router.Route, step resource.Step, unadmitted bool, program programOf) bool {
+func (c traitCache) mayServe(route *router.Route, step resource.Step, beforeAnyGuard bool, program programOf) bool {
 	g := asGuard(step)
 	if step.Module != "" {
-		prog := program(p, step.Module)
-		return intercepts(prog, g) && (!unadmitted || !hasHook(prog, hook.RequestHandler))
+		prog := program(route, step.Module)
+		return intercepts(prog, g) && (!beforeAnyGuard || !hasHook(prog, hook.RequestHandler))
 	}
 	traits := c.traitsOf(g)
-	denied := unadmitted && traits.Opaque
+	denied := beforeAnyGuard && traits.Opaque
 	return traits.Guard == policyinfo.UnknownGuard && !traits.NeverServes && !denied
 }
 
 // checkResponders reports guards that never run, and the routes whose guards need strictGuards.
 func (c *checker) checkResponders() {
 	e := c.exposure
-	c.warnOfRoutes(func(d *draft, p *router.Route) (f lint.Finding, found bool) {
-		o := e.orderOf(p, d.res.StrictGuards, e.programs.after)
-		key := p.Resource.Key()
+	c.warnOfRoutes(func(d *draft, route *router.Route) (f lint.Finding, found bool) {
+		order := e.orderOf(route, d.res.StrictGuards, e.programs.after)
+		key := route.Resource.Key()
 		switch {
-		case o.responder < 0 && (o.early < 0 || d.res.StrictGuards):
-		case p.NeedsGuard() && e.denialOf(p, e.programs.after).all: // checkDenials reports that
-		case o.responder >= 0:
+		case order.responder < 0 && (order.early < 0 || d.res.StrictGuards):
+		case route.NeedsGuard() && e.denialOf(route, e.programs.after).all: // checkDenials reports that
+		case order.responder >= 0:
 			problem := fmt.Sprintf(
 				"%s never runs, because the requestHandler of module %s responds first: put the guard before the module",
-				asGuard(p.Steps[o.guard]),
-				p.Steps[o.responder].Module,
+				asGuard(route.Steps[order.guard]),
+				route.Steps[order.responder].Module,
 			)
-			if o.withheld {
+			if order.withheld {
 				problem += "; until then, strictGuards turns its responses into 403"
 			}
-			if !o.withheld || !c.changed[key] {
+			if !order.withheld || !c.changed[key] {
 				return lint.UnreachableGuard.At(key, "use", "route %s: %s", key.Name, problem), true
 			}
 			c.rejectSteps(key, problem)
-		case o.required >= 0 || p.NeedsGuard():
+		case order.required >= 0 || route.NeedsGuard():
 			return lint.EarlyResponse.At(key, "use",
 				"route %s: %s can respond before %s has accepted the request: set strictGuards on namespace %s",
-				key.Name, asGuard(p.Steps[o.early]), asGuard(p.Steps[o.guard]), key.Namespace), true
+				key.Name, asGuard(route.Steps[order.early]), asGuard(route.Steps[order.guard]), key.Namespace), true
 		}
 		return f, false
 	})

@@ -13,15 +13,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// classes caches the traits of steps, which many routes can share.
-type classes map[router.Guard]policyinfo.Traits
+// traitCache caches the traits of steps, which many routes can share.
+type traitCache map[router.Guard]policyinfo.Traits
 
 func asGuard(step resource.Step) router.Guard {
 	return router.Guard{Policy: step.Policy, Module: step.Module, Options: step.OptionsText(), When: step.When}
 }
 
 // traitsOf returns the traits of a step without its field guard.
-func (c classes) traitsOf(g router.Guard) policyinfo.Traits {
+func (c traitCache) traitsOf(g router.Guard) policyinfo.Traits {
 	traits, ok := c[g]
 	if !ok {
 		traits = policyinfo.TraitsOf(g.Policy, json.RawMessage(g.Options))
@@ -31,26 +31,30 @@ func (c classes) traitsOf(g router.Guard) policyinfo.Traits {
 }
 
 // admits reports whether a guard of a route counts for denyByDefault.
-func (c classes) admits(p *router.Route, g router.Guard) bool {
+func (c traitCache) admits(p *router.Route, g router.Guard) bool {
 	return c.traitsOf(g).Declared(slices.ContainsFunc(p.Steps, func(s resource.Step) bool {
 		return s.Guard && s.Policy == g.Policy && s.Module == g.Module && s.When == g.When &&
 			s.OptionsText() == g.Options
 	})).Admits
 }
 
-// certain reports whether a guard of a route is built in or declared.
-func (c classes) certain(p *router.Route, g router.Guard) bool { return g.Known || c.admits(p, g) }
+// isCertainGuard reports whether a guard of a route is built in or declared.
+func (c traitCache) isCertainGuard(p *router.Route, g router.Guard) bool {
+	return g.Known || c.admits(p, g)
+}
 
-// admitting returns the guards of a route that count for denyByDefault.
-func (c classes) admitting(p *router.Route) []router.Guard {
+// admittingGuards returns the guards of a route that count for denyByDefault.
+func (c traitCache) admittingGuards(p *router.Route) []router.Guard {
 	return slices.DeleteFunc(slices.Clone(p.Guards), func(g router.Guard) bool { return !c.admits(p, g) })
 }
 
-// denies reports whether denyByDefault rejects requests of a route for which no guard runs.
-func denies(p *router.Route) bool { return p.NeedsGuard() && !p.Guarded }
+// deniesUnguarded reports whether denyByDefault rejects requests of a route for which no guard runs.
+func deniesUnguarded(p *router.Route) bool { return p.NeedsGuard() && !p.Guarded }
 
-// closed reports whether denyByDefault rejects all requests of a route, because it has no guard.
-func (c classes) closed(p *router.Route) bool { return denies(p) && len(c.admitting(p)) == 0 }
+// isClosed reports whether denyByDefault rejects all requests of a route, because it has no guard.
+func (c traitCache) isClosed(p *router.Route) bool {
+	return deniesUnguarded(p) && len(c.admittingGuards(p)) == 0
+}
 
 // programOf returns the program of a module on a route, or nil if it cannot be analyzed.
 type programOf func(p *router.Route, module string) *js.Program
