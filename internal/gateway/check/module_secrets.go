@@ -32,11 +32,12 @@ func (c *checker) isSecretStored(key resource.Key) bool {
 
 // newSecretWarnings reports the unchanged modules whose top-level code reads a secret that the changes create.
 func (c *checker) newSecretWarnings() {
-	created, changed := map[string][]string{}, map[resource.Key]bool{} // created has names by namespace
+	created := map[string][]string{} // the names of new secrets, by namespace
+	changedModules := map[resource.Key]bool{}
 	for _, ch := range c.changes {
 		key := ch.Target()
 		if key.Kind == "module" {
-			changed[key] = true
+			changedModules[key] = true
 		} else if key.Kind == "secret" && ch.Object != nil && !c.isSecretStored(key) {
 			created[key.Namespace] = append(created[key.Namespace], key.Name)
 		}
@@ -45,7 +46,7 @@ func (c *checker) newSecretWarnings() {
 		names := created[namespace]
 		isNew := func(name string) bool { return slices.Contains(names, name) }
 		for _, m := range c.modulesMentioning(namespace, names) {
-			if changed[m.Key()] {
+			if changedModules[m.Key()] {
 				continue
 			}
 			// whatever else is wrong with the module is no reason to reject the secret

@@ -15,14 +15,20 @@ import (
 func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Module, prog *js.Program) {
 	changed := c.changed[route.Key()]
 	hooks := lint.Hooks{
-		Entry: prog.Entry(), All: hook.Names(), Any: script.HasHooks(prog),
-		RequestHandler: prog.Has(hook.RequestHandler), RequestModifier: prog.Has(hook.RequestModifier),
-		InFront:      route.Proxies() && script.RunsInFront(prog),
-		RouteChanged: changed, EntryChanged: slices.Contains(c.changedModules, modules[0]),
+		Entry:           prog.Entry(),
+		All:             hook.Names(),
+		Any:             script.HasHooks(prog),
+		RequestHandler:  prog.Has(hook.RequestHandler),
+		RequestModifier: prog.Has(hook.RequestModifier),
+		InFront:         route.Proxies() && script.RunsInFront(prog),
+		RouteChanged:    changed,
+		EntryChanged:    slices.Contains(c.changedModules, modules[0]),
 	}
 	mayReject := hooks.RequestModifier || hooks.InFront
-	hooks.Cached = changed && mayReject && c.hasCache(route) // the last is slow
-	for i, m := range modules[1:len(route.Modules)] {        // the imports of modules follow
+	hooks.Cached = changed && mayReject && c.hasCache(route) // hasCache is slow, so it comes last
+
+	// modules begins with the route's list, and their imports follow. Those after the entry run only if they are used.
+	for i, m := range modules[1:len(route.Modules)] {
 		used := prog.Imports(m.Name) || slices.Contains(route.Entries(), m.Name)
 		affected := changed || slices.Contains(c.changedModules, m)
 		if used || !affected {

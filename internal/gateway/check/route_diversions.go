@@ -16,13 +16,15 @@ func (g Changes) Diversions(changes []change.Change) (all []Diversion, complete 
 		e.compareNamespace(d)
 	}
 	for _, o := range e.openings {
-		if from, to := o.from.Resource.Key(), o.to.Resource.Key(); from != to {
-			all = append(all, Diversion{from, to})
+		from := o.from.Resource.Key()
+		to := o.to.Resource.Key()
+		if from != to {
+			all = append(all, Diversion{From: from, To: to})
 		}
 	}
 	namespace := resource.MustKind("namespace")
 	for _, move := range e.hostMoves(changes, !g.Options().NoDefault) {
-		all = append(all, Diversion{namespace.KeyOf(move.from), namespace.KeyOf(move.to)})
+		all = append(all, Diversion{From: namespace.KeyOf(move.from), To: namespace.KeyOf(move.to)})
 	}
 	return all, !e.budget.Exhausted()
 }

@@ -28,9 +28,12 @@ type trustedHeaders struct {
 
 func (c *checker) trustedHeadersOf(d *draft) trustedHeaders {
 	th := trustedHeaders{
-		services: map[string]*resource.Service{}, changed: map[string]bool{},
-		stored: c.table, namespace: d.res.Name,
-		trusted: map[string]map[string]string{}, reserved: map[string]bool{},
+		services:  map[string]*resource.Service{},
+		stored:    c.table,
+		namespace: d.res.Name,
+		changed:   map[string]bool{},
+		trusted:   map[string]map[string]string{},
+		reserved:  map[string]bool{},
 	}
 	for _, ch := range c.changes {
 		if key := ch.Target(); key.Kind == "service" && key.Namespace == d.res.Name {
@@ -38,7 +41,8 @@ func (c *checker) trustedHeadersOf(d *draft) trustedHeaders {
 			if after == nil || slices.Equal(addressesOf(after), addressesOf(th.service(key.Name))) {
 				th.trust(th.service(key.Name))
 			}
-			th.services[key.Name], th.changed[key.Name] = after, true
+			th.services[key.Name] = after
+			th.changed[key.Name] = true
 		}
 	}
 	all := slices.Collect(maps.Values(th.services))
@@ -76,6 +80,7 @@ func (th trustedHeaders) trust(s *resource.Service) map[string]resource.Identity
 			th.trusted[address] = map[string]string{}
 		}
 		for header := range headers {
+			// Of several services, the last by name is kept, whatever the order of the calls.
 			th.trusted[address][header] = max(th.trusted[address][header], s.Name)
 		}
 	}

@@ -48,7 +48,8 @@ func newRun(changed resource.PolicyHolder, chain []resource.PolicyHolder) stepRu
 				name += " of " + holder.Key().Kind + " " + holder.Key().Name
 			}
 			out.steps = append(out.steps, step)
-			out.places = append(out.places, stepPlace{name, holder.Key(), fmt.Sprintf("%s[%d]", list, i)})
+			place := stepPlace{name: name, holder: holder.Key(), field: fmt.Sprintf("%s[%d]", list, i)}
+			out.places = append(out.places, place)
 		}
 	}
 	return out
@@ -171,7 +172,9 @@ func (c *checker) stepWarnings() {
 		for i, step := range run.steps {
 			steps[i] = c.describeStep(step, hasRoute, described)
 			place := run.places[i]
-			steps[i].Name, steps[i].Holder, steps[i].Field = place.name, place.holder, place.field
+			steps[i].Name = place.name
+			steps[i].Holder = place.holder
+			steps[i].Field = place.field
 		}
 		c.warn(lint.Steps(steps, hasRoute != nil).Of(run.holder.Key())...)
 	}

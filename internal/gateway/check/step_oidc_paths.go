@@ -39,15 +39,17 @@ func (c *checker) loginPathWarnings() {
 		if !hadLogin && !slices.ContainsFunc(d.affected(), func(name string) bool { return hasLogin(d.route(name)) }) {
 			continue
 		}
-		l := loginRouting{d, map[string]loginStep{}, map[string]*router.Router{}}
+		routing := loginRouting{draft: d, steps: map[string]loginStep{}, routers: map[string]*router.Router{}}
 		// One finding for each path is enough, however many routes have the step.
 		first := map[loginPath]*router.Route{}
 		takers := map[loginPath]*router.Route{}
-		for p := range d.eachRoute {
-			for _, step := range p.Steps {
-				for _, path := range l.pathsOf(step).needed {
-					if taker := l.misroutedTo(p, path); taker != nil && d.routeToName(first[path], p) == p {
-						first[path], takers[path] = p, taker
+		for route := range d.eachRoute {
+			for _, step := range route.Steps {
+				for _, path := range routing.pathsOf(step).needed {
+					taker := routing.misroutedTo(route, path)
+					if taker != nil && d.routeToName(first[path], route) == route {
+						first[path] = route
+						takers[path] = taker
 					}
 				}
 			}
@@ -81,8 +83,20 @@ func (l loginRouting) pathsOf(step resource.Step) loginStep {
 	}
 	_ = json.Unmarshal(step.Options, &options) // tryPolicies reports errors
 	paths := []loginPath{
-		{"callback", cmp.Or(options.Callback, "/oauth2/callback"), options.Issuer, options.ClientID, options.Cookie},
-		{"logout", cmp.Or(options.Logout, "/oauth2/logout"), options.Issuer, options.ClientID, options.Cookie},
+		{
+			option:   "callback",
+			path:     cmp.Or(options.Callback, "/oauth2/callback"),
+			issuer:   options.Issuer,
+			clientID: options.ClientID,
+			cookie:   options.Cookie,
+		},
+		{
+			option:   "logout",
+			path:     cmp.Or(options.Logout, "/oauth2/logout"),
+			issuer:   options.Issuer,
+			clientID: options.ClientID,
+			cookie:   options.Cookie,
+		},
 	}
 	s := loginStep{served: paths, needed: paths}
 	if options.Logout == "" && options.LoggedOut == "" {

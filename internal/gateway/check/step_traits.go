@@ -32,10 +32,11 @@ func (c traitCache) traitsOf(g router.Guard) policyinfo.Traits {
 
 // admits reports whether a guard of a route counts for denyByDefault.
 func (c traitCache) admits(p *router.Route, g router.Guard) bool {
-	return c.traitsOf(g).Declared(slices.ContainsFunc(p.Steps, func(s resource.Step) bool {
+	isDeclaration := func(s resource.Step) bool {
 		return s.Guard && s.Policy == g.Policy && s.Module == g.Module && s.When == g.When &&
 			s.OptionsText() == g.Options
-	})).Admits
+	}
+	return c.traitsOf(g).Declared(slices.ContainsFunc(p.Steps, isDeclaration)).Admits
 }
 
 // isCertainGuard reports whether a guard of a route is built in or declared.
@@ -81,16 +82,18 @@ func storedPrograms(compile func([]*resource.Module) (*js.Program, error)) progr
 
 func (c *checker) routePrograms() programs {
 	before := storedPrograms(c.compile)
-	return programs{before, func(p *router.Route, module string) *js.Program {
-		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: module}
-		if prog := cmp.Or(
-			c.programs[routeEntry{p.Resource.Key(), module}], c.sharedPrograms[key],
-		); prog != nil || c.changed[p.Resource.Key()] {
+	after := func(route *router.Route, module string) *js.Program {
+		routeKey := route.Resource.Key()
+		moduleKey := resource.Key{Kind: "module", Namespace: route.Resource.Namespace, Name: module}
+		prog := cmp.Or(c.programs[routeEntry{route: routeKey, module: module}], c.sharedPrograms[moduleKey])
+		if prog != nil || c.changed[routeKey] {
 			return prog
 		}
-		if stored := c.exposure.draft(p.Resource.Namespace).stored(p.Resource.Name); stored != nil {
-			return before(stored, module) // neither route nor module change
+
+		if stored := c.exposure.draft(route.Resource.Namespace).stored(route.Resource.Name); stored != nil {
+			return before(stored, module) // neither the route nor the module changes
 		}
 		return nil
-	}}
+	}
+	return programs{before: before, after: after}
 }
