@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// secretsOf returns a test of whether the namespace of m has a secret after the changes. It decrypts nothing.
+// secretsOf returns a function that reports whether the namespace of m has a secret after the changes. It decrypts
+// nothing.
 func (c *checker) secretsOf(m *resource.Module) func(name string) bool {
 	return func(name string) bool {
 		key := resource.Key{Kind: "secret", Namespace: m.Namespace, Name: name}
@@ -42,6 +43,7 @@ func (c *checker) newSecretWarnings() {
 			created[key.Namespace] = append(created[key.Namespace], key.Name)
 		}
 	}
+
 	for _, namespace := range slices.Sorted(maps.Keys(created)) {
 		names := created[namespace]
 		isNew := func(name string) bool { return slices.Contains(names, name) }
@@ -49,7 +51,8 @@ func (c *checker) newSecretWarnings() {
 			if changedModules[m.Key()] {
 				continue
 			}
-			// whatever else is wrong with the module is no reason to reject the secret
+
+			// Errors are ignored, because whatever else is wrong with the module is no reason to reject the secret.
 			found, _ := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), isNew)
 			found = slices.DeleteFunc(found, func(f lint.Finding) bool { return f.Rule != lint.TopLevelSecret })
 			c.warn(found.Under("payload", "").Of(m.Key())...)
@@ -57,8 +60,8 @@ func (c *checker) newSecretWarnings() {
 	}
 }
 
-// modulesMentioning returns the stored modules that mention process and one of the names. Compiling all modules would
-// make creating a secret slow. A module that computes the name is reported when it runs.
+// modulesMentioning returns the stored modules whose source contains "process" and one of the names. Compiling all
+// modules would make creating a secret slow. A module that computes the name is reported when it runs.
 func (c *checker) modulesMentioning(namespace string, names []string) (modules []*resource.Module) {
 	_ = c.db.View(func(r *state.Reader) error { // a damaged module is no reason to reject a secret
 		for rec, err := range r.List("module", namespace) {
@@ -69,6 +72,7 @@ func (c *checker) modulesMentioning(namespace string, names []string) (modules [
 			if err != nil {
 				return err
 			}
+
 			m := obj.(*resource.Module)
 			mentions := func(word string) bool { return bytes.Contains(m.Payload, []byte(word)) }
 			if mentions("process") && slices.ContainsFunc(names, mentions) {

@@ -24,6 +24,7 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 		RouteChanged:    changed,
 		EntryChanged:    slices.Contains(c.changedModules, modules[0]),
 	}
+
 	mayReject := hooks.RequestModifier || hooks.InFront
 	hooks.Cached = changed && mayReject && c.hasCache(route) // hasCache is slow, so it comes last
 
@@ -34,11 +35,14 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 		if used || !affected {
 			continue
 		}
+
+		// The module is compiled as the entry, to see whether it has hooks of its own.
 		withThisEntry := append([]*resource.Module{m}, slices.Delete(slices.Clone(modules), i+1, i+2)...)
 		if ownProg, err := c.compile(withThisEntry); err == nil && script.HasHooks(ownProg) {
 			hooks.Unused = append(hooks.Unused, m.Name)
 		}
 	}
+
 	c.warn(lint.RouteHooks(route, hooks)...)
 }
 
@@ -64,7 +68,7 @@ func (c *checker) ownWarnings() {
 
 // missingServices warns of policies that name a service that does not exist. For routes, that is an error.
 func (c *checker) missingServices() {
-	var existsAfter map[resource.Key]bool
+	var existsAfter map[resource.Key]bool // for the changed resources; built on first use
 	for _, holder := range c.changedHolders {
 		if holder.Key().Kind == "route" {
 			continue
@@ -76,11 +80,13 @@ func (c *checker) missingServices() {
 					existsAfter[ch.Target()] = ch.Object != nil
 				}
 			}
+
 			exists, changed := existsAfter[ref.Target]
 			if !changed {
 				_, err := c.table.Service(ref.Target.Namespace, ref.Target.Name)
 				exists = err == nil
 			}
+
 			if !exists {
 				var f lint.Findings
 				f.Add(lint.MissingService, ref.Field, "%s: service %s does not exist", ref.Field, ref.Target.Name)

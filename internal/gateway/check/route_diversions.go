@@ -8,13 +8,16 @@ import (
 // Diversion says that a change moves requests from one route to another, or from one namespace to another.
 type Diversion struct{ From, To resource.Key }
 
-// Diversions returns those that valid changes would cause. complete is false if the patterns are too complex to tell.
+// Diversions returns the diversions that valid changes would cause. complete is false if the patterns are too complex
+// to tell.
 func (g Changes) Diversions(changes []change.Change) (all []Diversion, complete bool) {
 	e := uncompiledExposure(changes, g.Table())
 	e.anyMove = true
+
 	for _, d := range e.drafts() {
 		e.compareNamespace(d)
 	}
+
 	for _, o := range e.openings {
 		from := o.from.Resource.Key()
 		to := o.to.Resource.Key()
@@ -22,6 +25,7 @@ func (g Changes) Diversions(changes []change.Change) (all []Diversion, complete 
 			all = append(all, Diversion{From: from, To: to})
 		}
 	}
+
 	namespace := resource.MustKind("namespace")
 	for _, move := range e.hostMoves(changes, !g.Options().NoDefault) {
 		all = append(all, Diversion{From: namespace.KeyOf(move.from), To: namespace.KeyOf(move.to)})

@@ -12,7 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// instanceWarnings reports services that go from some addresses to none. A new service may precede its instances.
+// instanceWarnings reports services that had addresses and are left without any. A new service gets no warning, because
+// it may be created before its instances.
 func (c *checker) instanceWarnings() {
 	for _, ch := range c.changes {
 		s, ok := ch.Object.(*resource.Service)
@@ -33,6 +34,7 @@ func (c *checker) hasAddresses(s *resource.Service) bool {
 	if s.Instances == "" {
 		return true
 	}
+
 	_, found, err := c.db.Get(resource.Key{Kind: state.Instances, Namespace: s.Namespace, Name: s.Instances})
 	c.reject(s.Key(), err)
 	return found // an empty list is not stored
@@ -40,7 +42,7 @@ func (c *checker) hasAddresses(s *resource.Service) bool {
 
 // affinityWarnings reports splits over services with cookie affinity, if the route or the service changes.
 func (c *checker) affinityWarnings() {
-	sticky := map[resource.Key]bool{} // for the changed services
+	sticky := map[resource.Key]bool{} // whether each changed service has cookie affinity
 	var routes []*resource.Route
 	for _, ch := range c.changes {
 		switch obj := ch.Object.(type) {
@@ -53,6 +55,7 @@ func (c *checker) affinityWarnings() {
 			}
 		}
 	}
+
 	for _, route := range routes {
 		stickyByService := map[string]bool{}
 		for _, share := range route.Shares() {
@@ -65,6 +68,7 @@ func (c *checker) affinityWarnings() {
 			}
 			stickyByService[share.Service] = isSticky
 		}
+
 		if len(stickyByService) > 1 && slices.Contains(slices.Collect(maps.Values(stickyByService)), true) {
 			f := lint.SplitAffinity.At(route.Key(), "split",
 				"%s: split ignores the cookie affinity of its services, so sessions move between them; use a canary",
@@ -82,6 +86,7 @@ func (c *checker) unchangedSplits(s *resource.Service) (routes []*resource.Route
 	if n == nil {
 		return nil
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
 		route := n.Routes[name].Resource
 		if route.Split == nil || !route.HasService(func(name string) bool { return name == s.Name }) {

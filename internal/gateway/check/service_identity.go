@@ -17,6 +17,7 @@ func (c *checker) identityWarnings() {
 	if len(c.errs) > 0 {
 		return
 	}
+
 	for _, d := range c.exposure.drafts() {
 		trusted := c.trustedHeadersOf(d)
 		c.warnOfSharedUpstreams(d, trusted)
@@ -42,12 +43,14 @@ func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
 			setsHeaders = setsHeaders || len(route.Protections) > len(route.Guards)
 		}
 	}
+
 	if d.base == nil || len(routes) == 0 {
 		return routes
 	}
 	if !setsHeaders && !d.base.Router.SetsIdentityHeaders() {
 		return routes
 	}
+
 	for _, stored := range d.base.Routes {
 		for _, route := range stored.Ways() {
 			if others := routes[route.Resource.Service]; others != nil && !d.affects(stored.Route) {
@@ -58,12 +61,14 @@ func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
 	return routes
 }
 
+// affects reports whether a route, or the steps that it inherits, change.
 func (d *draft) affects(p *router.Route) bool {
 	_, changed := d.routes[p.Resource.Name]
 	return changed || d.inheritsChange(p.Resource)
 }
 
-// routeToName returns the route that a warning should name: an affected one, and then the first by name. a may be nil.
+// routeToName returns the one of two routes that a warning should name: an affected one, and otherwise the first by
+// name. a may be nil.
 func (d *draft) routeToName(a, b *router.Route) *router.Route {
 	switch {
 	case a == nil, d.affects(b) && !d.affects(a):
@@ -79,20 +84,25 @@ func (d *draft) routeToName(a, b *router.Route) *router.Route {
 func (c *checker) warnOfForgeableHeaders(
 	d *draft, service *resource.Service, routes []*router.Route, reserved map[string]bool,
 ) {
-	setters := map[string]*router.Route{} // nil for a header that only the service has set
+	// setters holds a route that sets each header, or nil for a header that only the service has set.
+	setters := map[string]*router.Route{}
 	if d.base != nil && d.base.Services[service.Name] != nil {
 		for header := range d.base.Services[service.Name].IdentityHeaders {
 			setters[header] = nil
 		}
 	}
+
 	for _, route := range routes {
 		for _, g := range route.Protections[len(route.Guards):] {
 			setters[g.Header()] = d.routeToName(setters[g.Header()], route)
 		}
 	}
+
+	// The service replaces these, so clients cannot forge them.
 	for header := range resource.IdentityHeadersOf(service) {
 		delete(setters, header)
 	}
+
 	count := 0
 	for _, header := range slices.Sorted(maps.Keys(setters)) {
 		var forgeableOn *router.Route
@@ -101,9 +111,11 @@ func (c *checker) warnOfForgeableHeaders(
 				forgeableOn = d.routeToName(forgeableOn, route)
 			}
 		}
+
 		if forgeableOn == nil || reserved[header] {
 			continue
 		}
+
 		if setter := setters[header]; setter == nil {
 			c.warn(lint.ForgeableIdentity.At(
 				service.Key(),
@@ -119,8 +131,9 @@ func (c *checker) warnOfForgeableHeaders(
 					"add it to identityHeaders of the service, or remove it on that route",
 				service.Name, setter.Resource.Name, header, forgeableOn.Resource.Name))
 		}
+
 		count++
-		if count == maxOpenings { // which keeps the work linear
+		if count == maxOpenings { // the limit keeps the work linear
 			return
 		}
 	}
@@ -131,6 +144,7 @@ func (c traitCache) forwardsHeader(p *router.Route, header string) bool {
 	if c.isClosed(p) || slices.ContainsFunc(p.Protections, func(g router.Guard) bool { return g.Header() == header }) {
 		return false
 	}
+
 	matches := func(pattern string) bool {
 		matched, _ := path.Match(strings.ToLower(pattern), strings.ToLower(header)) // a bad pattern matches nothing
 		return matched

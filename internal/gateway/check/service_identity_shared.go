@@ -22,7 +22,7 @@ type trustedHeaders struct {
 	stored    *gateway.Table
 	namespace string
 	changed   map[string]bool              // the services that are put or deleted
-	trusted   map[string]map[string]string // by address and header: a service that lists it, or did before the change
+	trusted   map[string]map[string]string // by address and header: a service that lists it, now or before
 	reserved  map[string]bool              // the headers that strictGuards removes
 }
 
@@ -35,9 +35,11 @@ func (c *checker) trustedHeadersOf(d *draft) trustedHeaders {
 		trusted:   map[string]map[string]string{},
 		reserved:  map[string]bool{},
 	}
+
 	for _, ch := range c.changes {
 		if key := ch.Target(); key.Kind == "service" && key.Namespace == d.res.Name {
 			after, _ := ch.Object.(*resource.Service)
+			// The upstream may still trust the headers of the old version, unless the service moves elsewhere.
 			if after == nil || slices.Equal(addressesOf(after), addressesOf(th.service(key.Name))) {
 				th.trust(th.service(key.Name))
 			}
@@ -45,6 +47,7 @@ func (c *checker) trustedHeadersOf(d *draft) trustedHeaders {
 			th.changed[key.Name] = true
 		}
 	}
+
 	all := slices.Collect(maps.Values(th.services))
 	if d.base != nil {
 		for name, s := range d.base.Services {
@@ -53,6 +56,7 @@ func (c *checker) trustedHeadersOf(d *draft) trustedHeaders {
 			}
 		}
 	}
+
 	for _, s := range all {
 		for header := range th.trust(s) {
 			th.reserved[header] = d.res.StrictGuards
@@ -75,6 +79,7 @@ func (th trustedHeaders) trust(s *resource.Service) map[string]resource.Identity
 	if headers == nil {
 		return nil
 	}
+
 	for _, address := range addressesOf(s) {
 		if th.trusted[address] == nil {
 			th.trusted[address] = map[string]string{}
@@ -92,6 +97,7 @@ func addressesOf(s *resource.Service) (addresses []string) {
 	if s == nil {
 		return nil
 	}
+
 	if s.Instances != "" {
 		return []string{"instances " + s.Namespace + "/" + s.Instances}
 	}
@@ -106,17 +112,19 @@ func addressesOf(s *resource.Service) (addresses []string) {
 	return addresses
 }
 
-// warnOfSharedUpstreams reports the routes that pass a client's value of another service's identity header, if that
-// service has the same upstream, or was the route's until now. It names one route of each service.
+// warnOfSharedUpstreams reports the routes that pass on a client's value of another service's identity header, if that
+// service has the same upstream, or was the route's service until now. It names one route of each service.
 func (c *checker) warnOfSharedUpstreams(d *draft, th trustedHeaders) {
 	if len(th.trusted) == 0 {
 		return
 	}
+
 	reported := map[string]bool{}
 	names := d.affected()
 	if len(th.changed) > 0 {
 		names = d.names(func(*resource.Route) bool { return true })
 	}
+
 	for _, route := range d.expandSplits(names) {
 		if reported[route.Resource.Service] || len(reported) == maxOpenings {
 			continue
@@ -125,6 +133,7 @@ func (c *checker) warnOfSharedUpstreams(d *draft, th trustedHeaders) {
 		if header == "" {
 			continue
 		}
+
 		service := th.service(route.Resource.Service)
 		fix := "add it to identityHeaders of service " + service.Name
 		if _, stillListed := th.reserved[header]; stillListed {
@@ -137,17 +146,19 @@ func (c *checker) warnOfSharedUpstreams(d *draft, th trustedHeaders) {
 	}
 }
 
-// forgeableHeader returns such a header of a route and the service that lists it, if the change concerns either of
-// them.
+// forgeableHeader returns another service's identity header that clients can send on a route, and the service that
+// lists it. It returns "" unless the change concerns the route or one of the services.
 func (th trustedHeaders) forgeableHeader(d *draft, route *router.Route) (header, owner string) {
 	service := th.service(route.Resource.Service)
 	owners := map[string]string{}
 	if service == nil {
 		return "", ""
 	}
+
 	for _, address := range addressesOf(service) {
 		maps.Copy(owners, th.trusted[address])
 	}
+
 	if stored := d.storedCounterpart(route); stored != nil && stored.Resource.Service != service.Name {
 		if previous := d.base.Services[stored.Resource.Service]; previous != nil {
 			for header := range previous.IdentityHeaders {
@@ -155,10 +166,11 @@ func (th trustedHeaders) forgeableHeader(d *draft, route *router.Route) (header,
 			}
 		}
 	}
+
 	for _, header := range slices.Sorted(maps.Keys(owners)) {
 		owner := owners[header]
 		concerned := d.affects(route) || th.changed[owner] || th.changed[service.Name]
-		if !concerned || owner == service.Name || th.reserved[header] { // warnOfForgeableHeaders covers a service's own
+		if !concerned || owner == service.Name || th.reserved[header] { // warnOfForgeableHeaders covers its own
 			continue
 		}
 		if resource.IdentityHeadersOf(service)[header].Claim == "" && d.classes.forwardsHeader(route, header) {
@@ -173,15 +185,18 @@ func (c *checker) warnOfRemovedHeaders(d *draft, th trustedHeaders) {
 	if !d.res.StrictGuards || len(th.reserved) == 0 {
 		return
 	}
+
 	changed := map[string]resource.IdentityHeader{}
 	reported := map[string]bool{}
 	for _, s := range d.services {
 		maps.Copy(changed, resource.IdentityHeadersOf(s))
 	}
+
 	names := d.affected()
 	if len(changed) > 0 {
 		names = d.names(func(*resource.Route) bool { return true })
 	}
+
 	for _, name := range names {
 		route := d.route(name)
 		if route == nil {

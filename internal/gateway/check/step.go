@@ -16,29 +16,31 @@ import (
 
 // stepRun is the list of steps that requests pass because of a changed resource.
 type stepRun struct {
-	holder resource.PolicyHolder
+	holder resource.PolicyHolder // the changed resource
 	steps  []resource.Step
-	places []stepPlace // of the steps
+	places []stepPlace // one for each step
 }
 
-// stepPlace tells a step from the others of its run.
+// stepPlace says where a step of a run is declared.
 type stepPlace struct {
 	name   string // for messages
 	holder resource.Key
 	field  string
 }
 
-// newRun joins the steps of some resources, of which one changes. Others can be nil.
+// newRun joins the steps of the resources in chain, which may contain nil. changed is the one that changes.
 func newRun(changed resource.PolicyHolder, chain []resource.PolicyHolder) stepRun {
 	out := stepRun{holder: changed}
 	for _, holder := range chain {
 		if holder == nil {
 			continue
 		}
+
 		list := "use"
 		if share, ok := holder.(*resource.Share); ok {
 			list = fmt.Sprintf("split[%d].use", share.Index)
 		}
+
 		for i, step := range holder.Steps() {
 			name := step.Policy
 			if step.Module != "" {
@@ -47,6 +49,7 @@ func newRun(changed resource.PolicyHolder, chain []resource.PolicyHolder) stepRu
 			if holder.Key() != changed.Key() {
 				name += " of " + holder.Key().Kind + " " + holder.Key().Name
 			}
+
 			out.steps = append(out.steps, step)
 			place := stepPlace{name: name, holder: holder.Key(), field: fmt.Sprintf("%s[%d]", list, i)}
 			out.places = append(out.places, place)
@@ -55,13 +58,14 @@ func newRun(changed resource.PolicyHolder, chain []resource.PolicyHolder) stepRu
 	return out
 }
 
-// hasRouteFunc returns a function that reports whether a path has a route in the same namespace after the changes. It
-// returns nil unless of is a route.
+// hasRouteFunc returns a function that reports whether a path has a route in the holder's namespace after the changes.
+// It returns nil unless holder is a route.
 func (c *checker) hasRouteFunc(holder resource.PolicyHolder, changes func() map[string]*changedRoutes) func(path string) bool {
 	route, ok := holder.(*resource.Route)
 	if !ok {
 		return nil
 	}
+
 	namespace := route.Namespace
 	return func(path string) bool {
 		probe := router.Probe{Host: draftRoute(route, nil, false).HostKeys()[0], When: [2]string{route.When}}
@@ -69,6 +73,7 @@ func (c *checker) hasRouteFunc(holder resource.PolicyHolder, changes func() map[
 		if found := changed.router.Find(probe, http.MethodGet, path); found != nil {
 			return true
 		}
+
 		if c.table.Namespaces[namespace] == nil {
 			return false
 		}
@@ -94,6 +99,7 @@ func (c *checker) changedRoutes() map[string]*changedRoutes {
 			namespaces[route.Namespace].byName[route.Name] = draftRoute(route, nil, false)
 		}
 	}
+
 	for _, changed := range namespaces {
 		changed.router = routerOf(changed.byName)
 	}
@@ -125,6 +131,7 @@ func (c *checker) tryPolicies() {
 	if c.options.Policies == nil {
 		return
 	}
+
 	c.validSteps = map[[sha256.Size]byte]bool{}
 	for _, holder := range c.changedHolders {
 		for stepField, step := range resource.ListedSteps(holder) {
@@ -154,6 +161,7 @@ func (c *checker) checkConditions() {
 			c.reject(route.Key(), err)
 			continue
 		}
+
 		condition := c.options.Policies.Describe(resource.Step{When: route.When}, nil).Condition
 		c.warn(lint.RouteCondition(condition).Under("when", "when ").Of(route.Key())...)
 	}
@@ -164,8 +172,10 @@ func (c *checker) stepWarnings() {
 	if c.options.Policies == nil {
 		return
 	}
+
 	described := map[[sha256.Size]byte]lint.Step{}
-	changes := sync.OnceValue(c.changedRoutes) // few policies ask, but one of a namespace asks for each route
+	// Few policies need the changed routes, but a policy of a namespace needs them once for each route.
+	changes := sync.OnceValue(c.changedRoutes)
 	for _, run := range c.runs {
 		hasRoute := c.hasRouteFunc(run.holder, changes)
 		steps := make([]*lint.Step, len(run.steps))
@@ -180,22 +190,25 @@ func (c *checker) stepWarnings() {
 	}
 }
 
-// describeStep returns a new description of a step. Many routes can inherit one step, so known keeps its description
-// for the next route, unless it has consulted leads, which differs between routes.
+// describeStep returns a new description of a step. Many routes can inherit one step, so cache keeps its description
+// for the next route, unless the policy has called hasRoute, whose results differ between routes.
 func (c *checker) describeStep(
 	step resource.Step, hasRoute func(path string) bool, cache map[[sha256.Size]byte]lint.Step,
 ) *lint.Step {
 	if hasRoute == nil {
 		return c.options.Policies.Describe(step, nil)
 	}
+
 	if described, ok := cache[step.Digest()]; ok {
 		return &described
 	}
+
 	dependsOnRoute := false
 	described := c.options.Policies.Describe(step, func(path string) bool {
 		dependsOnRoute = true
 		return hasRoute(path)
 	})
+
 	if !dependsOnRoute {
 		cache[step.Digest()] = *described
 	}

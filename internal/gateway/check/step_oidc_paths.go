@@ -12,13 +12,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// loginPath is a path that an oidc step serves itself. Steps with an equal one can serve it for each other.
+// loginPath is a path that an oidc step serves itself. Steps with an equal loginPath can serve it for each other.
 type loginPath struct{ option, path, issuer, clientID, cookie string }
 
 // loginStep has the paths of an oidc step.
 type loginStep struct {
 	served []loginPath
-	needed []loginPath // without a logout that the user has not asked for
+	needed []loginPath // omits the logout path unless the options mention logging out
 }
 
 // loginRouting finds out where the login paths of a draft lead. Many routes inherit one step, so it keeps its results.
@@ -34,11 +34,13 @@ func (c *checker) loginPathWarnings() {
 	if len(c.errs) > 0 {
 		return
 	}
+
 	for _, d := range c.exposure.drafts() {
 		hadLogin := d.base != nil && d.base.Router.HasGuard("oidc")
 		if !hadLogin && !slices.ContainsFunc(d.affected(), func(name string) bool { return hasLogin(d.route(name)) }) {
 			continue
 		}
+
 		routing := loginRouting{draft: d, steps: map[string]loginStep{}, routers: map[string]*router.Router{}}
 		// One finding for each path is enough, however many routes have the step.
 		first := map[loginPath]*router.Route{}
@@ -54,6 +56,7 @@ func (c *checker) loginPathWarnings() {
 				}
 			}
 		}
+
 		var found lint.Findings
 		for path, p := range first {
 			found = append(found, misroutedLogin(p, takers[path], path))
@@ -67,14 +70,16 @@ func hasLogin(p *router.Route) bool {
 	return p != nil && slices.ContainsFunc(p.Steps, func(step resource.Step) bool { return step.Policy == "oidc" })
 }
 
-// pathsOf returns the paths of a step. Other policies than oidc have none.
+// pathsOf returns the login paths of a step. Policies other than oidc have none.
 func (l loginRouting) pathsOf(step resource.Step) loginStep {
 	if step.Policy != "oidc" {
 		return loginStep{}
 	}
+
 	if s, known := l.steps[string(step.Options)]; known {
 		return s
 	}
+
 	var options struct {
 		Issuer, Cookie, Callback, Logout string
 
@@ -82,6 +87,7 @@ func (l loginRouting) pathsOf(step resource.Step) loginStep {
 		LoggedOut string `json:"logged_out"`
 	}
 	_ = json.Unmarshal(step.Options, &options) // tryPolicies reports errors
+
 	paths := []loginPath{
 		{
 			option:   "callback",
@@ -102,12 +108,13 @@ func (l loginRouting) pathsOf(step resource.Step) loginStep {
 	if options.Logout == "" && options.LoggedOut == "" {
 		s.needed = paths[:1]
 	}
+
 	l.steps[string(step.Options)] = s
 	return s
 }
 
-// misroutedTo returns the route that gets a login path of p and does not serve it, or nil. A mistake that the change
-// does not touch is left out.
+// misroutedTo returns the route that gets a login path of route but does not serve it, or nil. It ignores a mistake
+// that the change does not touch.
 func (l loginRouting) misroutedTo(route *router.Route, want loginPath) *router.Route {
 	for _, host := range route.HostKeys() {
 		probe := router.Probe{Host: host, When: [2]string{route.Resource.When}}
@@ -115,6 +122,7 @@ func (l loginRouting) misroutedTo(route *router.Route, want loginPath) *router.R
 		if found == nil || l.serves(found.Route, want) {
 			continue
 		}
+
 		if l.affects(route) || l.affects(found.Route) {
 			return found.Route
 		}
@@ -132,7 +140,7 @@ func (l loginRouting) serves(p *router.Route, want loginPath) bool {
 		if slices.Contains(paths, want) {
 			return true
 		}
-		if step.When == "" && slices.ContainsFunc(paths, func(own loginPath) bool { return own.path == want.path }) {
+		if step.When == "" && slices.ContainsFunc(paths, func(own loginPath) bool { return own.path == want.path }) { // another step takes the path first
 			return false
 		}
 	}
@@ -148,6 +156,7 @@ func (l loginRouting) routerFor(path string) *router.Router {
 			}
 			return strings.HasPrefix(path, strings.TrimSuffix(pattern, "/"))
 		}
+
 		routes := map[string]*router.Route{}
 		for p := range l.eachRoute {
 			if slices.ContainsFunc(p.Resource.Paths, mayMatch) {

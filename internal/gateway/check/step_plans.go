@@ -18,6 +18,7 @@ func (c *checker) planWarnings() {
 		if !ok || consumer.Plan == "" {
 			continue
 		}
+
 		plans, known := plansByNamespace[consumer.Namespace]
 		if !known {
 			plans = c.plansOf(consumer.Namespace)
@@ -37,6 +38,7 @@ func (c *checker) plansOf(namespace string) []string {
 			}
 		}
 	}
+
 	seen := map[string]bool{} // many routes have the same steps
 	addStored := func(holder resource.PolicyHolder, use []byte) {
 		if bytes.Contains(use, []byte(`"plans"`)) && !seen[string(use)] && !c.changed[holder.Key()] {
@@ -44,6 +46,7 @@ func (c *checker) plansOf(namespace string) []string {
 			add(holder)
 		}
 	}
+
 	if n := c.table.Namespaces[namespace]; n != nil && n.Resource != nil {
 		addStored(n.Resource, n.Resource.Use)
 		for _, s := range n.Services {
@@ -54,6 +57,7 @@ func (c *checker) plansOf(namespace string) []string {
 			addStored(r.Resource, r.Resource.Split)
 		}
 	}
+
 	for _, holder := range c.changedHolders {
 		if namespaceOf(holder.Key()) == namespace {
 			add(holder)

@@ -23,7 +23,7 @@ func responderIndex(p *router.Route, steps []resource.Step, program programOf) i
 // such step.
 type stepOrder struct {
 	guard     int // the last guard
-	required  int // the last guard that every request meets, for which strictGuards waits
+	required  int // the last guard that every request must pass; strictGuards waits for it
 	responder int // a step before guard that no request gets past
 	early     int // the first step before guard whose successful response reaches the client, and is not public
 	public    int // the first step before guard that is marked public
@@ -31,6 +31,7 @@ type stepOrder struct {
 	withheld bool // strictGuards rejects the successful responses of responder
 }
 
+// orderOf finds the steps of a route that can respond before its guards.
 func (c traitCache) orderOf(route *router.Route, strictGuards bool, program programOf) stepOrder {
 	order := stepOrder{guard: -1, required: -1, early: -1}
 	firstGuard := -1
@@ -43,9 +44,11 @@ func (c traitCache) orderOf(route *router.Route, strictGuards bool, program prog
 			}
 		}
 	}
+
 	before := route.Steps[:max(order.guard, 0)]
 	order.responder = responderIndex(route, before, program)
 	order.public = slices.IndexFunc(before, func(step resource.Step) bool { return step.Public })
+
 	for i, step := range slices.Backward(before) {
 		beforeAnyGuard := route.NeedsGuard() && i < firstGuard
 		switch {
@@ -59,7 +62,7 @@ func (c traitCache) orderOf(route *router.Route, strictGuards bool, program prog
 	return order
 }
 
-// mayServe reports whether a step can respond with content. unadmitted is true if denyByDefault has yet to see a
+// mayServe reports whether a step can respond with content. beforeAnyGuard is true if denyByDefault has yet to see a
 // guard, and so runs neither a requestHandler nor a step that may reach an upstream.
 func (c traitCache) mayServe(route *router.Route, step resource.Step, beforeAnyGuard bool, program programOf) bool {
 	g := asGuard(step)
@@ -67,6 +70,7 @@ func (c traitCache) mayServe(route *router.Route, step resource.Step, beforeAnyG
 		prog := program(route, step.Module)
 		return intercepts(prog, g) && (!beforeAnyGuard || !hasHook(prog, hook.RequestHandler))
 	}
+
 	traits := c.traitsOf(g)
 	denied := beforeAnyGuard && traits.Opaque
 	return traits.Guard == policyinfo.UnknownGuard && !traits.NeverServes && !denied
@@ -116,6 +120,7 @@ func (c *checker) warnOfRoutes(examine func(*draft, *router.Route) (_ lint.Findi
 	if len(c.errs) > 0 {
 		return
 	}
+
 	counts := map[lint.Rule]int{}
 	for _, d := range c.exposure.drafts() {
 		for _, p := range d.expandSplits(d.affected()) {

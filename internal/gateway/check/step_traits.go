@@ -20,7 +20,7 @@ func asGuard(step resource.Step) router.Guard {
 	return router.Guard{Policy: step.Policy, Module: step.Module, Options: step.OptionsText(), When: step.When}
 }
 
-// traitsOf returns the traits of a step without its field guard.
+// traitsOf returns the traits of a step, without regard to its field guard.
 func (c traitCache) traitsOf(g router.Guard) policyinfo.Traits {
 	traits, ok := c[g]
 	if !ok {
@@ -73,6 +73,7 @@ func storedPrograms(compile func([]*resource.Module) (*js.Program, error)) progr
 				bundle = s.Bundle
 			}
 		}
+
 		if _, ok := compiled[bundle]; !ok && bundle != nil {
 			compiled[bundle], _ = compile(bundle.Modules)
 		}
@@ -80,6 +81,7 @@ func storedPrograms(compile func([]*resource.Module) (*js.Program, error)) progr
 	}
 }
 
+// routePrograms returns the programs of routes before and after the changes.
 func (c *checker) routePrograms() programs {
 	before := storedPrograms(c.compile)
 	after := func(route *router.Route, module string) *js.Program {
