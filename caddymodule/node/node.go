@@ -124,7 +124,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Store = raftstorage.New(raftstorage.Config{
 		Dir: key.Dir, Memory: key.Memory,
 		Logger:  func() *zap.Logger { return n.logger().Named("raft") },
-		Applied: func(took time.Duration) { n.metrics.store.apply.Observe(took.Seconds()) },
+		Applied: func(took time.Duration) { n.metrics.store.applyDuration.Observe(took.Seconds()) },
 		Exiting: caddy.Exiting,
 		Told: map[string]func(string, []byte) error{
 			limitsSubject:    n.Limiter.Hear,

@@ -17,16 +17,16 @@ import (
 // because the local CA is loaded during provisioning. If another process has the store open, operations are forwarded
 // to that process.
 type Storage struct {
-	node *Node
-	own  *certstore.Storage
+	node  *Node
+	local *certstore.Storage
 
 	mu     sync.Mutex
-	other  *certstore.Client // the process that has the store open, or nil
+	remote *certstore.Client // the process that has the store open, or nil
 	server *certstore.Server // serves other processes; may be nil
 }
 
 func newStorage(n *Node) *Storage {
-	return &Storage{node: n, own: certstore.New(n.measured(), n.Keys)}
+	return &Storage{node: n, local: certstore.New(n.measured(), n.Keys)}
 }
 
 // backend is the certificate storage that [Storage] delegates to: either this process's store, or a client for
@@ -40,52 +40,52 @@ type backend interface {
 // String names the storage in logs.
 func (s *Storage) String() string { return "dgate:" + s.node.key.String() }
 
-// use returns the certificate storage to delegate an operation to. If another process has the store open, that is a
-// client for the process. Otherwise it is the local store, which use opens if necessary.
-func (s *Storage) use(ctx context.Context) (backend, error) {
+// selectBackend returns the certificate storage to delegate an operation to. If another process has the store open,
+// that is a client for the process. Otherwise it is the local store, which use opens if necessary.
+func (s *Storage) selectBackend(ctx context.Context) (backend, error) {
 	if s.node.Open() {
-		return s.own, nil
+		return s.local, nil
 	}
-	if other := s.running(ctx); other != nil {
-		return other, nil
+	if remote := s.remoteBackend(ctx); remote != nil {
+		return remote, nil
 	}
-	if err := mustExist(s.node.key); err != nil {
+	if err := checkStoreExists(s.node.key); err != nil {
 		return nil, err
 	}
 	_, err := s.node.Opened(ctx)
 	if err == nil {
-		return s.own, nil
+		return s.local, nil
 	}
-	if other := s.running(ctx); other != nil { // another process opened it first
-		return other, nil
+	if remote := s.remoteBackend(ctx); remote != nil { // another process opened it first
+		return remote, nil
 	}
 	return nil, err
 }
 
-// running returns a client for the process that has the store open, or nil.
-func (s *Storage) running(ctx context.Context) backend {
+// remoteBackend returns a client for the process that has the store open, or nil.
+func (s *Storage) remoteBackend(ctx context.Context) backend {
 	if s.node.key.Memory {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.other != nil {
-		if s.other.Alive(ctx) {
-			return s.other
+	if s.remote != nil {
+		if s.remote.Alive(ctx) {
+			return s.remote
 		}
-		s.other = nil
+		s.remote = nil
 	}
-	other, err := certstore.Dial(ctx, s.node.key.Dir)
+	remote, err := certstore.Dial(ctx, s.node.key.Dir)
 	if err != nil {
 		return nil
 	}
-	s.other = other
-	return other
+	s.remote = remote
+	return remote
 }
 
-// mustExist returns an error if this process is `caddy storage` and there is no store at key. That command must not
-// create a store.
-func mustExist(key Key) error {
+// checkStoreExists returns an error if this process is `caddy storage` and there is no store at key. That command must
+// not create a store.
+func checkStoreExists(key Key) error {
 	if !isCommand("storage") || key.Memory {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (s *Storage) serve() {
 	if s.node.key.Memory {
 		return
 	}
-	server, err := certstore.Serve(s.node.key.Dir, s.own)
+	server, err := certstore.Serve(s.node.key.Dir, s.local)
 	if err != nil {
 		s.node.logger().Warn("caddy storage export and import will not work while Caddy runs", zap.Error(err))
 		return
@@ -128,7 +128,7 @@ func (s *Storage) close() error {
 
 // Store implements [certmagic.Storage].
 func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
-	b, err := s.use(ctx)
+	b, err := s.selectBackend(ctx)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 
 // Load implements [certmagic.Storage].
 func (s *Storage) Load(ctx context.Context, key string) ([]byte, error) {
-	b, err := s.use(ctx)
+	b, err := s.selectBackend(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (s *Storage) Load(ctx context.Context, key string) ([]byte, error) {
 
 // Delete implements [certmagic.Storage].
 func (s *Storage) Delete(ctx context.Context, key string) error {
-	b, err := s.use(ctx)
+	b, err := s.selectBackend(ctx)
 	if err != nil {
 		return err
 	}
@@ -155,13 +155,13 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 
 // Exists implements [certmagic.Storage].
 func (s *Storage) Exists(ctx context.Context, key string) bool {
-	b, err := s.use(ctx)
+	b, err := s.selectBackend(ctx)
 	return err == nil && b.Exists(ctx, key)
 }
 
 // List implements [certmagic.Storage].
 func (s *Storage) List(ctx context.Context, path string, recursive bool) ([]string, error) {
-	b, err := s.use(ctx)
+	b, err := s.selectBackend(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +170,7 @@ func (s *Storage) List(ctx context.Context, path string, recursive bool) ([]stri
 
 // Stat implements [certmagic.Storage].
 func (s *Storage) Stat(ctx context.Context, key string) (certmagic.KeyInfo, error) {
-	b, err := s.use(ctx)
+	b, err := s.selectBackend(ctx)
 	if err != nil {
 		return certmagic.KeyInfo{}, err
 	}
@@ -179,7 +179,7 @@ func (s *Storage) Stat(ctx context.Context, key string) (certmagic.KeyInfo, erro
 
 // Lock implements [certmagic.Storage].
 func (s *Storage) Lock(ctx context.Context, name string) error {
-	b, err := s.use(ctx)
+	b, err := s.selectBackend(ctx)
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func (s *Storage) Lock(ctx context.Context, name string) error {
 
 // TryLock implements [certmagic.TryLocker].
 func (s *Storage) TryLock(ctx context.Context, name string) (bool, error) {
-	b, err := s.use(ctx)
+	b, err := s.selectBackend(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -198,17 +198,17 @@ func (s *Storage) TryLock(ctx context.Context, name string) (bool, error) {
 // Unlock implements [certmagic.Storage]. It never opens the store, since an unopened store holds no locks.
 func (s *Storage) Unlock(ctx context.Context, name string) error {
 	s.mu.Lock()
-	other := s.other
+	remote := s.remote
 	s.mu.Unlock()
-	if other != nil {
-		return errors.Join(other.Unlock(ctx, name), s.own.Unlock(ctx, name))
+	if remote != nil {
+		return errors.Join(remote.Unlock(ctx, name), s.local.Unlock(ctx, name))
 	}
-	return s.own.Unlock(ctx, name)
+	return s.local.Unlock(ctx, name)
 }
 
 // RenewLockLease implements [certmagic.LockLeaseRenewer].
 func (s *Storage) RenewLockLease(ctx context.Context, name string, lease time.Duration) error {
-	b, err := s.use(ctx)
+	b, err := s.selectBackend(ctx)
 	if err != nil {
 		return err
 	}

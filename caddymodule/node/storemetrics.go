@@ -13,11 +13,11 @@ import (
 )
 
 type storeMetrics struct {
-	proposals *prometheus.CounterVec
-	proposal  prometheus.Histogram
-	apply     prometheus.Histogram
+	proposals        *prometheus.CounterVec
+	proposalDuration prometheus.Histogram
+	applyDuration    prometheus.Histogram
 
-	applied, last, size, works, snapshot, snapshotTime *prometheus.Desc
+	applied, lastIndex, size, writable, snapshot, snapshotTime *prometheus.Desc
 
 	forwarded prometheus.Counter
 	cluster   clusterMetrics
@@ -29,7 +29,7 @@ func newStoreMetrics(d *descList) storeMetrics {
 	for i, bound := range telemetry.Bounds {
 		bounds[i] = bound.Seconds()
 	}
-	durations := func(name, help string) prometheus.Histogram {
+	newHistogram := func(name, help string) prometheus.Histogram {
 		return prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "dgate", Subsystem: "store", Name: name, Help: help, Buckets: bounds,
 		})
@@ -39,10 +39,10 @@ func newStoreMetrics(d *descList) storeMetrics {
 			Namespace: "dgate", Subsystem: "store", Name: "proposals_total",
 			Help: "Changes proposed by this node, by result: ok or the error code.",
 		}, []string{"result"}),
-		proposal: durations(
+		proposalDuration: newHistogram(
 			"proposal_duration_seconds", "Time until a proposed change was applied on this node or rejected.",
 		),
-		apply: durations("apply_duration_seconds", "Time taken to apply a batch of changes."),
+		applyDuration: newHistogram("apply_duration_seconds", "Time taken to apply a batch of changes."),
 
 		forwarded: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "dgate", Subsystem: "store", Name: "forwarded_proposals_total",
@@ -50,10 +50,10 @@ func newStoreMetrics(d *descList) storeMetrics {
 		}),
 		cluster: newClusterMetrics(d),
 
-		applied: d.add("store_applied_index", "Index of the last change that this node has applied."),
-		last:    d.add("store_last_index", "Index of the last entry in this node's log."),
-		size:    d.add("store_size_bytes", "Size of the database with the applied state."),
-		works: d.add(
+		applied:   d.add("store_applied_index", "Index of the last change that this node has applied."),
+		lastIndex: d.add("store_last_index", "Index of the last entry in this node's log."),
+		size:      d.add("store_size_bytes", "Size of the database with the applied state."),
+		writable: d.add(
 			"store_writable",
 			"1 if the store is writable, 0 if storage is failing or this node has stopped applying changes.",
 		),
@@ -64,20 +64,20 @@ func newStoreMetrics(d *descList) storeMetrics {
 
 func (m *storeMetrics) describe(out chan<- *prometheus.Desc) {
 	m.proposals.Describe(out)
-	m.proposal.Describe(out)
+	m.proposalDuration.Describe(out)
 	m.forwarded.Describe(out)
-	m.apply.Describe(out)
+	m.applyDuration.Describe(out)
 }
 
 // collect sends the store's metrics to out. The store must have been opened, but may be closing.
 func (m *storeMetrics) collect(out chan<- prometheus.Metric, store *raftstorage.Node) {
 	status := store.Status()
 	out <- gauge(m.applied, float64(status.Applied))
-	out <- gauge(m.last, float64(status.LastIndex))
+	out <- gauge(m.lastIndex, float64(status.LastIndex))
 	if db := store.DB(); db != nil {
 		out <- gauge(m.size, float64(db.Size()))
 	}
-	out <- gauge(m.works, boolToFloat(status.StorageFailed == "" && status.Halted == ""))
+	out <- gauge(m.writable, boolToFloat(status.StorageFailed == "" && status.Halted == ""))
 	out <- gauge(m.snapshot, float64(status.SnapshotIndex))
 	if !status.SnapshotTime.IsZero() {
 		out <- gauge(m.snapshotTime, float64(status.SnapshotTime.UnixMilli())/1000)
@@ -85,8 +85,8 @@ func (m *storeMetrics) collect(out chan<- prometheus.Metric, store *raftstorage.
 	m.cluster.collect(out, status, store.Roles())
 	m.forwarded.Collect(out)
 	m.proposals.Collect(out)
-	m.proposal.Collect(out)
-	m.apply.Collect(out)
+	m.proposalDuration.Collect(out)
+	m.applyDuration.Collect(out)
 }
 
 // measuredStore wraps the store to record the number, duration and results of writes (Raft proposals).
@@ -102,7 +102,7 @@ func (s measuredStore) Propose(ctx context.Context, ops ...state.Op) (state.Outc
 	}
 	began := time.Now()
 	outcome, err := s.Node.Propose(ctx, ops...)
-	s.metrics.proposal.Observe(time.Since(began).Seconds())
+	s.metrics.proposalDuration.Observe(time.Since(began).Seconds())
 	result := "ok"
 	if err != nil {
 		result = string(resource.CodeOf(err))

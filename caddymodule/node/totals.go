@@ -70,9 +70,9 @@ func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts
 }
 
 // serveTotals responds to a [totalsRequest]. The totals go in messages of their own, because one may not hold them all.
-func (n *Node) serveTotals(ctx context.Context, question []byte) (any, error) {
+func (n *Node) serveTotals(ctx context.Context, message []byte) (any, error) {
 	var req totalsRequest
-	if err := json.Unmarshal(question, &req); err != nil {
+	if err := json.Unmarshal(message, &req); err != nil {
 		return nil, err
 	}
 	if !n.Open() {
@@ -96,16 +96,16 @@ func (n *Node) handOverTotals() {
 // afterLastBill returns a context that ends after ctx, once the totals are final. Caddy leaves requests running when
 // its grace period ends, and they would be free if the process exited before they have ended.
 func (n *Node) afterLastBill(ctx context.Context) context.Context {
-	settled, done := context.WithCancel(context.WithoutCancel(ctx))
+	settledCtx, markSettled := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {
-		defer done()
+		defer markSettled()
 		if caddy.Exiting() {
-			patience, cancel := context.WithTimeout(settled, settleTimeout)
+			waitCtx, cancel := context.WithTimeout(settledCtx, settleTimeout)
 			defer cancel()
-			n.Limiter.Settle(patience)
+			n.Limiter.Settle(waitCtx)
 		}
 	})
-	return settled
+	return settledCtx
 }
 
 // followOlderCounts runs carryOver until ctx is done, so that renaming a limit during an upgrade loses little.

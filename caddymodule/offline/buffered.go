@@ -6,28 +6,28 @@ import (
 	"time"
 )
 
-// buffered wraps one end of a [net.Pipe] with a write buffer. A write to a plain pipe blocks until the other end
+// bufferedConn wraps one end of a [net.Pipe] with a write buffer. A write to a plain pipe blocks until the other end
 // reads it. With the buffer it returns at once, as on a socket, so the client's write does not depend on when the
 // server reads the request and responds.
-type buffered struct {
+type bufferedConn struct {
 	net.Conn
 
 	mu      sync.Mutex
-	more    *sync.Cond
-	waiting []byte
+	changed *sync.Cond
+	pending []byte
 	closed  bool
 	err     error // the first error from writing to the pipe
 }
 
-func newBuffered(c net.Conn) *buffered {
-	b := &buffered{Conn: c}
-	b.more = sync.NewCond(&b.mu)
+func newBufferedConn(c net.Conn) *bufferedConn {
+	b := &bufferedConn{Conn: c}
+	b.changed = sync.NewCond(&b.mu)
 	go b.send()
 	return b
 }
 
 // Write implements [net.Conn].
-func (b *buffered) Write(p []byte) (int, error) {
+func (b *bufferedConn) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
@@ -36,21 +36,21 @@ func (b *buffered) Write(p []byte) (int, error) {
 	case b.err != nil:
 		return 0, b.err
 	}
-	b.waiting = append(b.waiting, p...)
-	b.more.Signal()
+	b.pending = append(b.pending, p...)
+	b.changed.Signal()
 	return len(p), nil
 }
 
 // send copies buffered data to the pipe until the connection is closed and the buffer is drained.
-func (b *buffered) send() {
+func (b *bufferedConn) send() {
 	defer b.Conn.Close() //nolint:errcheck // it cannot fail
 	for {
 		b.mu.Lock()
-		for len(b.waiting) == 0 && !b.closed {
-			b.more.Wait()
+		for len(b.pending) == 0 && !b.closed {
+			b.changed.Wait()
 		}
-		data := b.waiting
-		b.waiting = nil
+		data := b.pending
+		b.pending = nil
 		b.mu.Unlock()
 		if len(data) == 0 {
 			return
@@ -65,17 +65,17 @@ func (b *buffered) send() {
 }
 
 // Close implements [net.Conn].
-func (b *buffered) Close() error {
+func (b *bufferedConn) Close() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.closed = true
-	b.more.Signal()
+	b.changed.Signal()
 	b.SetReadDeadline(time.Unix(1, 0)) //nolint:errcheck // it fails if the other end is closed
 	return nil
 }
 
 // SetWriteDeadline implements [net.Conn]. Writes do not wait.
-func (b *buffered) SetWriteDeadline(time.Time) error { return nil }
+func (b *bufferedConn) SetWriteDeadline(time.Time) error { return nil }
 
 // SetDeadline implements [net.Conn].
-func (b *buffered) SetDeadline(t time.Time) error { return b.SetReadDeadline(t) }
+func (b *bufferedConn) SetDeadline(t time.Time) error { return b.SetReadDeadline(t) }

@@ -14,7 +14,7 @@ import (
 type Network struct {
 	server http.Server
 	conns  chan net.Conn
-	gone   chan struct{} // closed by Close
+	closed chan struct{} // closed by Close
 	once   sync.Once
 }
 
@@ -44,7 +44,7 @@ func ConnOf(r *http.Request) *Conn { return r.Context().Value(connKey{}).(*Conn)
 
 // NewNetwork returns a network served by handler. The caller must call End.
 func NewNetwork(handler http.Handler) *Network {
-	n := &Network{conns: make(chan net.Conn), gone: make(chan struct{})}
+	n := &Network{conns: make(chan net.Conn), closed: make(chan struct{})}
 	n.server.Handler = handler
 	n.server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return context.WithValue(ctx, connKey{}, c)
@@ -58,19 +58,19 @@ func NewNetwork(handler http.Handler) *Network {
 
 // Dial implements [fetch.Network].
 func (n *Network) Dial(ctx context.Context, address string, secure bool) (net.Conn, error) {
-	one, other := net.Pipe()
-	here := newBuffered(one)
-	there := newBuffered(other)
+	clientPipe, serverPipe := net.Pipe()
+	client := newBufferedConn(clientPipe)
+	server := newBufferedConn(serverPipe)
 	var err error
 	select {
-	case n.conns <- &Conn{there, address, secure}:
-		return here, nil
+	case n.conns <- &Conn{server, address, secure}:
+		return client, nil
 	case <-ctx.Done():
 		err = context.Cause(ctx)
-	case <-n.gone:
+	case <-n.closed:
 		err = net.ErrClosed
 	}
-	return nil, errors.Join(err, here.Close(), there.Close())
+	return nil, errors.Join(err, client.Close(), server.Close())
 }
 
 // Accept implements [net.Listener].
@@ -78,14 +78,14 @@ func (n *Network) Accept() (net.Conn, error) {
 	select {
 	case c := <-n.conns:
 		return c, nil
-	case <-n.gone:
+	case <-n.closed:
 		return nil, net.ErrClosed
 	}
 }
 
 // Close implements [net.Listener].
 func (n *Network) Close() error {
-	n.once.Do(func() { close(n.gone) })
+	n.once.Do(func() { close(n.closed) })
 	return nil
 }
 

@@ -62,9 +62,9 @@ type Gateway struct {
 	cancel   context.CancelFunc
 }
 
-// environment returns an empty Caddy configuration, for commands that run without one. Provisioning it replaces the
+// emptyConfig returns an empty Caddy configuration, for commands that run without one. Provisioning it replaces the
 // process's default logger and certificate storage, so a running server must use [Within] instead.
-var environment = sync.OnceValues(func() (caddy.Context, error) {
+var emptyConfig = sync.OnceValues(func() (caddy.Context, error) {
 	silent := &caddy.CustomLog{BaseLog: caddy.BaseLog{Level: "PANIC"}}
 	return caddy.ProvisionContext(&caddy.Config{
 		Logging: &caddy.Logging{Logs: map[string]*caddy.CustomLog{caddy.DefaultLoggerName: silent}},
@@ -84,19 +84,19 @@ func Within(ctx context.Context, config caddy.Context) context.Context {
 func New(ctx context.Context, o Options) (_ *Gateway, err error) {
 	base, ok := ctx.Value(configKey{}).(caddy.Context)
 	if !ok {
-		if base, err = environment(); err != nil {
+		if base, err = emptyConfig(); err != nil {
 			return nil, err
 		}
 	}
-	within, cancel := caddy.NewContext(base)
+	caddyCtx, cancel := caddy.NewContext(base)
 	g := &Gateway{node: node.New(node.Key{Memory: true}), log: cmp.Or(o.Logger, zap.NewNop()), cancel: cancel}
-	if err := g.start(ctx, within, o); err != nil {
+	if err := g.start(ctx, caddyCtx, o); err != nil {
 		return nil, errors.Join(err, g.Close())
 	}
 	return g, nil
 }
 
-func (g *Gateway) start(ctx context.Context, within caddy.Context, o Options) (err error) {
+func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, o Options) (err error) {
 	s := node.Settings{
 		Logger: zap.NewNop(), Network: cmp.Or[fetch.Network](o.Network, noNetwork{}),
 		Fetch: o.Settings.Fetch, KEKs: o.Settings.KEKs, Gateway: o.Settings.Gateway,
@@ -112,11 +112,11 @@ func (g *Gateway) start(ctx context.Context, within caddy.Context, o Options) (e
 		}
 	}
 	g.node.Fetch.Configure(fetch.Options{Network: s.Network}) // must happen before any transport is created
-	g.policies = handlers.NewPolicies(within, g.node.Fetch, g.node.Data, g.node.Data)
+	g.policies = handlers.NewPolicies(caddyCtx, g.node.Fetch, g.node.Data, g.node.Data)
 	g.policies.Limiter = g.node.Limiter
 	g.policies.Directives = o.Directives
 	g.policies.Isolated = o.Isolated
-	if g.proxy, err = handlers.NewProxy(within, g.node.Fetch); err != nil {
+	if g.proxy, err = handlers.NewProxy(caddyCtx, g.node.Fetch); err != nil {
 		return err
 	}
 	s.Gateway.Logger, s.Gateway.Proxies, s.Gateway.Scripted, s.Gateway.Policies =
@@ -182,9 +182,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	status := http.StatusInternalServerError
-	failed, ok := errors.AsType[caddyhttp.HandlerError](err)
-	if ok && failed.StatusCode != 0 {
-		status = failed.StatusCode
+	handlerErr, ok := errors.AsType[caddyhttp.HandlerError](err)
+	if ok && handlerErr.StatusCode != 0 {
+		status = handlerErr.StatusCode
 	}
 	w.WriteHeader(status)
 }

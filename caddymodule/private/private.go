@@ -19,9 +19,9 @@ import (
 
 // fields lists the fields that this package reads. If one is missing, the configuration fails to load.
 var fields = []struct {
-	of   reflect.Type
-	name string
-	typ  reflect.Type
+	owner reflect.Type
+	name  string
+	typ   reflect.Type
 }{
 	{reflect.TypeFor[caddy.Context](), "cfg", reflect.TypeFor[*caddy.Config]()},
 	{reflect.TypeFor[caddytls.OnDemandConfig](), "permission", reflect.TypeFor[caddytls.OnDemandPermission]()},
@@ -40,10 +40,10 @@ var fields = []struct {
 func Check() error {
 	var errs []error
 	for _, field := range fields {
-		if f, ok := field.of.FieldByName(field.name); !ok || f.Type != field.typ {
+		if f, ok := field.owner.FieldByName(field.name); !ok || f.Type != field.typ {
 			errs = append(errs, fmt.Errorf(
 				"this version of DGate does not work with this version of Caddy: %s has no field %s of type %s",
-				field.of, field.name, field.typ,
+				field.owner, field.name, field.typ,
 			))
 		}
 	}

@@ -11,13 +11,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// most is the maximum number of resources of one kind that addAll copies. It does not apply to modules and routes,
-// which are copied only if the tested module needs them.
-const most = 1000
+// maxCopiedPerKind is the maximum number of resources of one kind that addAll copies. It does not apply to modules and
+// routes, which are copied only if the tested module needs them.
+const maxCopiedPerKind = 1000
 
 // copyOf returns changes that copy module, and the resources that it needs, into a test gateway. If no route uses the
 // module, copyOf adds a test route and returns it as own.
-func copyOf(db *state.DB, module *resource.Module) (changes []change.Change, own *resource.Route, err error) {
+func copyOf(db *state.DB, module *resource.Module) (changes []change.Change, testRoute *resource.Route, err error) {
 	c := copier{found: map[resource.Key]resource.Object{module.Key(): module}}
 	err = db.View(func(r *state.Reader) error {
 		c.reader = r
@@ -33,13 +33,13 @@ func copyOf(db *state.DB, module *resource.Module) (changes []change.Change, own
 			}
 		}
 	}
-	return changes, c.own, nil
+	return changes, c.testRoute, nil
 }
 
 type copier struct {
-	reader *state.Reader
-	found  map[resource.Key]resource.Object
-	own    *resource.Route // the generated route; nil if stored routes use the module
+	reader    *state.Reader
+	found     map[resource.Key]resource.Object
+	testRoute *resource.Route // the generated route; nil if stored routes use the module
 }
 
 func (c *copier) gather(module *resource.Module) error {
@@ -62,8 +62,8 @@ func (c *copier) gather(module *resource.Module) error {
 	routed := false
 	importers := []resource.Key{}
 	var holder resource.Key // a namespace or a service that lists the module
-	for modules := []resource.Key{module.Key()}; len(modules) > 0; modules = modules[1:] {
-		for key, err := range c.reader.Referrers(modules[0]) {
+	for queue := []resource.Key{module.Key()}; len(queue) > 0; queue = queue[1:] {
+		for key, err := range c.reader.Referrers(queue[0]) {
 			switch {
 			case err != nil:
 			case key.Kind == "route":
@@ -71,7 +71,7 @@ func (c *copier) gather(module *resource.Module) error {
 				err = c.add(key)
 			case key.Kind == "module": // it imports the module, so its routes run that
 				if !slices.Contains(importers, key) {
-					modules = append(modules, key)
+					queue = append(queue, key)
 					importers = append(importers, key)
 				}
 			case holder.Kind == "":
@@ -88,10 +88,10 @@ func (c *copier) gather(module *resource.Module) error {
 	if err := c.addRoute(module); err != nil || holder.Kind == "" {
 		return err
 	}
-	c.own.Modules = nil // holder already lists the module as a step, with options
+	c.testRoute.Modules = nil // holder already lists the module as a step, with options
 	err := c.add(holder)
 	if service, ok := c.found[holder].(*resource.Service); ok {
-		c.own.Use = service.Use
+		c.testRoute.Use = service.Use
 	}
 	return err
 }
@@ -130,7 +130,7 @@ func (c *copier) addAll(kind, namespace string) error {
 			return err
 		}
 		n++
-		if n > most {
+		if n > maxCopiedPerKind {
 			break
 		}
 		if err := c.add(record.Key); err != nil {
@@ -161,7 +161,7 @@ func (c *copier) addRoute(module *resource.Module) error {
 		return err
 	}
 	service := &resource.Service{Name: name, Namespace: module.Namespace, URLs: []string{"http://upstream.test"}}
-	c.own = &resource.Route{
+	c.testRoute = &resource.Route{
 		Name:      name,
 		Namespace: module.Namespace,
 		Paths:     []string{"/*"},
@@ -169,7 +169,7 @@ func (c *copier) addRoute(module *resource.Module) error {
 		Modules:   names,
 		Public:    true,
 	}
-	c.found[service.Key()], c.found[c.own.Key()] = service, c.own
+	c.found[service.Key()], c.found[c.testRoute.Key()] = service, c.testRoute
 	return nil
 }
 

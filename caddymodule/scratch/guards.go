@@ -23,7 +23,7 @@ const signingKey = "signing-key-of-the-dgate-module-test-run"
 // switches jwt policies to signingKey and re-signs the tokens in r's headers with that key, so that only their
 // claims are checked. If test.SkipGuards is set, it removes the access control policies instead.
 func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleTest) ([]change.Change, error) {
-	g := guards{skip: test.SkipGuards, module: test.Module.Name}
+	g := guardAdapter{skip: test.SkipGuards, module: test.Module.Name}
 	for _, c := range changes {
 		var err error
 		switch holder := c.Object.(type) {
@@ -46,7 +46,7 @@ func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleT
 	}
 	for _, values := range r.Header {
 		for i, value := range values {
-			values[i] = compactJWS.ReplaceAllStringFunc(value, signAgain)
+			values[i] = compactJWS.ReplaceAllStringFunc(value, resignToken)
 		}
 	}
 	return append(changes, change.Change{
@@ -54,26 +54,26 @@ func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleT
 	}), nil
 }
 
-type guards struct {
+type guardAdapter struct {
 	module string // the one under test
 	skip   bool   // remove guards instead of adapting them
 	hasJWT bool   // a jwt policy was adapted
 }
 
-// members is a JSON object whose values are left undecoded.
-type members = map[string]json.RawMessage
+// rawObject is a JSON object whose values are left undecoded.
+type rawObject = map[string]json.RawMessage
 
 // adapt rewrites a JSON list of steps, such as a route's "use" field, so that its jwt policies verify with
 // signingKey. If g.skip is set, it removes the access control steps instead.
-func (g *guards) adapt(use json.RawMessage) (json.RawMessage, error) {
+func (g *guardAdapter) adapt(use json.RawMessage) (json.RawMessage, error) {
 	if use == nil {
 		return nil, nil
 	}
-	var steps []members
+	var steps []rawObject
 	if err := json.Unmarshal(use, &steps); err != nil {
 		return nil, err
 	}
-	kept := []members{}
+	kept := []rawObject{}
 	for _, step := range steps {
 		if g.skip && isGuard(step) && !g.runsModule(step) {
 			continue
@@ -93,8 +93,8 @@ func (g *guards) adapt(use json.RawMessage) (json.RawMessage, error) {
 }
 
 // adaptSplit is adapt for the entries of a route's split.
-func (g *guards) adaptSplit(split json.RawMessage) (_ json.RawMessage, err error) {
-	var entries []members
+func (g *guardAdapter) adaptSplit(split json.RawMessage) (_ json.RawMessage, err error) {
+	var entries []rawObject
 	if err := json.Unmarshal(split, &entries); err != nil {
 		return nil, err
 	}
@@ -106,8 +106,8 @@ func (g *guards) adaptSplit(split json.RawMessage) (_ json.RawMessage, err error
 	return json.Marshal(entries)
 }
 
-func (g *guards) adaptOptions(policy string, data json.RawMessage) (_ json.RawMessage, err error) {
-	var options members
+func (g *guardAdapter) adaptOptions(policy string, data json.RawMessage) (_ json.RawMessage, err error) {
+	var options rawObject
 	if err := json.Unmarshal(data, &options); err != nil || options == nil {
 		return data, err
 	}
@@ -125,7 +125,7 @@ func (g *guards) adaptOptions(policy string, data json.RawMessage) (_ json.RawMe
 }
 
 // runsModule reports whether a policy runs the module under test, so that skipping it would test nothing.
-func (g *guards) runsModule(step members) bool {
+func (g *guardAdapter) runsModule(step rawObject) bool {
 	for name, options := range step {
 		for _, m := range (resource.Step{Policy: name, Options: options}).Modules() {
 			if m.Name == g.module {
@@ -136,7 +136,7 @@ func (g *guards) runsModule(step members) bool {
 	return false
 }
 
-func isGuard(step members) bool {
+func isGuard(step rawObject) bool {
 	for name, options := range step {
 		if guard := policyinfo.TraitsOf(name, options).Guard; guard == policyinfo.KnownGuard ||
 			guard == policyinfo.PartialGuard {
@@ -149,9 +149,9 @@ func isGuard(step members) bool {
 // compactJWS matches a token and captures its payload. "eyJ" is how base64 encodes the start of a JSON object.
 var compactJWS = regexp.MustCompile(`eyJ[\w-]+\.([\w-]+)\.[\w-]*`)
 
-// signAgain returns a token with the same claims, signed with signingKey. A malformed one is left for the policy to
+// resignToken returns a token with the same claims, signed with signingKey. A malformed one is left for the policy to
 // reject.
-func signAgain(token string) string {
+func resignToken(token string) string {
 	claims, err := base64.RawURLEncoding.DecodeString(compactJWS.FindStringSubmatch(token)[1])
 	if err != nil {
 		return token

@@ -42,7 +42,7 @@ var logger = zap.New(zapcore.NewCore(
 )).Named("dgate")
 
 // Run serves a request as the gateway would if the module were stored. The module's writes are discarded.
-func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *adminext.ModuleTestResult, err error) {
+func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *adminext.ModuleTestResult, err error) {
 	ctx, cancel := context.WithTimeoutCause(
 		change.Isolated(ctx), Timeout, resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout),
 	)
@@ -64,8 +64,8 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *a
 	if changes, err = adaptGuards(changes, request, test); err != nil {
 		return nil, err
 	}
-	others := &upstream{answer: test.Upstream}
-	network := offline.NewNetwork(others)
+	mock := &mockUpstream{fixedBody: test.Upstream}
+	network := offline.NewNetwork(mock)
 	defer network.End()
 	gateway, err := offline.New(ctx, offline.Options{
 		Network: network, Namespace: test.Module.Namespace, Logger: logger,
@@ -74,53 +74,53 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *a
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, gateway.Close()) }()
-	if err := store(ctx, gateway.Writer(), changes); err != nil {
+	if err := storeCopies(ctx, gateway.Writer(), changes); err != nil {
 		return nil, err
 	}
 
 	var hooks []string
 	if route != nil {
-		if hooks, err = complete(ctx, gateway, route, test.Request); err != nil {
+		if hooks, err = completeTestRoute(ctx, gateway, route, test.Request); err != nil {
 			return nil, err
 		}
 	}
 
-	answer = &adminext.ModuleTestResult{OwnRoute: route != nil, Lines: []adminext.ModuleLine{}, Steps: []tail.Step{}}
+	result = &adminext.ModuleTestResult{OwnRoute: route != nil, Lines: []adminext.ModuleLine{}, Steps: []tail.Step{}}
 	if test.Module.Schedule != "" || slices.Contains(hooks, "scheduled") {
-		answer.Lines = append(answer.Lines, adminext.ModuleLine{Level: "warn", Text: scheduledNotice})
+		result.Lines = append(result.Lines, adminext.ModuleLine{Level: "warn", Text: scheduledNotice})
 	}
 
-	if err := ask(ctx, gateway, request, answer); err != nil {
+	if err := serveAndWatch(ctx, gateway, request, result); err != nil {
 		return nil, err
 	}
-	answer.Sent = others.requests()
-	return answer, nil
+	result.Sent = mock.requests()
+	return result, nil
 }
 
 // scheduledNotice keeps a user from taking the mock upstream's 200 for the result of a job.
 const scheduledNotice = "Run sends a request, and does not call scheduled; to run a job, use dgate-cli schedule run"
 
-// store applies the copied resources. It enables denyByDefault last, because a namespace with that setting rejects new
-// unguarded routes.
-func store(ctx context.Context, w *change.Writer, changes []change.Change) error {
-	var last []change.Change
+// storeCopies applies the copied resources. It enables denyByDefault last, because a namespace with that setting
+// rejects new unguarded routes.
+func storeCopies(ctx context.Context, w *change.Writer, changes []change.Change) error {
+	var deferred []change.Change
 	for i, c := range changes {
 		if ns, ok := c.Object.(*resource.Namespace); ok && ns.DenyByDefault {
-			open := *ns
-			open.DenyByDefault = false
-			changes[i].Object, last = &open, append(last, c)
+			permissive := *ns
+			permissive.DenyByDefault = false
+			changes[i].Object, deferred = &permissive, append(deferred, c)
 		}
 	}
 	_, err := w.Apply(ctx, changes...)
-	if err == nil && last != nil {
-		_, err = w.Apply(ctx, last...)
+	if err == nil && deferred != nil {
+		_, err = w.Apply(ctx, deferred...)
 	}
 	return err
 }
 
-// complete points the generated test route at the mock upstream, unless a requestHandler hook will respond to request.
-// It returns the hooks that the module exports.
-func complete(
+// completeTestRoute points the generated test route at the mock upstream, unless a requestHandler hook will respond to
+// request. It returns the hooks that the module exports.
+func completeTestRoute(
 	ctx context.Context, gateway *offline.Gateway, route *resource.Route, request explain.Request,
 ) (hooks []string, _ error) {
 	request.Namespace = route.Namespace
@@ -132,59 +132,59 @@ func complete(
 		return found.Hooks, nil
 	}
 
-	with := *route
-	with.Service = route.Name
+	withService := *route
+	withService.Service = route.Name
 	if len(found.Hooks) == 0 && len(route.Modules) > 0 {
 		// The remaining hook needs a step. The gateway rejects that step if the module lacks this hook too.
-		login := with
-		login.Use = fmt.Appendf(nil, `[{"authenticate": {"module": %q}}]`, route.Modules[0])
-		if _, err := gateway.Writer().Apply(ctx, change.Change{Object: &login}); err == nil {
+		withLogin := withService
+		withLogin.Use = fmt.Appendf(nil, `[{"authenticate": {"module": %q}}]`, route.Modules[0])
+		if _, err := gateway.Writer().Apply(ctx, change.Change{Object: &withLogin}); err == nil {
 			return nil, nil
 		}
 	}
 
-	_, err = gateway.Writer().Apply(ctx, change.Change{Object: &with})
+	_, err = gateway.Writer().Apply(ctx, change.Change{Object: &withService})
 	return found.Hooks, err
 }
 
-// errAnswered is returned by the Watch callback in ask to stop watching once the test request has completed. It does
+// errRequestDone is returned by the Watch callback in ask to stop watching once the test request has completed. It does
 // not indicate a failure.
-var errAnswered = errors.New("answered")
+var errRequestDone = errors.New("answered")
 
-// ask sends request to the gateway and waits for it to complete. It fills answer with the response, and with the log
-// lines and steps from the gateway's live event feed.
-func ask(
-	ctx context.Context, gateway *offline.Gateway, request *http.Request, answer *adminext.ModuleTestResult,
+// serveAndWatch sends request to the gateway and waits for it to complete. It fills answer with the response, and with
+// the log lines and steps from the gateway's live event feed.
+func serveAndWatch(
+	ctx context.Context, gateway *offline.Gateway, request *http.Request, result *adminext.ModuleTestResult,
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	started := false
 	err := gateway.Tail().Watch(ctx, tail.Filter{}, func(batch tail.Batch) error {
 		if !started {
 			started = true
-			asking.Go(func() {
-				if err := serve(gateway, request, answer); err != nil {
+			wg.Go(func() {
+				if err := serve(gateway, request, result); err != nil {
 					cancel(err)
 				}
 			})
 		}
 		for _, e := range batch.Events {
 			if e.Method == "" {
-				answer.Lines = append(answer.Lines, adminext.ModuleLine{
+				result.Lines = append(result.Lines, adminext.ModuleLine{
 					Level: e.Level, Module: e.Module, Text: e.Message,
 				})
 				continue
 			}
-			answer.Took, answer.Steps, answer.Reason, answer.Route = e.Took, append(
-				answer.Steps, e.Steps...,
+			result.Took, result.Steps, result.Reason, result.Route = e.Took, append(
+				result.Steps, e.Steps...,
 			), e.Reason, e.Route
-			return errAnswered
+			return errRequestDone
 		}
 		return nil
 	})
-	asking.Wait()
-	if errors.Is(err, errAnswered) {
+	wg.Wait()
+	if errors.Is(err, errRequestDone) {
 		return nil
 	}
 	return cmp.Or(err, context.Cause(ctx))
@@ -192,13 +192,13 @@ func ask(
 
 // serve passes request to the gateway and copies the response into answer. Like net/http, it recovers from panics,
 // because handlers panic with [http.ErrAbortHandler] to abort a response.
-func serve(gateway *offline.Gateway, request *http.Request, answer *adminext.ModuleTestResult) (err error) {
-	var body shownBody
+func serve(gateway *offline.Gateway, request *http.Request, result *adminext.ModuleTestResult) (err error) {
+	var body truncatedBody
 	w := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &body}
 	defer func() {
 		p := recover()
-		answer.Broken = p != nil
-		fill(answer, w, body)
+		result.Broken = p != nil
+		copyResponse(result, w, body)
 		if p != nil && p != http.ErrAbortHandler { //nolint:errorlint // net/http also compares by identity
 			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 		}

@@ -17,16 +17,16 @@ import (
 // maxBody is how much of a body is kept, in bytes.
 const maxBody = 256 << 10
 
-// upstream is the mock server for all requests from services and scripts.
-type upstream struct {
-	answer string // the fixed response body; if empty, the request is echoed as JSON
+// mockUpstream is the mock server for all requests from services and scripts.
+type mockUpstream struct {
+	fixedBody string // the fixed response body; if empty, the request is echoed as JSON
 
 	mu   sync.Mutex
 	seen []string
 }
 
 // ServeHTTP implements [http.Handler].
-func (u *upstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (u *mockUpstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	scheme := "http://"
 	if offline.ConnOf(r).Secure {
 		scheme = "https://"
@@ -37,33 +37,33 @@ func (u *upstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		u.seen = append(u.seen, r.Method+" "+url)
 	}
 	u.mu.Unlock()
-	answer := []byte(u.answer)
-	if u.answer == "" {
+	response := []byte(u.fixedBody)
+	if u.fixedBody == "" {
 		body, err := io.ReadAll(io.LimitReader(r.Body, maxBody))
 		if err != nil {
 			panic(http.ErrAbortHandler)
 		}
-		answer, _ = json.MarshalIndent(struct { // strings always marshal
+		response, _ = json.MarshalIndent(struct { // strings always marshal
 			Method  string            `json:"method"`
 			URL     string            `json:"url"`
 			Headers map[string]string `json:"headers"`
 			Body    string            `json:"body"`
-		}{r.Method, url, joined(r.Header), string(body)}, "", "  ")
+		}{r.Method, url, joinHeaderValues(r.Header), string(body)}, "", "  ")
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	if json.Valid(answer) {
+	if json.Valid(response) {
 		w.Header().Set("Content-Type", "application/json")
 	}
-	_, _ = w.Write(answer) // the client may have disconnected
+	_, _ = w.Write(response) // the client may have disconnected
 }
 
-func (u *upstream) requests() []string {
+func (u *mockUpstream) requests() []string {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return append([]string{}, u.seen...)
 }
 
-func joined(header http.Header) map[string]string {
+func joinHeaderValues(header http.Header) map[string]string {
 	all := map[string]string{}
 	for name, values := range header {
 		all[name] = strings.Join(values, ", ")
@@ -71,28 +71,28 @@ func joined(header http.Header) map[string]string {
 	return all
 }
 
-// shownBody keeps the first maxBody bytes of a body.
-type shownBody []byte
+// truncatedBody keeps the first maxBody bytes of a body.
+type truncatedBody []byte
 
 // Write implements [io.Writer].
-func (b *shownBody) Write(p []byte) (int, error) {
+func (b *truncatedBody) Write(p []byte) (int, error) {
 	*b = append(*b, p[:min(len(p), maxBody-len(*b))]...)
 	return len(p), nil
 }
 
-// fill copies a recorded response into a result.
-func fill(answer *adminext.ModuleTestResult, w *httpwriter.Recorder, body shownBody) {
+// copyResponse copies a recorded response into a result.
+func copyResponse(result *adminext.ModuleTestResult, w *httpwriter.Recorder, body truncatedBody) {
 	w.Flush()
-	answer.Status = w.Status
-	answer.Size = w.Size
-	answer.Headers = []string{}
+	result.Status = w.Status
+	result.Size = w.Size
+	result.Headers = []string{}
 	for name, values := range w.Sent {
 		for _, value := range values {
-			answer.Headers = append(answer.Headers, name+": "+value)
+			result.Headers = append(result.Headers, name+": "+value)
 		}
 	}
-	slices.Sort(answer.Headers)
+	slices.Sort(result.Headers)
 	if utf8.Valid(body) || len(body) == maxBody {
-		answer.Body = strings.ToValidUTF8(string(body), "\uFFFD")
+		result.Body = strings.ToValidUTF8(string(body), "\uFFFD")
 	}
 }
