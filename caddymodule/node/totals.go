@@ -50,7 +50,7 @@ func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 	ids := n.Store.Others()
-	request := totalsRequest{namespace, n.Store.ID(), span}
+	request := totalsRequest{Namespace: namespace, To: n.Store.ID(), Span: span}
 	failures := make([]error, len(ids))
 	var wg sync.WaitGroup
 	for i, id := range ids {

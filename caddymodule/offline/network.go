@@ -63,7 +63,7 @@ func (n *Network) Dial(ctx context.Context, address string, secure bool) (net.Co
 	server := newBufferedConn(serverPipe)
 	var err error
 	select {
-	case n.conns <- &Conn{server, address, secure}:
+	case n.conns <- &Conn{Conn: server, Address: address, Secure: secure}:
 		return client, nil
 	case <-ctx.Done():
 		err = context.Cause(ctx)

@@ -119,8 +119,11 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, o Options) 
 	if g.proxy, err = handlers.NewProxy(caddyCtx, g.node.Fetch); err != nil {
 		return err
 	}
-	s.Gateway.Logger, s.Gateway.Proxies, s.Gateway.Scripted, s.Gateway.Policies =
-		g.log, g.proxy, g.proxy.Scripted(), g.policies
+
+	s.Gateway.Logger = g.log
+	s.Gateway.Proxies = g.proxy
+	s.Gateway.Scripted = g.proxy.Scripted()
+	s.Gateway.Policies = g.policies
 	if err := g.node.Use(&s); err != nil {
 		return err
 	}

@@ -148,8 +148,9 @@ func (c *copier) addRoute(module *resource.Module) error {
 		if err != nil {
 			return err
 		}
-		if name := record.Key.Name; bytes.Contains(module.Payload, []byte(name)) && !slices.Contains(names, name) &&
-			len(names) < resource.MaxModules {
+		name := record.Key.Name
+		mayBeImported := bytes.Contains(module.Payload, []byte(name))
+		if mayBeImported && !slices.Contains(names, name) && len(names) < resource.MaxModules {
 			names = append(names, name)
 			if err := c.add(record.Key); err != nil {
 				return err
@@ -169,17 +170,19 @@ func (c *copier) addRoute(module *resource.Module) error {
 		Modules:   names,
 		Public:    true,
 	}
-	c.found[service.Key()], c.found[c.testRoute.Key()] = service, c.testRoute
+	c.found[service.Key()] = service
+	c.found[c.testRoute.Key()] = c.testRoute
 	return nil
 }
 
 // unusedName returns a name for the generated route and its service that no stored service has.
 func (c *copier) unusedName(namespace string) (string, error) {
-	for name, n := "test", 2; ; name, n = "test-"+strconv.Itoa(n), n+1 {
-		if _, found, err := c.reader.Get(resource.Key{
-			Kind: "service", Namespace: namespace, Name: name,
-		}); err != nil || !found {
+	name := "test"
+	for n := 2; ; n++ {
+		_, found, err := c.reader.Get(resource.Key{Kind: "service", Namespace: namespace, Name: name})
+		if err != nil || !found {
 			return name, err
 		}
+		name = "test-" + strconv.Itoa(n)
 	}
 }

@@ -120,7 +120,8 @@ func (g *guardAdapter) adaptOptions(policy string, data json.RawMessage) (_ json
 	for _, name := range []string{"key", "jwks", "ca"} {
 		delete(options, name)
 	}
-	options["secret"], g.hasJWT = json.RawMessage(`"`+signingKey+`"`), true
+	options["secret"] = json.RawMessage(`"` + signingKey + `"`)
+	g.hasJWT = true
 	return json.Marshal(options)
 }
 
@@ -138,8 +139,8 @@ func (g *guardAdapter) runsModule(step rawObject) bool {
 
 func isGuard(step rawObject) bool {
 	for name, options := range step {
-		if guard := policyinfo.TraitsOf(name, options).Guard; guard == policyinfo.KnownGuard ||
-			guard == policyinfo.PartialGuard {
+		guard := policyinfo.TraitsOf(name, options).Guard
+		if guard == policyinfo.KnownGuard || guard == policyinfo.PartialGuard {
 			return true
 		}
 	}

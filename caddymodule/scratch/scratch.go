@@ -108,7 +108,8 @@ func storeCopies(ctx context.Context, w *change.Writer, changes []change.Change)
 		if ns, ok := c.Object.(*resource.Namespace); ok && ns.DenyByDefault {
 			permissive := *ns
 			permissive.DenyByDefault = false
-			changes[i].Object, deferred = &permissive, append(deferred, c)
+			changes[i].Object = &permissive
+			deferred = append(deferred, c)
 		}
 	}
 	_, err := w.Apply(ctx, changes...)
@@ -176,9 +177,11 @@ func serveAndWatch(
 				})
 				continue
 			}
-			result.Took, result.Steps, result.Reason, result.Route = e.Took, append(
-				result.Steps, e.Steps...,
-			), e.Reason, e.Route
+
+			result.Took = e.Took
+			result.Steps = append(result.Steps, e.Steps...)
+			result.Reason = e.Reason
+			result.Route = e.Route
 			return errRequestDone
 		}
 		return nil
