@@ -41,7 +41,7 @@ type backend interface {
 func (s *Storage) String() string { return "dgate:" + s.node.key.String() }
 
 // selectBackend returns the certificate storage to delegate an operation to. If another process has the store open,
-// that is a client for the process. Otherwise it is the local store, which use opens if necessary.
+// that is a client for the process. Otherwise it is the local store, which is opened if necessary.
 func (s *Storage) selectBackend(ctx context.Context) (backend, error) {
 	if s.node.Open() {
 		return s.local, nil
@@ -49,6 +49,7 @@ func (s *Storage) selectBackend(ctx context.Context) (backend, error) {
 	if remote := s.remoteBackend(ctx); remote != nil {
 		return remote, nil
 	}
+
 	if err := checkStoreExists(s.node.key); err != nil {
 		return nil, err
 	}
@@ -67,6 +68,7 @@ func (s *Storage) remoteBackend(ctx context.Context) backend {
 	if s.node.key.Memory {
 		return nil
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.remote != nil {
@@ -75,6 +77,7 @@ func (s *Storage) remoteBackend(ctx context.Context) backend {
 		}
 		s.remote = nil
 	}
+
 	remote, err := certstore.Dial(ctx, s.node.key.Dir)
 	if err != nil {
 		return nil
@@ -104,11 +107,13 @@ func (s *Storage) serve() {
 	if s.node.key.Memory {
 		return
 	}
+
 	server, err := certstore.Serve(s.node.key.Dir, s.local)
 	if err != nil {
 		s.node.logger().Warn("caddy storage export and import will not work while Caddy runs", zap.Error(err))
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.server = server
@@ -120,6 +125,7 @@ func (s *Storage) close() error {
 	server := s.server
 	s.server = nil
 	s.mu.Unlock()
+
 	if server == nil {
 		return nil
 	}

@@ -29,11 +29,13 @@ func newStoreMetrics(d *descList) storeMetrics {
 	for i, bound := range telemetry.Bounds {
 		bounds[i] = bound.Seconds()
 	}
+
 	newHistogram := func(name, help string) prometheus.Histogram {
 		return prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "dgate", Subsystem: "store", Name: name, Help: help, Buckets: bounds,
 		})
 	}
+
 	return storeMetrics{
 		proposals: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "dgate", Subsystem: "store", Name: "proposals_total",
@@ -82,6 +84,7 @@ func (m *storeMetrics) collect(out chan<- prometheus.Metric, store *raftstorage.
 	if !status.SnapshotTime.IsZero() {
 		out <- gauge(m.snapshotTime, float64(status.SnapshotTime.UnixMilli())/1000)
 	}
+
 	m.cluster.collect(out, status, store.Roles())
 	m.forwarded.Collect(out)
 	m.proposals.Collect(out)
@@ -100,9 +103,11 @@ func (s measuredStore) Propose(ctx context.Context, ops ...state.Op) (state.Outc
 	if s.Follows() {
 		s.metrics.forwarded.Inc()
 	}
+
 	began := time.Now()
 	outcome, err := s.Node.Propose(ctx, ops...)
 	s.metrics.proposalDuration.Observe(time.Since(began).Seconds())
+
 	result := "ok"
 	if err != nil {
 		result = string(resource.CodeOf(err))

@@ -49,6 +49,7 @@ func (n *Node) GatherTotals(ctx context.Context, namespace string) (missing []st
 func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts.Span) (missing []string) {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
+
 	ids := n.Store.Others()
 	request := totalsRequest{Namespace: namespace, To: n.Store.ID(), Span: span}
 	failures := make([]error, len(ids))
@@ -58,8 +59,9 @@ func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts
 	}
 	n.carryOver()
 	wg.Wait()
+
 	for i, id := range ids {
-		// A node that is merely silent may have started again behind a partition.
+		// Only a refused connection shows that a node has stopped. A silent one may be running behind a partition.
 		stopped := errors.Is(failures[i], syscall.ECONNREFUSED) && n.Limiter.HasHandedOver(id)
 		if failures[i] != nil && !stopped {
 			missing = append(missing, n.Store.NameOf(id))
@@ -94,7 +96,7 @@ func (n *Node) handOverTotals() {
 }
 
 // afterLastBill returns a context that ends after ctx, once the totals are final. Caddy leaves requests running when
-// its grace period ends, and they would be free if the process exited before they have ended.
+// its grace period ends, and they would not be billed if the process exited before they have ended.
 func (n *Node) afterLastBill(ctx context.Context) context.Context {
 	settledCtx, markSettled := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {
@@ -127,6 +129,7 @@ func (n *Node) carryOver() {
 		if db == nil { // the node is closing
 			return
 		}
+
 		table := n.Gateway.Table()
 		plans := map[resource.Key]string{}
 		if err := db.View(func(r *state.Reader) error { return readPlans(r, table, plans) }); err != nil {
@@ -146,6 +149,7 @@ func readPlans(r *state.Reader, table *gateway.Table, plans map[resource.Key]str
 			plans[record.Key] = gjson.GetBytes(record.Data, "plan").Str
 		}
 	}
+
 	for t, err := range r.History(0) {
 		if err != nil {
 			return err

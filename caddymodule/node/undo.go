@@ -14,6 +14,7 @@ func (n *Node) DroppedByUndo(changed map[resource.Key]bool) (lines []string) {
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(changed)), storage.Affects) {
 		return nil
 	}
+
 	counts := n.Gateway.Cache.PlanUndo(changed)
 	for _, module := range slices.Sorted(maps.Keys(counts)) {
 		lines = append(lines, fmt.Sprintf("the values of module %s (%d on this node)", module, counts[module]))

@@ -13,7 +13,7 @@ type bufferedConn struct {
 	net.Conn
 
 	mu      sync.Mutex
-	changed *sync.Cond
+	changed *sync.Cond // signaled when data is added or the connection is closed
 	pending []byte
 	closed  bool
 	err     error // the first error from writing to the pipe
@@ -36,6 +36,7 @@ func (b *bufferedConn) Write(p []byte) (int, error) {
 	case b.err != nil:
 		return 0, b.err
 	}
+
 	b.pending = append(b.pending, p...)
 	b.changed.Signal()
 	return len(p), nil
@@ -52,6 +53,7 @@ func (b *bufferedConn) send() {
 		data := b.pending
 		b.pending = nil
 		b.mu.Unlock()
+
 		if len(data) == 0 {
 			return
 		}
@@ -70,6 +72,7 @@ func (b *bufferedConn) Close() error {
 	defer b.mu.Unlock()
 	b.closed = true
 	b.changed.Signal()
+	// A deadline in the past ends a blocked Read. The pipe itself is closed by send, once the buffer is drained.
 	b.SetReadDeadline(time.Unix(1, 0)) //nolint:errcheck // it fails if the other end is closed
 	return nil
 }

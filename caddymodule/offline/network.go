@@ -49,6 +49,7 @@ func NewNetwork(handler http.Handler) *Network {
 	n.server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return context.WithValue(ctx, connKey{}, c)
 	}
+
 	n.server.Protocols = new(http.Protocols)
 	n.server.Protocols.SetHTTP1(true)
 	n.server.Protocols.SetUnencryptedHTTP2(true)
@@ -61,6 +62,7 @@ func (n *Network) Dial(ctx context.Context, address string, secure bool) (net.Co
 	clientPipe, serverPipe := net.Pipe()
 	client := newBufferedConn(clientPipe)
 	server := newBufferedConn(serverPipe)
+
 	var err error
 	select {
 	case n.conns <- &Conn{Conn: server, Address: address, Secure: secure}:

@@ -88,6 +88,7 @@ func New(ctx context.Context, o Options) (_ *Gateway, err error) {
 			return nil, err
 		}
 	}
+
 	caddyCtx, cancel := caddy.NewContext(base)
 	g := &Gateway{node: node.New(node.Key{Memory: true}), log: cmp.Or(o.Logger, zap.NewNop()), cancel: cancel}
 	if err := g.start(ctx, caddyCtx, o); err != nil {
@@ -96,6 +97,7 @@ func New(ctx context.Context, o Options) (_ *Gateway, err error) {
 	return g, nil
 }
 
+// start provisions the policies and the proxy in caddyCtx, and starts the node.
 func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, o Options) (err error) {
 	s := node.Settings{
 		Logger: zap.NewNop(), Network: cmp.Or[fetch.Network](o.Network, noNetwork{}),
@@ -104,6 +106,7 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, o Options) 
 	s.ManualSchedules = true
 	s.Gateway.Precompile = false
 	s.Gateway.Discover = false // names resolve on the in-memory network
+
 	if o.Env != nil {
 		s.Gateway.Env = slices.Collect(maps.Keys(o.Env))
 		s.LookupEnv = func(name string) (string, bool) {
@@ -111,6 +114,7 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, o Options) 
 			return value, ok
 		}
 	}
+
 	g.node.Fetch.Configure(fetch.Options{Network: s.Network}) // must happen before any transport is created
 	g.policies = handlers.NewPolicies(caddyCtx, g.node.Fetch, g.node.Data, g.node.Data)
 	g.policies.Limiter = g.node.Limiter
@@ -127,6 +131,7 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, o Options) 
 	if err := g.node.Use(&s); err != nil {
 		return err
 	}
+
 	g.handler = handlers.NewGateway(app{g}, g.log)
 	g.handler.Namespace = o.Namespace
 	return g.node.Start(ctx)
@@ -141,6 +146,7 @@ func (g *Gateway) Apply(ctx context.Context, resources manifest.Resources) error
 	for i, res := range resources {
 		changes[i].Object = res.Object
 	}
+
 	changes, _, err := change.WithRequired(g.node.Store.DB(), resources.Required(), changes)
 	if err != nil {
 		return err
@@ -175,15 +181,18 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		client = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}
+
 	r.Header.Del("X-Forwarded-For")
-	r.RemoteAddr = netip.AddrPortFrom(client, 50000).String()
+	r.RemoteAddr = netip.AddrPortFrom(client, 50000).String() // the port is arbitrary
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, &g.server)
+
 	err = g.handler.ServeHTTP(
 		w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil }),
 	)
 	if err == nil {
 		return
 	}
+
 	status := http.StatusInternalServerError
 	handlerErr, ok := errors.AsType[caddyhttp.HandlerError](err)
 	if ok && handlerErr.StatusCode != 0 {
@@ -229,6 +238,7 @@ func RemoveHealthChecks(service *resource.Service) (err error) {
 	if len(service.Proxy) == 0 {
 		return nil
 	}
+
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(service.Proxy, &fields); err != nil {
 		return fmt.Errorf("service %s: proxy: %w", service.Name, err)

@@ -16,7 +16,7 @@ import (
 const maxCopiedPerKind = 1000
 
 // copyOf returns changes that copy module, and the resources that it needs, into a test gateway. If no route uses the
-// module, copyOf adds a test route and returns it as own.
+// module, copyOf adds a route and returns it as testRoute.
 func copyOf(db *state.DB, module *resource.Module) (changes []change.Change, testRoute *resource.Route, err error) {
 	c := copier{found: map[resource.Key]resource.Object{module.Key(): module}}
 	err = db.View(func(r *state.Reader) error {
@@ -26,6 +26,7 @@ func copyOf(db *state.DB, module *resource.Module) (changes []change.Change, tes
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, kind := range resource.All {
 		for key, object := range c.found {
 			if key.Kind == kind.Name {
@@ -36,12 +37,14 @@ func copyOf(db *state.DB, module *resource.Module) (changes []change.Change, tes
 	return changes, c.testRoute, nil
 }
 
+// copier collects the stored resources that a test of a module needs.
 type copier struct {
 	reader    *state.Reader
 	found     map[resource.Key]resource.Object
 	testRoute *resource.Route // the generated route; nil if stored routes use the module
 }
 
+// gather collects the module's namespace, the resources that the module refers to, and the routes that run it.
 func (c *copier) gather(module *resource.Module) error {
 	if err := c.add(resource.Key{Kind: "namespace", Name: module.Namespace}); err != nil {
 		return err
@@ -59,6 +62,8 @@ func (c *copier) gather(module *resource.Module) error {
 			return err
 		}
 	}
+
+	// Search breadth-first from the module, through those that import it, for the resources that list it.
 	routed := false
 	importers := []resource.Key{}
 	var holder resource.Key // a namespace or a service that lists the module
@@ -69,7 +74,7 @@ func (c *copier) gather(module *resource.Module) error {
 			case key.Kind == "route":
 				routed = true
 				err = c.add(key)
-			case key.Kind == "module": // it imports the module, so its routes run that
+			case key.Kind == "module": // it imports the module, so its routes run the module too
 				if !slices.Contains(importers, key) {
 					queue = append(queue, key)
 					importers = append(importers, key)
@@ -82,12 +87,15 @@ func (c *copier) gather(module *resource.Module) error {
 			}
 		}
 	}
+
 	if routed {
 		return nil
 	}
+
 	if err := c.addRoute(module); err != nil || holder.Kind == "" {
 		return err
 	}
+
 	c.testRoute.Modules = nil // holder already lists the module as a step, with options
 	err := c.add(holder)
 	if service, ok := c.found[holder].(*resource.Service); ok {
@@ -105,8 +113,9 @@ func (c *copier) add(key resource.Key) error {
 	if err != nil || object == nil {
 		return err // a missing resource is reported when the copy is stored
 	}
+
 	if secret, ok := object.(*resource.Secret); ok {
-		secret.Data = secret.Name
+		secret.Data = secret.Name // a placeholder: the real value is never copied
 	}
 	if service, ok := object.(*resource.Service); ok {
 		service.ClientCertificate = "" // the copied secret is only a placeholder
@@ -114,6 +123,7 @@ func (c *copier) add(key resource.Key) error {
 			return err
 		}
 	}
+
 	c.found[key] = object
 	for _, reference := range object.References() {
 		if err := c.add(reference.Target); err != nil {
@@ -123,6 +133,7 @@ func (c *copier) add(key resource.Key) error {
 	return nil
 }
 
+// addAll copies the resources of one kind in a namespace, up to maxCopiedPerKind.
 func (c *copier) addAll(kind, namespace string) error {
 	n := 0
 	for record, err := range c.reader.List(kind, namespace) {
@@ -157,6 +168,7 @@ func (c *copier) addRoute(module *resource.Module) error {
 			}
 		}
 	}
+
 	name, err := c.unusedName(module.Namespace)
 	if err != nil {
 		return err

@@ -41,9 +41,11 @@ func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleT
 			return nil, err
 		}
 	}
+
 	if !g.hasJWT {
 		return changes, nil
 	}
+
 	for _, values := range r.Header {
 		for i, value := range values {
 			values[i] = compactJWS.ReplaceAllStringFunc(value, resignToken)
@@ -54,8 +56,9 @@ func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleT
 	}), nil
 }
 
+// guardAdapter rewrites the steps of the copied resources for [adaptGuards].
 type guardAdapter struct {
-	module string // the one under test
+	module string // the name of the module under test
 	skip   bool   // remove guards instead of adapting them
 	hasJWT bool   // a jwt policy was adapted
 }
@@ -73,6 +76,7 @@ func (g *guardAdapter) adapt(use json.RawMessage) (json.RawMessage, error) {
 	if err := json.Unmarshal(use, &steps); err != nil {
 		return nil, err
 	}
+
 	kept := []rawObject{}
 	for _, step := range steps {
 		if g.skip && isGuard(step) && !g.runsModule(step) {
@@ -92,7 +96,7 @@ func (g *guardAdapter) adapt(use json.RawMessage) (json.RawMessage, error) {
 	return json.Marshal(kept)
 }
 
-// adaptSplit is adapt for the entries of a route's split.
+// adaptSplit applies [guardAdapter.adapt] to each entry of a route's split.
 func (g *guardAdapter) adaptSplit(split json.RawMessage) (_ json.RawMessage, err error) {
 	var entries []rawObject
 	if err := json.Unmarshal(split, &entries); err != nil {
@@ -106,17 +110,20 @@ func (g *guardAdapter) adaptSplit(split json.RawMessage) (_ json.RawMessage, err
 	return json.Marshal(entries)
 }
 
+// adaptOptions rewrites the options of a jwt step, or of the alternatives in an auth step.
 func (g *guardAdapter) adaptOptions(policy string, data json.RawMessage) (_ json.RawMessage, err error) {
 	var options rawObject
 	if err := json.Unmarshal(data, &options); err != nil || options == nil {
 		return data, err
 	}
+
 	if policy == "auth" {
 		if options["any"], err = g.adapt(options["any"]); err != nil {
 			return nil, err
 		}
 		return json.Marshal(options)
 	}
+
 	for _, name := range []string{"key", "jwks", "ca"} {
 		delete(options, name)
 	}

@@ -47,12 +47,14 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 		change.Isolated(ctx), Timeout, resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout),
 	)
 	defer cancel()
+
 	select {
 	case gatewaySlots <- struct{}{}:
 		defer func() { <-gatewaySlots }()
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
+
 	request, err := test.Request.HTTP(ctx)
 	if err != nil {
 		return nil, err
@@ -64,6 +66,7 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 	if changes, err = adaptGuards(changes, request, test); err != nil {
 		return nil, err
 	}
+
 	mock := &mockUpstream{fixedBody: test.Upstream}
 	network := offline.NewNetwork(mock)
 	defer network.End()
@@ -74,6 +77,7 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, gateway.Close()) }()
+
 	if err := storeCopies(ctx, gateway.Writer(), changes); err != nil {
 		return nil, err
 	}
@@ -112,6 +116,7 @@ func storeCopies(ctx context.Context, w *change.Writer, changes []change.Change)
 			deferred = append(deferred, c)
 		}
 	}
+
 	_, err := w.Apply(ctx, changes...)
 	if err == nil && deferred != nil {
 		_, err = w.Apply(ctx, deferred...)
@@ -136,7 +141,8 @@ func completeTestRoute(
 	withService := *route
 	withService.Service = route.Name
 	if len(found.Hooks) == 0 && len(route.Modules) > 0 {
-		// The remaining hook needs a step. The gateway rejects that step if the module lacks this hook too.
+		// No hook runs from the field modules, so the module may have an authenticate hook, which needs a step. The
+		// gateway rejects that step if the module lacks this hook too.
 		withLogin := withService
 		withLogin.Use = fmt.Appendf(nil, `[{"authenticate": {"module": %q}}]`, route.Modules[0])
 		if _, err := gateway.Writer().Apply(ctx, change.Change{Object: &withLogin}); err == nil {
@@ -148,20 +154,22 @@ func completeTestRoute(
 	return found.Hooks, err
 }
 
-// errRequestDone is returned by the Watch callback in ask to stop watching once the test request has completed. It does
-// not indicate a failure.
+// errRequestDone is returned by the Watch callback in serveAndWatch to stop watching once the test request has
+// completed. It does not indicate a failure.
 var errRequestDone = errors.New("answered")
 
-// serveAndWatch sends request to the gateway and waits for it to complete. It fills answer with the response, and with
+// serveAndWatch sends request to the gateway and waits for it to complete. It fills result with the response, and with
 // the log lines and steps from the gateway's live event feed.
 func serveAndWatch(
 	ctx context.Context, gateway *offline.Gateway, request *http.Request, result *adminext.ModuleTestResult,
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	var wg sync.WaitGroup
 	started := false
 	err := gateway.Tail().Watch(ctx, tail.Filter{}, func(batch tail.Batch) error {
+		// Send the request only from the first callback, when the feed is subscribed and can miss no event.
 		if !started {
 			started = true
 			wg.Go(func() {
@@ -170,8 +178,9 @@ func serveAndWatch(
 				}
 			})
 		}
+
 		for _, e := range batch.Events {
-			if e.Method == "" {
+			if e.Method == "" { // a log line, and not a request
 				result.Lines = append(result.Lines, adminext.ModuleLine{
 					Level: e.Level, Module: e.Module, Text: e.Message,
 				})
@@ -186,6 +195,7 @@ func serveAndWatch(
 		}
 		return nil
 	})
+
 	wg.Wait()
 	if errors.Is(err, errRequestDone) {
 		return nil
@@ -193,7 +203,7 @@ func serveAndWatch(
 	return cmp.Or(err, context.Cause(ctx))
 }
 
-// serve passes request to the gateway and copies the response into answer. Like net/http, it recovers from panics,
+// serve passes request to the gateway and copies the response into result. Like net/http, it recovers from panics,
 // because handlers panic with [http.ErrAbortHandler] to abort a response.
 func serve(gateway *offline.Gateway, request *http.Request, result *adminext.ModuleTestResult) (err error) {
 	var body truncatedBody

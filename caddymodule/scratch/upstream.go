@@ -19,10 +19,10 @@ const maxBody = 256 << 10
 
 // mockUpstream is the mock server for all requests from services and scripts.
 type mockUpstream struct {
-	fixedBody string // the fixed response body; if empty, the request is echoed as JSON
+	fixedBody string // if empty, the request is echoed as JSON
 
 	mu   sync.Mutex
-	seen []string
+	seen []string // the method and URL of the first 100 requests
 }
 
 // ServeHTTP implements [http.Handler].
@@ -32,11 +32,13 @@ func (u *mockUpstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		scheme = "https://"
 	}
 	url := scheme + r.Host + r.URL.RequestURI()
+
 	u.mu.Lock()
 	if len(u.seen) < 100 {
 		u.seen = append(u.seen, r.Method+" "+url)
 	}
 	u.mu.Unlock()
+
 	response := []byte(u.fixedBody)
 	if u.fixedBody == "" {
 		body, err := io.ReadAll(io.LimitReader(r.Body, maxBody))
@@ -50,6 +52,7 @@ func (u *mockUpstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			Body    string            `json:"body"`
 		}{r.Method, url, joinHeaderValues(r.Header), string(body)}, "", "  ")
 	}
+
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	if json.Valid(response) {
 		w.Header().Set("Content-Type", "application/json")
@@ -92,6 +95,8 @@ func copyResponse(result *adminext.ModuleTestResult, w *httpwriter.Recorder, bod
 		}
 	}
 	slices.Sort(result.Headers)
+
+	// Truncation may have split the last character, so a full buffer is shown even if it is not valid UTF-8.
 	if utf8.Valid(body) || len(body) == maxBody {
 		result.Body = strings.ToValidUTF8(string(body), "\uFFFD")
 	}
