@@ -38,9 +38,9 @@ func ambiguousPath(format string, args ...any) *httpmsg.StatusError {
 // checkAmbiguity looks up each reading of a request: of its path, its method and its repeated values. It returns a 400
 // error, or sets m.Ambiguity, if one has a step that can reject it and that the matched route lacks. The last lookup
 // of s must be the one that has found c for path, which is in normal form.
-func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpmsg.StatusError {
-	var readings []string
-	if !m.Route.LiteralPaths && m.ambiguous() {
+func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
+	var pathReadings []string
+	if !m.Route.LiteralPaths && m.mayHaveOtherReadings() {
 		if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
 			if !m.Route.Resource.Proxies() {
 				return httpmsg.Errorf(
@@ -49,22 +49,22 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 			}
 			return ambiguousPath("an upstream may find a dot segment in %q", m.Path)
 		}
-		if m.Route.publishes() || m.Route.judgesParams || s.hasOtherGuards(m.Route) {
+		if m.Route.isPublicProxy() || m.Route.judgesParams || s.hasOtherGuards(m.Route) {
 			var err *httpmsg.StatusError
-			if readings, err = m.readings(); err != nil {
+			if pathReadings, err = m.readings(); err != nil {
 				return err
 			}
 		}
 	} else if len(s.guards) == 0 && s.repeats == 0 {
 		return nil
 	}
-	matched := c
+	matched := entry
 	upper := strings.ToUpper(method) // some frameworks accept "get"
 	methods := [...]string{method, upper, upper}
 	if m.Route == unrouted { // the plain request would get 405 rather than fall through
 		methods[2] = anyMethod
 	}
-	for i, method := range slices.Compact(methods[:]) {
+	for methodIndex, method := range slices.Compact(methods[:]) {
 		for s.nth = 0; s.nth <= s.repeats; s.nth++ {
 			if s.repeats > MaxRepeats && s.hasOtherGuards(m.Route) {
 				return httpmsg.Errorf(
@@ -76,22 +76,22 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 				break
 			}
 			s.reading = ""
-			if i > 0 || s.nth > 0 {
-				c = s.lookup(method, path)
+			if methodIndex > 0 || s.nth > 0 {
+				entry = s.lookup(method, path)
 			}
-			if s.nth > 0 && i == 0 && m.Route.withholds(c) {
+			if s.nth > 0 && methodIndex == 0 && m.Route.escapesPublicPart(entry) {
 				return httpmsg.Errorf(
 					http.StatusBadRequest,
 					"ambiguous request: with one of its repeated values, it is not public (denyByDefault)",
 				)
 			}
-			if err := s.checkReading(m, c, method, path); err != nil {
+			if err := s.checkReading(m, entry, method, path); err != nil {
 				return err
 			}
-			for _, reading := range readings {
+			for _, reading := range pathReadings {
 				s.reading = urlpath.Normalize(reading)
 				owner := s.lookup(method, s.reading)
-				if s.nth == 0 && i == 0 && m.Route.withholds(owner) {
+				if s.nth == 0 && methodIndex == 0 && m.Route.escapesPublicPart(owner) {
 					return ambiguousPath(
 						"an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.reading,
 					)
@@ -113,32 +113,32 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 	return nil
 }
 
-// publishes reports whether the route opens a part of a service to everyone, and denyByDefault closes the rest.
-func (p *Route) publishes() bool {
-	return p.denyByDefault && p.Resource.Public && p.Resource.Proxies()
+// isPublicProxy reports whether the route opens a part of a service to everyone, and denyByDefault closes the rest.
+func (route *Route) isPublicProxy() bool {
+	return route.denyByDefault && route.Resource.Public && route.Resource.Proxies()
 }
 
-// withholds reports whether a reading of a request to p leaves what is known to be published of p's service. owner is
-// the entry that would serve the reading, or nil. Its steps speak for that service only if it forwards the same path
-// there.
-func (p *Route) withholds(owner *Entry) bool {
-	if !p.publishes() || (owner != nil && owner.Route == p) {
+// escapesPublicPart reports whether a reading of a request to p leaves what is known to be published of p's service.
+// owner is the entry that would serve the reading, or nil. Its steps speak for that service only if it forwards the
+// same path there.
+func (route *Route) escapesPublicPart(owner *Entry) bool {
+	if !route.isPublicProxy() || (owner != nil && owner.Route == route) {
 		return false
 	}
 	if owner == nil {
 		return true
 	}
-	rewritten := owner.Route.RewriteKey != "" || p.RewriteKey != ""
-	return !owner.Route.coversServices(p) || rewritten
+	rewritten := owner.Route.RewriteKey != "" || route.RewriteKey != ""
+	return !owner.Route.coversServices(route) || rewritten
 }
 
 // params returns the parameters of an entry for a path that it matches, without the wildcard.
-func (s *search) params(c *Entry, path string) []urlpath.Param {
-	s.matches(c.matcher, path)
-	if c.matcher.Wildcard() {
+func (s *search) params(entry *Entry, path string) []urlpath.Param {
+	s.matches(entry.matcher, path)
+	if entry.matcher.Wildcard() {
 		s.values = s.values[:len(s.values)-1]
 	}
-	return paramsOf(c.matcher, s.values)
+	return paramsOf(entry.matcher, s.values)
 }
 
 // unrouted stands for the handler to which a request without a route falls through. It has no steps.
@@ -192,22 +192,22 @@ func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, rea
 		for _, share := range owner.Route.Shares {
 			entry := *owner
 			entry.Route = share
-			own := slices.DeleteFunc(
+			shareSteps := slices.DeleteFunc(
 				slices.Clone(steps),
 				func(g Guard) bool { return !slices.Contains(share.checks, g) },
 			)
-			if err := s.requireSteps(m, &entry, own, method, reading); err != nil {
+			if err := s.requireSteps(m, &entry, shareSteps, method, reading); err != nil {
 				return err
 			}
 			steps = slices.DeleteFunc(slices.Clone(steps), func(g Guard) bool {
-				return g.portable && slices.Contains(own, g) // passing it once is enough
+				return g.portable && slices.Contains(shareSteps, g) // passing it once is enough
 			})
 		}
 		return nil
 	}
 	for _, g := range steps {
-		required := g.portable && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, owner.Route)
-		if required || m.Route.Enforces(g) || s.gainsNothing(m, owner, g) {
+		alreadyRequired := g.portable && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, owner.Route)
+		if alreadyRequired || m.Route.Enforces(g) || s.gainsNothing(m, owner, g) {
 			continue
 		}
 		const problem = "an upstream may read %q as %s %q, for which route %s requires %s"
@@ -239,8 +239,8 @@ func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, rea
 func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusError {
 	defer func(reading string) { s.reading = reading }(s.reading)
 	spellings := []string{cmp.Or(s.reading, s.request.URL.Path)}
-	for _, c := range s.pathConditions {
-		for _, spelling := range c.spellings(spellings[0]) {
+	for _, cond := range s.pathConditions {
+		for _, spelling := range cond.spellings(spellings[0]) {
 			if len(spellings) <= maxSpellings && !slices.Contains(spellings, spelling) {
 				spellings = append(spellings, spelling)
 			}
@@ -261,24 +261,24 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 // trailing slash were ignored. Wider patterns do not compete: /health stays public beside a guarded /*. It follows a
 // lookup of the same path, whose folded form it takes from s.
 func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) (err *httpmsg.StatusError) {
-	visit := func(c *Entry) {
-		if err != nil || !lacksGuard(m.Route, c.Route) {
+	visit := func(entry *Entry) {
+		if err != nil || !lacksGuard(m.Route, entry.Route) {
 			return
 		}
-		if wider := owner != nil && compareReach(c, owner) > 0; wider {
+		if wider := owner != nil && compareReach(entry, owner) > 0; wider {
 			return
 		}
-		if !c.serves(method) && (method != http.MethodHead || !c.serves(http.MethodGet)) {
+		if !entry.serves(method) && (method != http.MethodHead || !entry.serves(http.MethodGet)) {
 			return
 		}
 		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded)) // nothing reads the values of this match
-		if !s.matches(c.folded(), folded) || s.matches(c.matcher, path) || !s.mayHold(c, method, path) {
+		if !s.matches(entry.folded(), folded) || s.matches(entry.matcher, path) || !s.mayHold(entry, method, path) {
 			return
 		}
-		if pattern := c.Route.Resource.Paths[c.Index]; owner != nil && areTwins(c, owner) {
-			err = s.requireSteps(m, c, c.Route.access, method, pattern)
+		if pattern := entry.Route.Resource.Paths[entry.Index]; owner != nil && areTwins(entry, owner) {
+			err = s.requireSteps(m, entry, entry.Route.access, method, pattern)
 		} else {
-			err = s.require(m, c, method, pattern)
+			err = s.require(m, entry, method, pattern)
 		}
 	}
 	for tree := range s.trees(s.host) {
@@ -299,41 +299,41 @@ func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) 
 // lists both /items and /items/ means them to differ, so they need each other's guards, but not each other's validation
 // and limits. Otherwise one of them could never be reached.
 func areTwins(a, b *Entry) bool {
-	loose := func(c *Entry) resource.Pattern {
-		return resource.ParsePattern(strings.ToLower(strings.TrimSuffix(c.Pattern().Text, "/")))
+	loose := func(entry *Entry) resource.Pattern {
+		return resource.ParsePattern(strings.ToLower(strings.TrimSuffix(entry.Pattern().Text, "/")))
 	}
 	return !a.matcher.Wildcard() && !b.matcher.Wildcard() && loose(a).Equivalent(loose(b))
 }
 
 // mayHold reports whether the condition of an entry can hold for some spelling of a path that its pattern does not
 // match.
-func (s *search) mayHold(c *Entry, method, path string) bool {
-	when := c.Route.condition
+func (s *search) mayHold(entry *Entry, method, path string) bool {
+	when := entry.Route.condition
 	if when == nil || when.path != nil {
 		return true
 	}
-	holds, err := s.holds(c, method, path)
-	return holds || err != nil || (method == http.MethodHead && s.mayHold(c, http.MethodGet, path))
+	holds, err := s.holds(entry, method, path)
+	return holds || err != nil || (method == http.MethodHead && s.mayHold(entry, http.MethodGet, path))
 }
 
 // lacksGuard reports whether other can reject a request with a step that p lacks.
-func lacksGuard(p, other *Route) bool {
-	return p != other && slices.ContainsFunc(other.checks, func(g Guard) bool { return !p.Enforces(g) })
+func lacksGuard(route, other *Route) bool {
+	return route != other && slices.ContainsFunc(other.checks, func(g Guard) bool { return !route.Enforces(g) })
 }
 
 // hasOtherGuards reports whether any route has a guard that p lacks.
-func (rt *Router) hasOtherGuards(p *Route) bool {
+func (rt *Router) hasOtherGuards(route *Route) bool {
 	for g := range rt.guards {
-		if !p.Enforces(g) {
+		if !route.Enforces(g) {
 			return true
 		}
 	}
 	return false
 }
 
-// ambiguous reports whether the path may have other readings. With stripPath, the pattern /a* turns /ab into
+// mayHaveOtherReadings reports whether the path may have other readings. With stripPath, the pattern /a* turns /ab into
 // the segment /b.
-func (m *Match) ambiguous() bool {
+func (m *Match) mayHaveOtherReadings() bool {
 	if urlpath.Ambiguous(m.Path) {
 		return true
 	}

@@ -15,7 +15,7 @@ type Evaluator interface {
 	// Holds evaluates the condition of a route, without changing the request. repeats is the number
 	// of combinations of the parameters, headers and cookies that it reads, or 0 if none is repeated. An error that is
 	// no *httpmsg.StatusError means 500.
-	Holds(route *Route, r *http.Request, as Reading) (holds bool, repeats int, _ error)
+	Holds(route *Route, r *http.Request, reading Reading) (holds bool, repeats int, _ error)
 }
 
 // Reading is how a condition sees a request.
@@ -51,9 +51,9 @@ func newCondition(source string) *condition {
 
 func conditionFailure(route *resource.Route, err error) *httpmsg.StatusError {
 	status := http.StatusInternalServerError
-	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
-		status = se.Status
-		err = se.Err
+	if statusErr, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+		status = statusErr.Status
+		err = statusErr.Err
 	}
 	return httpmsg.Errorf(status, "route %s: when: %w", route.Name, err)
 }

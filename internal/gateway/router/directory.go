@@ -13,36 +13,36 @@ import (
 // because browsers would remember a permanent redirect after the routes have changed.
 var ErrDirectory = httpmsg.Errorf(http.StatusFound, "the path is redirected to its directory, with a trailing slash")
 
-// directory returns the route whose pattern /x/* would serve a GET for /x if that had a slash, or nil.
-func (s *search) directory(m *Match, method, path string) *Route {
-	reads := method == http.MethodGet || method == http.MethodHead
-	if !reads || strings.HasSuffix(path, "/") || urlpath.Ambiguous(m.Path) {
+// directoryRoute returns the route whose pattern /x/* would serve a GET for /x if that had a slash, or nil.
+func (s *search) directoryRoute(m *Match, method, path string) *Route {
+	isRead := method == http.MethodGet || method == http.MethodHead
+	if !isRead || strings.HasSuffix(path, "/") || urlpath.Ambiguous(m.Path) {
 		return nil
 	}
 	// A condition that fails for the other path must not fail this request.
 	defer func(err *httpmsg.StatusError) { s.err = err }(s.err)
 	s.reading = path + "/"
 	s.nth = 0
-	c := s.lookup(method, s.reading)
-	if c == nil || !c.matcher.Wildcard() || !s.matches(c.matcher, s.reading) {
+	entry := s.lookup(method, s.reading)
+	if entry == nil || !entry.matcher.Wildcard() || !s.matches(entry.matcher, s.reading) {
 		return nil
 	}
 	if rest := s.values[len(s.values)-1]; rest != "" && rest != "/" {
 		return nil
 	}
-	return c.Route
+	return entry.Route
 }
 
 // checkPath is checkAmbiguity, except that it redirects /x to /x/ if the steps of /x/* would reject it as ambiguous, or
 // if a browser would resolve the links of an application under forwardPrefix against the wrong directory.
-func (s *search) checkPath(m *Match, c *Entry, method, path string) *httpmsg.StatusError {
-	err := s.checkAmbiguity(m, c, method, path)
+func (s *search) checkPath(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
+	err := s.checkAmbiguity(m, entry, method, path)
 	ambiguous := s.strict && (err != nil || m.Ambiguity != nil)
 	atBarePrefix := m.Route.Resource.ForwardPrefix && m.Stripped() == m.Path && isNavigation(s.request)
 	if !ambiguous && !atBarePrefix {
 		return err
 	}
-	switch dir := s.directory(m, method, path); {
+	switch dir := s.directoryRoute(m, method, path); {
 	case dir == nil:
 	case atBarePrefix && dir.Resource.ForwardPrefix && sameApplication(m.Route, dir):
 		return ErrDirectory
@@ -70,11 +70,11 @@ func sameApplication(a, b *Route) bool {
 
 // LeadsElsewhere reports whether an escaped path belongs to another application than that of p, by a pattern that
 // begins with literal text. Patterns such as /* and / say nothing, since they also match the paths that p strips.
-func (rt *Router) LeadsElsewhere(p *Route, host, path string) bool {
-	c := rt.Find(Probe{Host: HostKey(resource.CanonicalHost(host))}, http.MethodGet, urlpath.Normalize(path))
-	if c == nil || sameApplication(p, c.Route) {
+func (rt *Router) LeadsElsewhere(route *Route, host, path string) bool {
+	entry := rt.Find(Probe{Host: HostKey(resource.CanonicalHost(host))}, http.MethodGet, urlpath.Normalize(path))
+	if entry == nil || sameApplication(route, entry.Route) {
 		return false
 	}
-	pattern := c.Pattern().Text
+	pattern := entry.Pattern().Text
 	return len(pattern) > 1 && pattern[1] != '*' && pattern[1] != '{'
 }

@@ -46,25 +46,25 @@ type Domains struct {
 // NewDomains ranks the domains without ports, and those of each port. The error is about those that have no host
 // because of it.
 func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
-	scopes := map[int][]*Domain{}
-	owners := map[string]bool{}
+	byPort := map[int][]*Domain{}
+	portOwners := map[string]bool{}
 	var ported []*Domain
 	var errs []error
-	for _, each := range all {
-		for _, port := range each.Resource.Scopes() {
-			scopes[port] = append(scopes[port], each)
+	for _, domain := range all {
+		for _, port := range domain.Resource.Scopes() {
+			byPort[port] = append(byPort[port], domain)
 		}
-		if len(each.Resource.Ports) > 0 {
-			ported = append(ported, each)
-			owners[each.Resource.Namespace] = true
+		if len(domain.Resource.Ports) > 0 {
+			ported = append(ported, domain)
+			portOwners[domain.Resource.Namespace] = true
 		}
-		errs = append(errs, each.err)
+		errs = append(errs, domain.err)
 	}
 	slices.SortFunc(ported, func(a, b *Domain) int { return CompareDomains(a.Resource, b.Resource) })
-	d := RankDomains(scopes[0])
-	delete(scopes, 0)
-	d.Ported, d.PortOwners, d.Ports = ported, owners, map[int]*Domains{}
-	for port, listed := range scopes {
+	d := RankDomains(byPort[0])
+	delete(byPort, 0)
+	d.Ported, d.PortOwners, d.Ports = ported, portOwners, map[int]*Domains{}
+	for port, listed := range byPort {
 		d.Ports[port] = RankDomains(listed)
 	}
 	return d, errors.Join(errs...)
@@ -98,9 +98,9 @@ func RankDomains(all []*Domain) *Domains {
 	d := &Domains{Ranked: all, Owners: map[string]bool{}}
 	slices.SortFunc(d.Ranked, func(a, b *Domain) int { return CompareDomains(a.Resource, b.Resource) })
 	var patterns []hosts.Ranked
-	for rank, each := range d.Ranked {
-		d.Owners[each.Resource.Namespace] = true
-		for _, p := range each.Patterns {
+	for rank, domain := range d.Ranked {
+		d.Owners[domain.Resource.Namespace] = true
+		for _, p := range domain.Patterns {
 			patterns = append(patterns, hosts.Ranked{HostPattern: p, Rank: rank})
 		}
 	}
@@ -119,8 +119,8 @@ func (d *Domains) Find(host string) *Domain {
 // All yields the resources, with or without ports.
 func (d *Domains) All() iter.Seq[*resource.Domain] {
 	return func(yield func(*resource.Domain) bool) {
-		for _, each := range slices.Concat(d.Ranked, d.Ported) {
-			if !yield(each.Resource) {
+		for _, domain := range slices.Concat(d.Ranked, d.Ported) {
+			if !yield(domain.Resource) {
 				return
 			}
 		}

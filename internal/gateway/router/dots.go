@@ -13,27 +13,27 @@ import (
 )
 
 // SetLiteralPaths records that the route's service has literalPaths.
-func (p *Route) SetLiteralPaths() {
-	p.LiteralPaths, p.keepsDots = true, !slices.ContainsFunc(p.Steps, needsResolved)
+func (route *Route) SetLiteralPaths() {
+	route.LiteralPaths, route.keepsDots = true, !slices.ContainsFunc(route.Steps, needsResolvedDots)
 }
 
 // resolveDots resolves the dot segments of m.Path and of the request, unless the upstream is to get them as sent. It
 // follows the lookup of c, and returns the normal form of the resulting path.
-func (s *search) resolveDots(m *Match, c *Entry, method, sent string) (path string, _ error) {
+func (s *search) resolveDots(m *Match, entry *Entry, method, sent string) (path string, _ error) {
 	resolved := urlpath.Clean(m.Path)
 	path = urlpath.Normalize(resolved)
 	s.reading = urlpath.Value(path)
 	owner := s.lookup(method, path)
 	s.reading = ""
-	guardedElsewhere := c.Route.withholds(owner) || (owner != nil && lacksGuard(c.Route, owner.Route))
+	guardedElsewhere := entry.Route.escapesPublicPart(owner) || (owner != nil && lacksGuard(entry.Route, owner.Route))
 	dotsMatter := guardedElsewhere || s.testedPath
 	switch {
-	case c.Route.keepsDots && !dotsMatter:
+	case entry.Route.keepsDots && !dotsMatter:
 		m.Dots = true
 		s.lookup(method, sent) // checkAmbiguity continues from the last lookup
 		return sent, nil
-	case owner != c:
-		return "", httpmsg.Errorf(http.StatusBadRequest, "path %q escapes %s", path, c.Pattern().Text)
+	case owner != entry:
+		return "", httpmsg.Errorf(http.StatusBadRequest, "path %q escapes %s", path, entry.Pattern().Text)
 	}
 	m.Path = resolved
 	urlpath.Set(s.request.URL, resolved) // scripts decide by the path that the upstream gets
@@ -43,9 +43,9 @@ func (s *search) resolveDots(m *Match, c *Entry, method, sent string) (path stri
 // matcherToken finds the start of a path matcher or a named matcher in the JSON of Caddy directives.
 var matcherToken = regexp.MustCompile("(?:[ \"`]|\\\\[nt])[/@]")
 
-// needsResolved reports whether a step rewrites the path or decides by it. Caddy resolves dot segments for both, so the
-// step would take /private/../a for /a, while a literal upstream looks below /private.
-func needsResolved(step resource.Step) bool {
+// needsResolvedDots reports whether a step rewrites the path or decides by it. Caddy resolves dot segments for both, so
+// the step would take /private/../a for /a, while a literal upstream looks below /private.
+func needsResolvedDots(step resource.Step) bool {
 	traits := step.Traits()
 	switch {
 	case traits.RewritesPath, traits.ReportsUsage: // llm tells endpoints by their paths

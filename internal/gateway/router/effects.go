@@ -31,8 +31,8 @@ func (s *search) gainsNothing(m *Match, owner *Entry, g Guard) bool {
 	}
 	// Different addresses can lead to one process, so they count only together with what the operator has declared.
 	declaredOpen := m.Route.Guarded && owner.Route.Resource.Public && !owner.Route.declaresGuard(g.Module)
-	apart := declaredOpen && effects.ProxiesElsewhere != nil && effects.ProxiesElsewhere(m.Route)
-	if apart && s.surrounds(owner, m) {
+	isSeparate := declaredOpen && effects.ProxiesElsewhere != nil && effects.ProxiesElsewhere(m.Route)
+	if isSeparate && s.surrounds(owner, m) {
 		return true
 	}
 	// A module may overwrite a header so that clients cannot forge it.
@@ -41,13 +41,13 @@ func (s *search) gainsNothing(m *Match, owner *Entry, g Guard) bool {
 }
 
 // declaresGuard reports whether a step of the route runs a module with guard: true.
-func (p *Route) declaresGuard(module string) bool {
-	return slices.ContainsFunc(p.Steps, func(step resource.Step) bool { return step.Module == module && step.Guard })
+func (route *Route) declaresGuard(module string) bool {
+	return slices.ContainsFunc(route.Steps, func(step resource.Step) bool { return step.Module == module && step.Guard })
 }
 
 // surrounds reports whether an entry matches the request as it was sent, so that the matched route only takes
 // precedence.
-func (s *search) surrounds(c *Entry, m *Match) bool {
-	matches := c.serves(s.request.Method) && s.matches(c.matcher, urlpath.Normalize(m.Path))
-	return matches && c.Route.condition == nil
+func (s *search) surrounds(entry *Entry, m *Match) bool {
+	matches := entry.serves(s.request.Method) && s.matches(entry.matcher, urlpath.Normalize(m.Path))
+	return matches && entry.Route.condition == nil
 }

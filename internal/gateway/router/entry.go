@@ -19,13 +19,13 @@ type Entry struct {
 	folded  func() *pathtree.Pattern // only for routes with guards; compiled on first use
 }
 
-func (c *Entry) Pattern() *resource.Pattern { return &c.Route.Patterns[c.Index] }
+func (e *Entry) Pattern() *resource.Pattern { return &e.Route.Patterns[e.Index] }
 
 // anyMethod stands for a request that routes match whatever their methods are.
 const anyMethod = ""
 
-func (c *Entry) serves(method string) bool {
-	return method == anyMethod || c.Route.Resource.Answers(method)
+func (e *Entry) serves(method string) bool {
+	return method == anyMethod || e.Route.Resource.Answers(method)
 }
 
 // compareReach orders entries that match the same request by host, then by pattern.
@@ -43,15 +43,15 @@ func Compare(a, b *Entry) int {
 }
 
 // precedes reports whether c wins a request that both entries match. They have the same host and no condition.
-func (c *Entry) precedes(other *Entry) bool {
-	if order := pathtree.Compare(c.matcher, other.matcher); order != 0 {
+func (e *Entry) precedes(other *Entry) bool {
+	if order := pathtree.Compare(e.matcher, other.matcher); order != 0 {
 		return order < 0
 	}
-	if c.Route == other.Route || c.Pattern().Equivalent(*other.Pattern()) {
-		return compareEntries(c, other) < 0
+	if e.Route == other.Route || e.Pattern().Equivalent(*other.Pattern()) {
+		return compareEntries(e, other) < 0
 	}
 	// Equally specific, such as two regular expressions. Stored routes rely on this arbitrary order.
-	return compareEntries(c, other) > 0
+	return compareEntries(e, other) > 0
 }
 
 // compareEntries orders entries that fit a request equally; the first wins. The store rejects two routes with the same
@@ -76,8 +76,8 @@ func compareBools(a, b bool) int {
 	return 1
 }
 
-// unusual are the methods that a route names beside the usual ones.
-func unusual(route *resource.Route) (methods []string) {
+// unusualMethods are the methods that a route names beside the usual ones.
+func unusualMethods(route *resource.Route) (methods []string) {
 	for _, m := range route.Methods {
 		if m != "*" && !slices.Contains(resource.Methods, m) {
 			methods = append(methods, m)
@@ -89,8 +89,8 @@ func unusual(route *resource.Route) (methods []string) {
 // namedMethods are the methods that routes name beside the usual ones.
 func namedMethods[R routable](routes map[string]R) []string {
 	found := map[string]bool{}
-	for _, p := range routes {
-		for _, m := range unusual(p.self().Resource) {
+	for _, route := range routes {
+		for _, m := range unusualMethods(route.self().Resource) {
 			found[m] = true
 		}
 	}
@@ -100,19 +100,19 @@ func namedMethods[R routable](routes map[string]R) []string {
 // clashes lists the method and pattern pairs that several routes have. Only an older release can have stored them, with
 // one pattern written with escapes.
 func clashes[R routable](routes map[string]R) []string {
-	respelled := false
-	for _, p := range routes {
-		respelled = respelled ||
-			slices.ContainsFunc(p.self().Patterns, func(pattern resource.Pattern) bool { return pattern.Respelled })
+	anyRespelled := false
+	for _, route := range routes {
+		anyRespelled = anyRespelled ||
+			slices.ContainsFunc(route.self().Patterns, func(pattern resource.Pattern) bool { return pattern.Respelled })
 	}
-	if !respelled {
+	if !anyRespelled {
 		return nil
 	}
 	owners := map[string][]string{}
-	for name, p := range routes {
-		for _, c := range p.self().Resource.Claims() {
-			if !slices.Contains(owners[c.Token], name) {
-				owners[c.Token] = append(owners[c.Token], name)
+	for name, route := range routes {
+		for _, claim := range route.self().Resource.Claims() {
+			if !slices.Contains(owners[claim.Token], name) {
+				owners[claim.Token] = append(owners[claim.Token], name)
 			}
 		}
 	}

@@ -39,59 +39,59 @@ func (g Guard) Header() string { return g.header }
 
 // setGuards classifies the steps of a route. Optional authentication rejects no guest, but a path around it would let
 // a client forge its identity headers.
-func (p *Route) setGuards(owners []resource.Key) {
-	var guards, headers, closed, others []Guard
-	hasParams := slices.ContainsFunc(p.Resource.Paths, func(path string) bool { return strings.Contains(path, "{") })
-	for i, step := range p.Steps {
+func (route *Route) setGuards(owners []resource.Key) {
+	var guards, headerGuards, defaultDeny, otherChecks []Guard
+	hasParams := slices.ContainsFunc(route.Resource.Paths, func(path string) bool { return strings.Contains(path, "{") })
+	for i, step := range route.Steps {
 		traits := step.Traits()
-		p.preflights = p.preflights || (traits.Preflights && step.When == "")
-		p.Guarded = p.Guarded || (traits.Admits && GuardsTheRest(p.Steps, i))
+		route.preflights = route.preflights || (traits.Preflights && step.When == "")
+		route.Guarded = route.Guarded || (traits.Admits && GuardsTheRest(route.Steps, i))
 		if traits.RewritesPath {
-			p.RewriteKey += string(step.Options) + step.When
+			route.RewriteKey += string(step.Options) + step.When
 		}
 		for _, name := range traits.IdentityHeaders {
-			headers = append(headers, Guard{header: http.CanonicalHeaderKey(name), portable: traits.Portable})
+			headerGuards = append(headerGuards, Guard{header: http.CanonicalHeaderKey(name), portable: traits.Portable})
 		}
 		g := guardOf(step)
 		g.Known = traits.Guard != policyinfo.UnknownGuard
 		g.portable = traits.Portable
 		if hasParams && traits.Reads.Params != nil { // a request of another route lacks their values
 			g.portable = false
-			p.judgesParams = p.judgesParams || !traits.NeverRejects
+			route.judgesParams = route.judgesParams || !traits.NeverRejects
 		}
 		if traits.OwnCounters && owners != nil {
 			g.counters = owners[i]
 		}
-		p.stepGuards = append(p.stepGuards, g)
+		route.stepGuards = append(route.stepGuards, g)
 		switch {
 		case traits.NeverRejects, step.NeverGuards:
 			continue
 		case traits.Guard == policyinfo.NoGuard:
-			others = append(others, g)
+			otherChecks = append(otherChecks, g)
 		default:
 			guards = append(guards, g)
 		}
 		if when.Reads(step.When).May(policyinfo.Path) {
-			p.setPathCondition(i, g)
+			route.setPathCondition(i, g)
 		}
 	}
-	if p.Resource.StripPath &&
-		slices.ContainsFunc(p.Resource.Paths, func(path string) bool {
+	if route.Resource.StripPath &&
+		slices.ContainsFunc(route.Resource.Paths, func(path string) bool {
 			return path != "/*" && strings.HasSuffix(path, "*")
 		}) {
-		p.RewriteKey += "stripPath"
+		route.RewriteKey += "stripPath"
 	}
-	p.RewriteKey += p.Resource.Rewrite
-	if last := p.Resource.Last(); last.Module != "" && !last.NeverGuards {
+	route.RewriteKey += route.Resource.Rewrite
+	if last := route.Resource.Last(); last.Module != "" && !last.NeverGuards {
 		guards = append(guards, Guard{Module: last.Module, Options: string(last.Options)})
 	}
-	if p.NeedsGuard() && !p.Guarded {
-		closed = []Guard{{Policy: "a guard (denyByDefault)", Options: p.Resource.Name}}
+	if route.NeedsGuard() && !route.Guarded {
+		defaultDeny = []Guard{{Policy: "a guard (denyByDefault)", Options: route.Resource.Name}}
 	}
-	p.checks = slices.Concat(guards, headers, closed, others)
-	p.access = p.checks[:len(p.checks)-len(others)]
-	p.Protections = slices.Clip(p.checks[:len(guards)+len(headers)])
-	p.Guards = slices.Clip(p.checks[:len(guards)])
+	route.checks = slices.Concat(guards, headerGuards, defaultDeny, otherChecks)
+	route.access = route.checks[:len(route.checks)-len(otherChecks)]
+	route.Protections = slices.Clip(route.checks[:len(guards)+len(headerGuards)])
+	route.Guards = slices.Clip(route.checks[:len(guards)])
 }
 
 // GuardsTheRest reports whether every request has met a guard after the i-th step, which is one. That is so if the step
@@ -107,20 +107,22 @@ func guardOf(step resource.Step) Guard {
 }
 
 // NeedsGuard reports whether the route denies each request that no guard has accepted.
-func (p *Route) NeedsGuard() bool { return p.denyByDefault && !p.Resource.Public }
+func (route *Route) NeedsGuard() bool { return route.denyByDefault && !route.Resource.Public }
 
 // RespondsToPreflight reports whether r is a CORS preflight request, to which a step of the route responds.
-func (p *Route) RespondsToPreflight(r *http.Request) bool { return p.preflights && IsPreflight(r) }
+func (route *Route) RespondsToPreflight(r *http.Request) bool {
+	return route.preflights && IsPreflight(r)
+}
 
 // Runs reports whether the route has a step of another, with the same condition or without one.
-func (p *Route) Runs(other *Route, step int) bool { return p.Enforces(other.stepGuards[step]) }
+func (route *Route) Runs(other *Route, step int) bool { return route.Enforces(other.stepGuards[step]) }
 
 // Enforces reports whether the route has the guard, with the same condition or without one.
-func (p *Route) Enforces(g Guard) bool {
-	if p.Shares != nil {
-		return !slices.ContainsFunc(p.Shares, func(share *Route) bool { return !share.Enforces(g) })
+func (route *Route) Enforces(g Guard) bool {
+	if route.Shares != nil {
+		return !slices.ContainsFunc(route.Shares, func(share *Route) bool { return !share.Enforces(g) })
 	}
-	return slices.ContainsFunc(p.checks, func(own Guard) bool {
+	return slices.ContainsFunc(route.checks, func(own Guard) bool {
 		return own.Policy == g.Policy && own.Module == g.Module && own.header == g.header && own.Options == g.Options &&
 			own.counters == g.counters && (own.When == "" || own.When == g.When)
 	})

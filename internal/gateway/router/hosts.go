@@ -32,13 +32,13 @@ func (k HostKey) String() string {
 var anyHosts = []HostKey{AnyHost}
 
 // HostKeys returns at least one key.
-func (p *Route) HostKeys() []HostKey {
-	if p.hosts == nil {
+func (route *Route) HostKeys() []HostKey {
+	if route.hosts == nil {
 		return anyHosts
 	}
-	return p.hosts
+	return route.hosts
 }
 
-func (p *Route) HasHost(host HostKey) bool {
-	return slices.ContainsFunc(p.HostKeys(), func(k HostKey) bool { return k.Covers(host) })
+func (route *Route) HasHost(host HostKey) bool {
+	return slices.ContainsFunc(route.HostKeys(), func(k HostKey) bool { return k.Covers(host) })
 }

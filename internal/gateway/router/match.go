@@ -72,55 +72,55 @@ func (rt *Router) Match(r *http.Request, conditions Evaluator) (Match, error) {
 
 func (s *search) match(method, path string) (Match, error) {
 	escaped := s.request.URL.EscapedPath()
-	c := s.lookup(method, path)
-	if c == nil {
+	entry := s.lookup(method, path)
+	if entry == nil {
 		rejection := s.noMatch(method, path)
-		asked := s.askedAbout(path)
-		if asked.Route == nil {
+		referenced := s.referencedMatch(path)
+		if referenced.Route == nil {
 			return Match{Ambiguity: s.checkUnrouted(rejection, method, escaped)}, rejection
 		}
-		asked.Rejection = rejection
-		return asked, nil
+		referenced.Rejection = rejection
+		return referenced, nil
 	}
-	if s.preflight && c.Route.Resource.AnyMethod() {
+	if s.preflight && entry.Route.Resource.AnyMethod() {
 		// A route for all methods must not take the preflight of a request that another route will serve.
-		if asked := s.askedAbout(path); asked.Route != nil && asked.Route != c.Route && asked.Route.preflights {
-			asked.Rejection = httpmsg.Errorf(http.StatusMethodNotAllowed, "no route for %s %s", method, path)
-			return asked, nil
+		if referenced := s.referencedMatch(path); referenced.Route != nil && referenced.Route != entry.Route && referenced.Route.preflights {
+			referenced.Rejection = httpmsg.Errorf(http.StatusMethodNotAllowed, "no route for %s %s", method, path)
+			return referenced, nil
 		}
 		s.lookup(method, path) // checkAmbiguity continues from the last lookup
 	}
-	m := Match{Route: c.Route, Path: escaped, wildcard: c.matcher.Wildcard(), strict: s.strict}
+	m := Match{Route: entry.Route, Path: escaped, wildcard: entry.matcher.Wildcard(), strict: s.strict}
 	if urlpath.HasDots(escaped) {
 		var err error
-		if path, err = s.resolveDots(&m, c, method, path); err != nil {
+		if path, err = s.resolveDots(&m, entry, method, path); err != nil {
 			return Match{}, err
 		}
 	}
-	if err := m.capture(s, c, path); err != nil {
+	if err := m.capture(s, entry, path); err != nil {
 		return Match{}, err
 	}
-	if err := s.checkPath(&m, c, method, path); err != nil {
+	if err := s.checkPath(&m, entry, method, path); err != nil {
 		return Match{}, err
 	}
 	return m, nil
 }
 
 // capture keeps the values of the wildcard and the parameters, if the route uses them.
-func (m *Match) capture(s *search, c *Entry, path string) error {
+func (m *Match) capture(s *search, entry *Entry, path string) error {
 	strips := m.wildcard && m.Route.Resource.StripPath
 	if !strips && !m.Route.NeedsParams && m.Route.template == nil {
 		return nil
 	}
-	s.matches(c.matcher, path)
+	s.matches(entry.matcher, path)
 	if strips {
 		m.strip(urlpath.Last(m.Path, len(urlpath.Value(s.values[len(s.values)-1]))))
 	}
 	if m.Route.NeedsParams {
-		m.Params = paramsOf(c.matcher, s.values)
+		m.Params = paramsOf(entry.matcher, s.values)
 	}
 	if m.Route.template != nil {
-		return m.rewrite(c.matcher, path, s.values)
+		return m.rewrite(entry.matcher, path, s.values)
 	}
 	return nil
 }
@@ -133,9 +133,9 @@ func paramsOf(pattern *pathtree.Pattern, values []string) []urlpath.Param {
 	return params
 }
 
-// askedAbout returns the route that a CORS preflight or a PURGE refers to, if it has steps, one of which may respond.
-// Its hooks get the parameters, by which they may choose the service that has such a step.
-func (s *search) askedAbout(path string) (m Match) {
+// referencedMatch returns the route that a CORS preflight or a PURGE refers to, if it has steps, one of which may
+// respond. Its hooks get the parameters, by which they may choose the service that has such a step.
+func (s *search) referencedMatch(path string) (m Match) {
 	var method string
 	switch s.request.Method {
 	case http.MethodOptions:
@@ -146,11 +146,11 @@ func (s *search) askedAbout(path string) (m Match) {
 	if method == "" {
 		return m
 	}
-	if c := s.lookup(method, path); c != nil && len(c.Route.Steps) > 0 {
-		m.Route = c.Route
-		if c.Route.NeedsParams {
-			s.matches(c.matcher, path)
-			m.Params = paramsOf(c.matcher, s.values)
+	if entry := s.lookup(method, path); entry != nil && len(entry.Route.Steps) > 0 {
+		m.Route = entry.Route
+		if entry.Route.NeedsParams {
+			s.matches(entry.matcher, path)
+			m.Params = paramsOf(entry.matcher, s.values)
 		}
 	}
 	return m

@@ -39,14 +39,14 @@ func (pr *ParamReader) find(route *Route, path, name string) (value string, matc
 		if !ok {
 			stored, _ = pr.compiled.LoadOrStore(source, pathtree.Compile(source))
 		}
-		p := stored.(*pathtree.Pattern)
-		if !s.matches(p, path) || (best != nil && pathtree.Compare(p, best) >= 0) {
+		pattern := stored.(*pathtree.Pattern)
+		if !s.matches(pattern, path) || (best != nil && pathtree.Compare(pattern, best) >= 0) {
 			continue
 		}
-		best = p
+		best = pattern
 		value = ""
 		for i, found := range s.values {
-			if p.Name(i) == name {
+			if pattern.Name(i) == name {
 				value = urlpath.Value(found)
 			}
 		}

@@ -20,13 +20,13 @@ func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) err
 	if m.Route == nil || m.Route.pathConditions[step] == nil || m.Route.LiteralPaths {
 		return nil
 	}
-	c := m.Route.pathConditions[step]
+	cond := m.Route.pathConditions[step]
 	if escaped := u.EscapedPath(); escaped != m.Path { // an earlier step has rewritten it
 		m.Path = urlpath.Clean("/" + strings.TrimPrefix(escaped, "/"))
 		m.stripped = 0
 	}
 	paths := []string{u.Path}
-	if m.ambiguous() {
+	if m.mayHaveOtherReadings() {
 		readings, err := m.readings()
 		if err != nil {
 			return err
@@ -35,16 +35,16 @@ func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) err
 			paths = append(paths, urlpath.Normalize(reading))
 		}
 	}
-	for _, p := range slices.Compact(paths) {
-		variants := [...]string{p, p, p, p}
+	for _, candidate := range slices.Compact(paths) {
+		variants := [...]string{candidate, candidate, candidate, candidate}
 		if m.strict {
-			variants = c.spellings(p)
+			variants = cond.spellings(candidate)
 		}
 		for _, variant := range slices.Compact(variants[:]) {
 			if variant != u.Path && holds(&url.URL{Path: variant, RawQuery: u.RawQuery}) {
 				return ambiguousPath(
 					"an upstream may read %q as %q, for which route %s requires %s", m.Path, variant,
-					m.Route.Resource.Name, c.guard,
+					m.Route.Resource.Name, cond.guard,
 				)
 			}
 		}
@@ -61,11 +61,11 @@ type pathCondition struct {
 	words        []string // runs of letters in the strings that it compares with regard to case
 }
 
-func (p *Route) setPathCondition(step int, g Guard) {
-	if p.pathConditions == nil {
-		p.pathConditions = map[int]*pathCondition{}
+func (route *Route) setPathCondition(step int, g Guard) {
+	if route.pathConditions == nil {
+		route.pathConditions = map[int]*pathCondition{}
 	}
-	p.pathConditions[step] = newPathCondition(g)
+	route.pathConditions[step] = newPathCondition(g)
 }
 
 func newPathCondition(g Guard) *pathCondition {
@@ -120,18 +120,18 @@ func (c *pathCondition) recase(p string) string {
 // toggleSlash removes a trailing slash unless the condition names the path with it, and adds one if the
 // condition names the path only with it.
 func (c *pathCondition) toggleSlash(p string) string {
-	bare, slash := strings.CutSuffix(p, "/")
-	names := func(glob string) bool {
+	bare, hasSlash := strings.CutSuffix(p, "/")
+	matchesPath := func(glob string) bool {
 		if !strings.Contains(glob, "*") {
 			return strings.EqualFold(glob, bare)
 		}
 		ok, _ := path.Match(glob, strings.ToLower(bare)) // a string may be no valid glob
 		return ok
 	}
-	switch named := slices.ContainsFunc(c.withSlash, names); {
-	case slash && !named && bare != "":
+	switch namedWithSlash := slices.ContainsFunc(c.withSlash, matchesPath); {
+	case hasSlash && !namedWithSlash && bare != "":
 		return bare
-	case !slash && named && !slices.ContainsFunc(c.withoutSlash, names):
+	case !hasSlash && namedWithSlash && !slices.ContainsFunc(c.withoutSlash, matchesPath):
 		return p + "/"
 	}
 	return p

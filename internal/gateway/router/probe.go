@@ -50,10 +50,10 @@ func (rt *Router) Lookup(r *http.Request, conditions Evaluator, method, path str
 }
 
 // Holds evaluates the condition of an entry's route for r with the given method and normal path.
-func (rt *Router) Holds(c *Entry, r *http.Request, conditions Evaluator, method, path string) (bool, error) {
+func (rt *Router) Holds(entry *Entry, r *http.Request, conditions Evaluator, method, path string) (bool, error) {
 	s := rt.searchFor(r, conditions)
 	defer s.release()
-	return s.holds(c, method, path)
+	return s.holds(entry, method, path)
 }
 
 // VisitPrefix visits the entries that may match a path with the given prefix, on a host of one of some routes.
@@ -66,8 +66,8 @@ func (rt *Router) VisitPrefix(routes []*Route, prefix string, visit func(*Entry)
 // treesNear yields the trees that may share a host with one of some routes. For a wildcard, it yields all.
 func (rt *Router) treesNear(routes []*Route) iter.Seq[*pathtree.Tree[*Entry]] {
 	near := map[*pathtree.Tree[*Entry]]bool{}
-	for _, p := range routes {
-		for _, host := range p.HostKeys() {
+	for _, route := range routes {
+		for _, host := range route.HostKeys() {
 			if !host.Exact() {
 				return slices.Values(append(slices.Collect(maps.Values(rt.hosts)), rt.tree))
 			}
@@ -83,15 +83,15 @@ func (rt *Router) treesNear(routes []*Route) iter.Seq[*pathtree.Tree[*Entry]] {
 func (rt *Router) HasHosts() bool { return len(rt.hosts) > 0 }
 
 // EntryOf returns the entry by which a route has matched a request, or the request that this one asks about.
-func (rt *Router) EntryOf(p *Route, r *http.Request, conditions Evaluator, method, path string) *Entry {
+func (rt *Router) EntryOf(route *Route, r *http.Request, conditions Evaluator, method, path string) *Entry {
 	s := rt.searchFor(r, conditions)
 	defer s.release()
 	for _, m := range slices.Concat(
 		[]string{method}, resource.Methods, rt.Methods, r.Header["Access-Control-Request-Method"],
 	) {
-		if c := s.lookup(m, path); c != nil && c.Route == p {
-			return c
+		if entry := s.lookup(m, path); entry != nil && entry.Route == route {
+			return entry
 		}
 	}
-	return &Entry{Route: p, matcher: pathtree.Compile(p.Resource.Paths[0])} // a condition has changed its result
+	return &Entry{Route: route, matcher: pathtree.Compile(route.Resource.Paths[0])} // a condition has changed its result
 }

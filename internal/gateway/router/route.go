@@ -43,7 +43,7 @@ type Route struct {
 func NewRoute(
 	route *resource.Route, steps []resource.Step, denyByDefault bool, owners ...resource.Key,
 ) (*Route, error) {
-	p := &Route{
+	compiled := &Route{
 		Resource:      route,
 		Steps:         steps,
 		denyByDefault: denyByDefault,
@@ -51,18 +51,18 @@ func NewRoute(
 		condition:     newCondition(route.When),
 	}
 	for i, path := range route.Paths {
-		p.Patterns[i] = resource.ParsePattern(path)
+		compiled.Patterns[i] = resource.ParsePattern(path)
 	}
 	for _, host := range route.HostPatterns() {
-		p.hosts = append(p.hosts, HostKey(host.Text))
+		compiled.hosts = append(compiled.hosts, HostKey(host.Text))
 	}
-	p.setGuards(owners)
+	compiled.setGuards(owners)
 	if route.Rewrite == "" {
-		return p, nil
+		return compiled, nil
 	}
 	template, err := resource.ParseRewrite(route.Rewrite)
-	p.template = &template
-	return p, err
+	compiled.template = &template
+	return compiled, err
 }
 
 // routable is a *Route, or a type that embeds one.
@@ -71,4 +71,4 @@ type routable interface {
 	self() *Route
 }
 
-func (p *Route) self() *Route { return p }
+func (route *Route) self() *Route { return route }

@@ -76,7 +76,7 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 		for _, g := range p.checks {
 			gained[g] += n
 		}
-		methodsChange = methodsChange || unusual(p.Resource) != nil
+		methodsChange = methodsChange || unusualMethods(p.Resource) != nil
 	}
 	deleted := len(before)
 	for name, p := range routes {

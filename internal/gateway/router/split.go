@@ -43,19 +43,19 @@ func union(all, more []Guard) []Guard {
 }
 
 // Ways returns the routes by which requests are served: the shares of a split, or else p. It returns nil if p is nil.
-func (p *Route) Ways() []*Route {
+func (route *Route) Ways() []*Route {
 	switch {
-	case p == nil:
+	case route == nil:
 		return nil
-	case p.Shares != nil:
-		return p.Shares
+	case route.Shares != nil:
+		return route.Shares
 	}
-	return []*Route{p}
+	return []*Route{route}
 }
 
 // coversServices reports whether p proxies to each service of another route.
-func (p *Route) coversServices(other *Route) bool {
+func (route *Route) coversServices(other *Route) bool {
 	return !other.Resource.HasService(func(name string) bool {
-		return name != "" && !p.Resource.HasService(func(own string) bool { return own == name })
+		return name != "" && !route.Resource.HasService(func(own string) bool { return own == name })
 	})
 }
