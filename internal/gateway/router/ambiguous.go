@@ -72,7 +72,8 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 					"ambiguous request: a value that a route's condition reads is repeated more than %d times",
 					MaxRepeats,
 				)
-			} else if s.nth > MaxRepeats {
+			}
+			if s.nth > MaxRepeats {
 				break
 			}
 			s.reading = ""
@@ -155,7 +156,8 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 	}
 	path := urlpath.Normalize(m.Path)
 	err := s.checkPath(&m, s.lookup(method, path), method, path)
-	err, s.err = cmp.Or(err, s.err), nil
+	err = cmp.Or(err, s.err)
+	s.err = nil
 	if err != nil {
 		return &Ambiguity{Err: err}
 	}
@@ -164,11 +166,19 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 
 // checkReading checks one reading of the request. owner is the entry that would serve it, or nil.
 func (s *search) checkReading(m *Match, owner *Entry, method, path string) *httpmsg.StatusError {
-	if err := s.require(m, owner, method, path); err != nil || !s.strict || m.Route.LiteralPaths {
+	if err := s.require(m, owner, method, path); err != nil {
 		return err
 	}
-	if err := s.checkLooseMatches(m, owner, method, path); err != nil || len(s.pathConditions) == 0 {
+	if !s.strict || m.Route.LiteralPaths {
+		return nil
+	}
+
+	// Under strictPaths, upstreams may also ignore letter case and a trailing slash.
+	if err := s.checkLooseMatches(m, owner, method, path); err != nil {
 		return err
+	}
+	if len(s.pathConditions) == 0 {
+		return nil
 	}
 	return s.checkSpellings(m, method, path)
 }
@@ -265,7 +275,8 @@ func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) 
 		if err != nil || !lacksGuard(m.Route, entry.Route) {
 			return
 		}
-		if wider := owner != nil && compareReach(entry, owner) > 0; wider {
+		isWider := owner != nil && compareReach(entry, owner) > 0
+		if isWider {
 			return
 		}
 		if !entry.serves(method) && (method != http.MethodHead || !entry.serves(http.MethodGet)) {

@@ -63,7 +63,9 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 	slices.SortFunc(ported, func(a, b *Domain) int { return CompareDomains(a.Resource, b.Resource) })
 	d := RankDomains(byPort[0])
 	delete(byPort, 0)
-	d.Ported, d.PortOwners, d.Ports = ported, portOwners, map[int]*Domains{}
+	d.Ported = ported
+	d.PortOwners = portOwners
+	d.Ports = map[int]*Domains{}
 	for port, listed := range byPort {
 		d.Ports[port] = RankDomains(listed)
 	}

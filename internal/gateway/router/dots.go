@@ -14,7 +14,8 @@ import (
 
 // SetLiteralPaths records that the route's service has literalPaths.
 func (route *Route) SetLiteralPaths() {
-	route.LiteralPaths, route.keepsDots = true, !slices.ContainsFunc(route.Steps, needsResolvedDots)
+	route.LiteralPaths = true
+	route.keepsDots = !slices.ContainsFunc(route.Steps, needsResolvedDots)
 }
 
 // resolveDots resolves the dot segments of m.Path and of the request, unless the upstream is to get them as sent. It

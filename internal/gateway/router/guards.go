@@ -75,10 +75,8 @@ func (route *Route) setGuards(owners []resource.Key) {
 			route.setPathCondition(i, g)
 		}
 	}
-	if route.Resource.StripPath &&
-		slices.ContainsFunc(route.Resource.Paths, func(path string) bool {
-			return path != "/*" && strings.HasSuffix(path, "*")
-		}) {
+	isPrefixPattern := func(path string) bool { return path != "/*" && strings.HasSuffix(path, "*") }
+	if route.Resource.StripPath && slices.ContainsFunc(route.Resource.Paths, isPrefixPattern) {
 		route.RewriteKey += "stripPath"
 	}
 	route.RewriteKey += route.Resource.Rewrite

@@ -114,7 +114,8 @@ func (m *Match) capture(s *search, entry *Entry, path string) error {
 	}
 	s.matches(entry.matcher, path)
 	if strips {
-		m.strip(urlpath.Last(m.Path, len(urlpath.Value(s.values[len(s.values)-1]))))
+		wildcardValue := urlpath.Value(s.values[len(s.values)-1])
+		m.strip(urlpath.Last(m.Path, len(wildcardValue)))
 	}
 	if m.Route.NeedsParams {
 		m.Params = paramsOf(entry.matcher, s.values)

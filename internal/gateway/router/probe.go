@@ -24,7 +24,10 @@ func (q Probe) Holds(route *Route, _ *http.Request, _ Reading) (bool, int, error
 // searchBy starts the search for a probe. The caller must release it.
 func (rt *Router) searchBy(q Probe) *search {
 	s := searches.Get().(*search)
-	s.Router, s.conditions, s.host, s.preflight = rt, q, string(q.Host), false
+	s.Router = rt
+	s.conditions = q
+	s.host = string(q.Host)
+	s.preflight = false
 	return s
 }
 
@@ -86,9 +89,9 @@ func (rt *Router) HasHosts() bool { return len(rt.hosts) > 0 }
 func (rt *Router) EntryOf(route *Route, r *http.Request, conditions Evaluator, method, path string) *Entry {
 	s := rt.searchFor(r, conditions)
 	defer s.release()
-	for _, m := range slices.Concat(
-		[]string{method}, resource.Methods, rt.Methods, r.Header["Access-Control-Request-Method"],
-	) {
+
+	methods := slices.Concat([]string{method}, resource.Methods, rt.Methods, r.Header["Access-Control-Request-Method"])
+	for _, m := range methods {
 		if entry := s.lookup(m, path); entry != nil && entry.Route == route {
 			return entry
 		}
