@@ -12,11 +12,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// Ambiguity says that an upstream may take a request for one of other routes, with steps that its own route lacks.
+// Ambiguity says that an upstream may mistake a request for one that belongs to other routes, which have steps that the
+// request's own route lacks.
 type Ambiguity struct {
-	// Routes are those routes, whose missing steps are all portable. Without any, the request cannot proceed.
+	// Routes are those other routes. Their missing steps are all portable, so they can be run for this request. If
+	// Routes is empty, the request cannot proceed.
 	Routes []*Route
-	// Err is the response to a request that does not pass them.
+	// Err is the response to a request that does not pass the missing steps.
 	Err *httpmsg.StatusError
 }
 
@@ -35,9 +37,11 @@ func ambiguousPath(format string, args ...any) *httpmsg.StatusError {
 	)
 }
 
-// checkAmbiguity looks up each reading of a request: of its path, its method and its repeated values. It returns a 400
-// error, or sets m.Ambiguity, if one has a step that can reject it and that the matched route lacks. The last lookup
-// of s must be the one that has found c for path, which is in normal form.
+// checkAmbiguity looks up each reading of a request: each way in which an upstream may interpret its path, its method
+// and its repeated values. If a reading leads to a route with a step that can reject requests and that the matched
+// route lacks, it returns a 400 error or sets m.Ambiguity.
+//
+// The last lookup of s must be the one that has found entry for path, which is in normal form.
 func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
 	var pathReadings []string
 	if !m.Route.LiteralPaths && m.mayHaveOtherReadings() {
@@ -58,12 +62,16 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 	} else if len(s.guards) == 0 && s.repeats == 0 {
 		return nil
 	}
+
 	matched := entry
 	upper := strings.ToUpper(method) // some frameworks accept "get"
 	methods := [...]string{method, upper, upper}
 	if m.Route == unrouted { // the plain request would get 405 rather than fall through
 		methods[2] = anyMethod
 	}
+
+	// s.nth selects a combination of the repeated values. With the first method and s.nth 0, the request is as it was
+	// sent.
 	for methodIndex, method := range slices.Compact(methods[:]) {
 		for s.nth = 0; s.nth <= s.repeats; s.nth++ {
 			if s.repeats > MaxRepeats && s.hasOtherGuards(m.Route) {
@@ -76,6 +84,7 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 			if s.nth > MaxRepeats {
 				break
 			}
+
 			s.reading = ""
 			if methodIndex > 0 || s.nth > 0 {
 				entry = s.lookup(method, path)
@@ -86,9 +95,11 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 					"ambiguous request: with one of its repeated values, it is not public (denyByDefault)",
 				)
 			}
+
 			if err := s.checkReading(m, entry, method, path); err != nil {
 				return err
 			}
+
 			for _, reading := range pathReadings {
 				s.reading = urlpath.Normalize(reading)
 				owner := s.lookup(method, s.reading)
@@ -97,6 +108,7 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 						"an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.reading,
 					)
 				}
+
 				sameRoute := owner != nil && owner.Route == m.Route
 				if sameRoute && m.Route.judgesParams &&
 					!slices.Equal(s.params(matched, path), s.params(owner, s.reading)) {
@@ -105,6 +117,7 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 						s.reading, m.Route.Resource.Name,
 					)
 				}
+
 				if err := s.checkReading(m, owner, method, s.reading); err != nil {
 					return err
 				}
@@ -114,14 +127,14 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 	return nil
 }
 
-// isPublicProxy reports whether the route opens a part of a service to everyone, and denyByDefault closes the rest.
+// isPublicProxy reports whether the route opens a part of a service to everyone, while denyByDefault closes the rest.
 func (route *Route) isPublicProxy() bool {
 	return route.denyByDefault && route.Resource.Public && route.Resource.Proxies()
 }
 
-// escapesPublicPart reports whether a reading of a request to p leaves what is known to be published of p's service.
-// owner is the entry that would serve the reading, or nil. Its steps speak for that service only if it forwards the
-// same path there.
+// escapesPublicPart reports whether a reading of a request to this route lies outside the part of its service that is
+// known to be published. owner is the entry that would serve the reading, or nil. The steps of owner say something
+// about that service only if owner forwards the same path to it.
 func (route *Route) escapesPublicPart(owner *Entry) bool {
 	if !route.isPublicProxy() || (owner != nil && owner.Route == route) {
 		return false
@@ -145,15 +158,18 @@ func (s *search) params(entry *Entry, path string) []urlpath.Param {
 // unrouted stands for the handler to which a request without a route falls through. It has no steps.
 var unrouted = &Route{Resource: new(resource.Route)} //nolint:gochecknoglobals // it never changes
 
-// checkUnrouted is checkAmbiguity for a request that has failed to match. It returns nil if that may fall through.
+// checkUnrouted is checkAmbiguity for a request that matches no route. It returns nil if the request may fall through
+// to the next handler without further steps.
 func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped string) *Ambiguity {
 	if len(s.guards) == 0 || rejection.Status != http.StatusNotFound || s.err != nil {
 		return nil
 	}
+
 	m := Match{Route: unrouted, Path: urlpath.Clean(escaped), strict: s.strict}
 	if m.Path != escaped { // nginx merges slashes first, and would take /a//../admin for /admin instead of /a/admin
 		urlpath.Set(s.request.URL, m.Path)
 	}
+
 	path := urlpath.Normalize(m.Path)
 	err := s.checkPath(&m, s.lookup(method, path), method, path)
 	err = cmp.Or(err, s.err)
@@ -183,8 +199,9 @@ func (s *search) checkReading(m *Match, owner *Entry, method, path string) *http
 	return s.checkSpellings(m, method, path)
 }
 
-// require makes a request meet the steps of an entry, which may be nil, that its route lacks. It adds the entry's route
-// to m.Ambiguity if they are all portable, and otherwise returns a 400 error. reading is a path or a pattern.
+// require makes a request meet those steps of owner, which may be nil, that its own route lacks. If they are all
+// portable, it adds the route of owner to m.Ambiguity. Otherwise it returns a 400 error. reading is a path or a
+// pattern.
 func (s *search) require(m *Match, owner *Entry, method, reading string) *httpmsg.StatusError {
 	if owner == nil || owner.Route == m.Route {
 		return nil
@@ -196,7 +213,7 @@ func (s *search) require(m *Match, owner *Entry, method, reading string) *httpms
 	return s.requireSteps(m, owner, owner.Route.checks, method, reading)
 }
 
-// requireSteps is require for some of the steps of an entry.
+// requireSteps is like require, for only the given steps of owner.
 func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, reading string) *httpmsg.StatusError {
 	if owner.Route.Shares != nil { // the steps belong to the chains of its shares
 		for _, share := range owner.Route.Shares {
@@ -209,17 +226,20 @@ func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, rea
 			if err := s.requireSteps(m, &entry, shareSteps, method, reading); err != nil {
 				return err
 			}
+
 			steps = slices.DeleteFunc(slices.Clone(steps), func(g Guard) bool {
 				return g.portable && slices.Contains(shareSteps, g) // passing it once is enough
 			})
 		}
 		return nil
 	}
+
 	for _, g := range steps {
 		alreadyRequired := g.portable && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, owner.Route)
 		if alreadyRequired || m.Route.Enforces(g) || s.gainsNothing(m, owner, g) {
 			continue
 		}
+
 		const problem = "an upstream may read %q as %s %q, for which route %s requires %s"
 		err := ambiguousPath(problem, m.Path, cmp.Or(method, "*"), reading, owner.Route.Resource.Name, g)
 		if s.nth > 0 {
@@ -233,6 +253,7 @@ func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, rea
 				g,
 			)
 		}
+
 		if !g.portable {
 			return err
 		}
@@ -256,9 +277,11 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 			}
 		}
 	}
+
 	if len(spellings) > maxSpellings && s.hasOtherGuards(m.Route) {
 		return ambiguousPath("upstreams may read %q in too many ways", m.Path)
 	}
+
 	for _, s.reading = range spellings[1:] {
 		if err := s.require(m, s.lookup(method, path), method, s.reading); err != nil {
 			return err
@@ -268,8 +291,8 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 }
 
 // checkLooseMatches requires the steps of the entries that would compete with owner for the path if letter case and a
-// trailing slash were ignored. Wider patterns do not compete: /health stays public beside a guarded /*. It follows a
-// lookup of the same path, whose folded form it takes from s.
+// trailing slash were ignored. Wider patterns do not compete: /health stays public beside a guarded /*. It must follow
+// a lookup of the same path, because it takes the case-folded path from s.
 func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) (err *httpmsg.StatusError) {
 	visit := func(entry *Entry) {
 		if err != nil || !lacksGuard(m.Route, entry.Route) {
@@ -282,19 +305,24 @@ func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) 
 		if !entry.serves(method) && (method != http.MethodHead || !entry.serves(http.MethodGet)) {
 			return
 		}
+
 		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded)) // nothing reads the values of this match
 		if !s.matches(entry.folded(), folded) || s.matches(entry.matcher, path) || !s.mayHold(entry, method, path) {
 			return
 		}
+
 		if pattern := entry.Route.Resource.Paths[entry.Index]; owner != nil && areTwins(entry, owner) {
 			err = s.requireSteps(m, entry, entry.Route.access, method, pattern)
 		} else {
 			err = s.require(m, entry, method, pattern)
 		}
 	}
+
 	for tree := range s.trees(s.host) {
 		tree.Visit(s.folded, visit)
 	}
+
+	// Visit again with the trailing slash toggled.
 	if strings.HasSuffix(path, "/") {
 		s.folded = s.folded[:len(s.folded)-1]
 	} else {
@@ -327,12 +355,12 @@ func (s *search) mayHold(entry *Entry, method, path string) bool {
 	return holds || err != nil || (method == http.MethodHead && s.mayHold(entry, http.MethodGet, path))
 }
 
-// lacksGuard reports whether other can reject a request with a step that p lacks.
+// lacksGuard reports whether other can reject a request with a step that route lacks.
 func lacksGuard(route, other *Route) bool {
 	return route != other && slices.ContainsFunc(other.checks, func(g Guard) bool { return !route.Enforces(g) })
 }
 
-// hasOtherGuards reports whether any route has a guard that p lacks.
+// hasOtherGuards reports whether any route has a guard that route lacks.
 func (rt *Router) hasOtherGuards(route *Route) bool {
 	for g := range rt.guards {
 		if !route.Enforces(g) {
@@ -352,8 +380,8 @@ func (m *Match) mayHaveOtherReadings() bool {
 	return partlyStripped && m.Path[m.stripped-1] != '/' && m.Path[m.stripped] != '/'
 }
 
-// readings returns the escaped request paths that an upstream may not tell from this one. The error is a 400
-// for a path whose readings cannot be listed.
+// readings returns the escaped request paths that an upstream may confuse with this one. The error is a 400 for a path
+// whose readings cannot be listed.
 func (m *Match) readings() ([]string, *httpmsg.StatusError) {
 	readings, complete := urlpath.Readings(m.Path, m.strict)
 	if complete && m.stripped > 0 { // the upstream sees only the rest, and resolves it against its own root
@@ -363,6 +391,7 @@ func (m *Match) readings() ([]string, *httpmsg.StatusError) {
 			readings = append(readings, strings.TrimSuffix(m.Path[:m.stripped], "/")+rest)
 		}
 	}
+
 	if !complete {
 		return nil, ambiguousPath("upstreams may read %q in too many ways", m.Path)
 	}

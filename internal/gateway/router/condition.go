@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
+// Evaluator evaluates the conditions of routes for a [Router].
 type Evaluator interface {
 	// Holds evaluates the condition of a route, without changing the request. repeats is the number
 	// of combinations of the parameters, headers and cookies that it reads, or 0 if none is repeated. An error that is
@@ -28,11 +29,11 @@ type Reading struct {
 	Params []urlpath.Param
 }
 
-// condition is the field when of a route.
+// condition describes what the field when of a route reads.
 type condition struct {
 	path         *pathCondition // nil if it does not read the path
 	readsParams  bool
-	readsHeaders bool // which a CORS preflight lacks
+	readsHeaders bool // a CORS preflight lacks the request's headers
 }
 
 func newCondition(source string) *condition {
@@ -40,8 +41,8 @@ func newCondition(source string) *condition {
 		return nil
 	}
 	reads := when.Reads(source)
-	// A condition on headers gets preflights although it does not hold. So here, what is unknown must not count as a
-	// header: {vars.zone} == 'office' would let everyone's preflights through.
+	// A route whose condition reads headers gets preflights although the condition does not hold. So an unknown input
+	// must not count as a header here: {vars.zone} == 'office' would let everyone's preflights through.
 	c := &condition{readsParams: reads.Params != nil, readsHeaders: reads.Does(policyinfo.Headers)}
 	if reads.May(policyinfo.Path) {
 		c.path = newPathCondition(Guard{When: source})
@@ -49,6 +50,7 @@ func newCondition(source string) *condition {
 	return c
 }
 
+// conditionFailure converts the error of a route's condition into the error of the request.
 func conditionFailure(route *resource.Route, err error) *httpmsg.StatusError {
 	status := http.StatusInternalServerError
 	if statusErr, ok := errors.AsType[*httpmsg.StatusError](err); ok {

@@ -19,6 +19,7 @@ func (s *search) directoryRoute(m *Match, method, path string) *Route {
 	if !isRead || strings.HasSuffix(path, "/") || urlpath.Ambiguous(m.Path) {
 		return nil
 	}
+
 	// A condition that fails for the other path must not fail this request.
 	defer func(err *httpmsg.StatusError) { s.err = err }(s.err)
 	s.reading = path + "/"
@@ -33,8 +34,8 @@ func (s *search) directoryRoute(m *Match, method, path string) *Route {
 	return entry.Route
 }
 
-// checkPath is checkAmbiguity, except that it redirects /x to /x/ if the steps of /x/* would reject it as ambiguous, or
-// if a browser would resolve the links of an application under forwardPrefix against the wrong directory.
+// checkPath is like checkAmbiguity, but redirects /x to /x/ in two cases: if the steps of /x/* would reject it as
+// ambiguous, or if a browser would resolve the links of an application under forwardPrefix against the wrong directory.
 func (s *search) checkPath(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
 	err := s.checkAmbiguity(m, entry, method, path)
 	ambiguous := s.strict && (err != nil || m.Ambiguity != nil)
@@ -42,6 +43,7 @@ func (s *search) checkPath(m *Match, entry *Entry, method, path string) *httpmsg
 	if !ambiguous && !atBarePrefix {
 		return err
 	}
+
 	switch dir := s.directoryRoute(m, method, path); {
 	case dir == nil:
 	case atBarePrefix && dir.Resource.ForwardPrefix && sameApplication(m.Route, dir):
@@ -68,8 +70,8 @@ func sameApplication(a, b *Route) bool {
 	return a.Resource.Name == b.Resource.Name || (a.Resource.Proxies() && b.coversServices(a))
 }
 
-// LeadsElsewhere reports whether an escaped path belongs to another application than that of p, by a pattern that
-// begins with literal text. Patterns such as /* and / say nothing, since they also match the paths that p strips.
+// LeadsElsewhere reports whether an escaped path belongs to another application than that of route, by a pattern that
+// begins with literal text. Patterns such as /* and / do not count, since they also match the paths that route strips.
 func (rt *Router) LeadsElsewhere(route *Route, host, path string) bool {
 	entry := rt.Find(Probe{Host: HostKey(resource.CanonicalHost(host))}, http.MethodGet, urlpath.Normalize(path))
 	if entry == nil || sameApplication(route, entry.Route) {

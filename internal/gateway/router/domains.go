@@ -16,7 +16,8 @@ import (
 type Domain struct {
 	Resource *resource.Domain
 	Patterns []resource.HostPattern
-	err      error // why there are none; only another release can have stored such a domain
+	// err says why Patterns is empty. Only another release can have stored such a domain.
+	err error
 }
 
 // ParseDomain prepares a domain for matching.
@@ -31,7 +32,8 @@ func ParseDomain(res *resource.Domain) *Domain {
 	return d
 }
 
-// Domains finds the domain that has a host, among those of one [resource.Domain.Scopes]. It never changes.
+// Domains finds the domain that matches a host, among the domains of one scope; see [resource.Domain.Scopes]. It is
+// immutable.
 type Domains struct {
 	Ranked []*Domain // the best first
 	index  *hosts.Index
@@ -43,13 +45,14 @@ type Domains struct {
 	Ports      map[int]*Domains // the same domains, by port
 }
 
-// NewDomains ranks the domains without ports, and those of each port. The error is about those that have no host
-// because of it.
+// NewDomains ranks the domains without ports, and those of each port. The error lists the domains whose patterns cannot
+// be parsed. They match no host, and the result is usable nevertheless.
 func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 	byPort := map[int][]*Domain{}
 	portOwners := map[string]bool{}
 	var ported []*Domain
 	var errs []error
+
 	for _, domain := range all {
 		for _, port := range domain.Resource.Scopes() {
 			byPort[port] = append(byPort[port], domain)
@@ -60,6 +63,7 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 		}
 		errs = append(errs, domain.err)
 	}
+
 	slices.SortFunc(ported, func(a, b *Domain) int { return CompareDomains(a.Resource, b.Resource) })
 	d := RankDomains(byPort[0])
 	delete(byPort, 0)
@@ -95,10 +99,11 @@ func LocalPort(addr net.Addr) int {
 	return cmp.Or(port, -1)
 }
 
-// RankDomains ranks the domains of one scope. It keeps the slice.
+// RankDomains ranks the domains of one scope. It sorts the slice, and keeps it.
 func RankDomains(all []*Domain) *Domains {
 	d := &Domains{Ranked: all, Owners: map[string]bool{}}
 	slices.SortFunc(d.Ranked, func(a, b *Domain) int { return CompareDomains(a.Resource, b.Resource) })
+
 	var patterns []hosts.Ranked
 	for rank, domain := range d.Ranked {
 		d.Owners[domain.Resource.Namespace] = true
@@ -129,7 +134,7 @@ func (d *Domains) All() iter.Seq[*resource.Domain] {
 	}
 }
 
-// CompareDomains orders domains as hosts are given to them: the best first.
+// CompareDomains orders domains by their precedence for a host, the highest first.
 func CompareDomains(a, b *resource.Domain) int {
 	return cmp.Or(
 		cmp.Compare(b.Priority, a.Priority),
@@ -138,16 +143,18 @@ func CompareDomains(a, b *resource.Domain) int {
 	)
 }
 
-// Fallback names the namespace of the hosts that no domain matches, or returns "". That is the default namespace unless
-// it has a domain, or else the only namespace as long as there are no domains. owners is [Domains.Owners].
-// Those in ported, which is [Domains.PortOwners], neither become the only namespace nor displace it.
+// Fallback returns the namespace for hosts that no domain matches, or "". That is the default namespace unless it has a
+// domain, or else the only namespace as long as there are no domains. owners is [Domains.Owners]. ported is
+// [Domains.PortOwners]; those namespaces are ignored in finding the only one.
 func Fallback[N any](namespaces map[string]N, owners, ported map[string]bool, withDefault bool) string {
 	if _, ok := namespaces[resource.DefaultNamespace]; ok && withDefault && !owners[resource.DefaultNamespace] {
 		return resource.DefaultNamespace
 	}
+
 	if len(owners) > 0 {
 		return ""
 	}
+
 	only := ""
 	for name := range namespaces {
 		if ported[name] {

@@ -19,13 +19,14 @@ func (route *Route) SetLiteralPaths() {
 }
 
 // resolveDots resolves the dot segments of m.Path and of the request, unless the upstream is to get them as sent. It
-// follows the lookup of c, and returns the normal form of the resulting path.
+// must follow the lookup that has found entry, and returns the normal form of the resulting path.
 func (s *search) resolveDots(m *Match, entry *Entry, method, sent string) (path string, _ error) {
 	resolved := urlpath.Clean(m.Path)
 	path = urlpath.Normalize(resolved)
 	s.reading = urlpath.Value(path)
 	owner := s.lookup(method, path)
 	s.reading = ""
+
 	guardedElsewhere := entry.Route.escapesPublicPart(owner) || (owner != nil && lacksGuard(entry.Route, owner.Route))
 	dotsMatter := guardedElsewhere || s.testedPath
 	switch {
@@ -36,6 +37,7 @@ func (s *search) resolveDots(m *Match, entry *Entry, method, sent string) (path 
 	case owner != entry:
 		return "", httpmsg.Errorf(http.StatusBadRequest, "path %q escapes %s", path, entry.Pattern().Text)
 	}
+
 	m.Path = resolved
 	urlpath.Set(s.request.URL, resolved) // scripts decide by the path that the upstream gets
 	return path, nil
@@ -49,7 +51,7 @@ var matcherToken = regexp.MustCompile("(?:[ \"`]|\\\\[nt])[/@]")
 func needsResolvedDots(step resource.Step) bool {
 	traits := step.Traits()
 	switch {
-	case traits.RewritesPath, traits.ReportsUsage: // llm tells endpoints by their paths
+	case traits.RewritesPath, traits.ReportsUsage: // llm recognizes endpoints by their paths
 		return true
 	case traits.NeverRejects && traits.IdentityHeaders == nil:
 		return false

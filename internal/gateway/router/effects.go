@@ -7,7 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// Effects says what the code of a module is known to be limited to. With the zero value, it may be authentication.
+// Effects describes the known limits of what a module's code can do. With the zero value, the module may do anything,
+// including authentication.
 type Effects struct {
 	// OnlyEditsHeaders is true if the module rejects no request. It edits the RequestHeaders, and those of responses.
 	OnlyEditsHeaders bool
@@ -24,17 +25,21 @@ func (s *search) gainsNothing(m *Match, owner *Entry, g Guard) bool {
 	if g.Module == "" || owner.Route.Modules == nil || s.request == nil {
 		return false
 	}
+
 	effects := owner.Route.Modules()[g.Module]
 	if effects.OnlyResponds {
-		// A site around the request's route is as good as no route. A narrower one may be there to block a path.
+		// If the module only serves a site around the request's route, avoiding it gains nothing. A narrower route,
+		// however, may be there to block a path.
 		return m.Route.Resource.Proxies() && s.surrounds(owner, m)
 	}
+
 	// Different addresses can lead to one process, so they count only together with what the operator has declared.
 	declaredOpen := m.Route.Guarded && owner.Route.Resource.Public && !owner.Route.declaresGuard(g.Module)
 	isSeparate := declaredOpen && effects.ProxiesElsewhere != nil && effects.ProxiesElsewhere(m.Route)
 	if isSeparate && s.surrounds(owner, m) {
 		return true
 	}
+
 	// A module may overwrite a header so that clients cannot forge it.
 	isSent := func(name string) bool { return s.request.Header.Values(name) != nil }
 	return effects.OnlyEditsHeaders && !slices.ContainsFunc(effects.RequestHeaders, isSent)

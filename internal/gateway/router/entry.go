@@ -19,6 +19,7 @@ type Entry struct {
 	folded  func() *pathtree.Pattern // only for routes with guards; compiled on first use
 }
 
+// Pattern returns the parsed pattern of the entry.
 func (e *Entry) Pattern() *resource.Pattern { return &e.Route.Patterns[e.Index] }
 
 // anyMethod stands for a request that routes match whatever their methods are.
@@ -33,7 +34,8 @@ func compareReach(a, b *Entry) int {
 	return cmp.Or(a.Host.Compare(b.Host), pathtree.Compare(a.matcher, b.matcher))
 }
 
-// Compare is compareReach, followed by the order of conditions: by the route's name, and no condition last.
+// Compare orders entries like compareReach. Among equals, those with a condition come first, by the name of their
+// route.
 func Compare(a, b *Entry) int {
 	order := cmp.Or(compareReach(a, b), compareBools(a.Route.condition == nil, b.Route.condition == nil))
 	if order != 0 || a.Route.condition == nil {
@@ -42,7 +44,7 @@ func Compare(a, b *Entry) int {
 	return cmp.Or(cmp.Compare(a.Route.Resource.Name, b.Route.Resource.Name), a.Index-b.Index)
 }
 
-// precedes reports whether c wins a request that both entries match. They have the same host and no condition.
+// precedes reports whether e wins a request that both entries match. They have the same host and no condition.
 func (e *Entry) precedes(other *Entry) bool {
 	if order := pathtree.Compare(e.matcher, other.matcher); order != 0 {
 		return order < 0
@@ -60,12 +62,13 @@ func (e *Entry) precedes(other *Entry) bool {
 func compareEntries(a, b *Entry) int {
 	return cmp.Or(
 		compareBools(a.Route.Resource.AnyMethod(), b.Route.Resource.AnyMethod()),
-		compareBools(a.Pattern().Respelled, b.Pattern().Respelled), // earlier versions found it only if it was not
+		compareBools(a.Pattern().Respelled, b.Pattern().Respelled), // earlier versions never matched a respelled pattern
 		cmp.Compare(a.Route.Resource.Name, b.Route.Resource.Name),
 		cmp.Compare(a.Index, b.Index),
 	)
 }
 
+// compareBools orders false before true.
 func compareBools(a, b bool) int {
 	switch {
 	case a == b:
@@ -76,7 +79,7 @@ func compareBools(a, b bool) int {
 	return 1
 }
 
-// unusualMethods are the methods that a route names beside the usual ones.
+// unusualMethods returns the methods that a route names besides the standard ones.
 func unusualMethods(route *resource.Route) (methods []string) {
 	for _, m := range route.Methods {
 		if m != "*" && !slices.Contains(resource.Methods, m) {
@@ -86,7 +89,7 @@ func unusualMethods(route *resource.Route) (methods []string) {
 	return methods
 }
 
-// namedMethods are the methods that routes name beside the usual ones.
+// namedMethods returns the sorted methods that any of the routes names besides the standard ones.
 func namedMethods[R routable](routes map[string]R) []string {
 	found := map[string]bool{}
 	for _, route := range routes {
@@ -108,6 +111,7 @@ func clashes[R routable](routes map[string]R) []string {
 	if !anyRespelled {
 		return nil
 	}
+
 	owners := map[string][]string{}
 	for name, route := range routes {
 		for _, claim := range route.self().Resource.Claims() {
@@ -116,6 +120,7 @@ func clashes[R routable](routes map[string]R) []string {
 			}
 		}
 	}
+
 	var found []string
 	for token, names := range owners {
 		if len(names) > 1 {

@@ -52,6 +52,7 @@ func (route *Route) setGuards(owners []resource.Key) {
 		for _, name := range traits.IdentityHeaders {
 			headerGuards = append(headerGuards, Guard{header: http.CanonicalHeaderKey(name), portable: traits.Portable})
 		}
+
 		g := guardOf(step)
 		g.Known = traits.Guard != policyinfo.UnknownGuard
 		g.portable = traits.Portable
@@ -63,6 +64,7 @@ func (route *Route) setGuards(owners []resource.Key) {
 			g.counters = owners[i]
 		}
 		route.stepGuards = append(route.stepGuards, g)
+
 		switch {
 		case traits.NeverRejects, step.NeverGuards:
 			continue
@@ -75,25 +77,30 @@ func (route *Route) setGuards(owners []resource.Key) {
 			route.setPathCondition(i, g)
 		}
 	}
+
 	isPrefixPattern := func(path string) bool { return path != "/*" && strings.HasSuffix(path, "*") }
 	if route.Resource.StripPath && slices.ContainsFunc(route.Resource.Paths, isPrefixPattern) {
 		route.RewriteKey += "stripPath"
 	}
 	route.RewriteKey += route.Resource.Rewrite
+
 	if last := route.Resource.Last(); last.Module != "" && !last.NeverGuards {
 		guards = append(guards, Guard{Module: last.Module, Options: string(last.Options)})
 	}
 	if route.NeedsGuard() && !route.Guarded {
 		defaultDeny = []Guard{{Policy: "a guard (denyByDefault)", Options: route.Resource.Name}}
 	}
+
+	// The other lists are prefixes of checks.
 	route.checks = slices.Concat(guards, headerGuards, defaultDeny, otherChecks)
 	route.access = route.checks[:len(route.checks)-len(otherChecks)]
 	route.Protections = slices.Clip(route.checks[:len(guards)+len(headerGuards)])
 	route.Guards = slices.Clip(route.checks[:len(guards)])
 }
 
-// GuardsTheRest reports whether every request has met a guard after the i-th step, which is one. That is so if the step
-// has no condition, or the opposite of an earlier guard's, as in "the office's address, or a key".
+// GuardsTheRest reports whether every request has met a guard once it is past the i-th step, which must be a guard.
+// That is so if the step has no condition, or the opposite of an earlier guard's, as in "the office's address, or a
+// key".
 func GuardsTheRest(steps []resource.Step, i int) bool {
 	return steps[i].When == "" || slices.ContainsFunc(steps[:i], func(earlier resource.Step) bool {
 		return when.Opposite(earlier.When, steps[i].When) && earlier.Traits().Admits
@@ -112,7 +119,7 @@ func (route *Route) RespondsToPreflight(r *http.Request) bool {
 	return route.preflights && IsPreflight(r)
 }
 
-// Runs reports whether the route has a step of another, with the same condition or without one.
+// Runs reports whether the route has the step of other with the given index, with the same condition or without one.
 func (route *Route) Runs(other *Route, step int) bool { return route.Enforces(other.stepGuards[step]) }
 
 // Enforces reports whether the route has the guard, with the same condition or without one.

@@ -11,6 +11,7 @@ type HostKey string
 // AnyHost is the key of routes without hosts.
 const AnyHost HostKey = ""
 
+// Exact reports whether k is a single host name, and not a wildcard or [AnyHost].
 func (k HostKey) Exact() bool { return k != AnyHost && k[0] != '.' }
 
 // Covers reports whether k matches every host that other matches.
@@ -31,7 +32,7 @@ func (k HostKey) String() string {
 
 var anyHosts = []HostKey{AnyHost}
 
-// HostKeys returns at least one key.
+// HostKeys returns the hosts of the route, or only [AnyHost] if it has none.
 func (route *Route) HostKeys() []HostKey {
 	if route.hosts == nil {
 		return anyHosts
@@ -39,6 +40,7 @@ func (route *Route) HostKeys() []HostKey {
 	return route.hosts
 }
 
+// HasHost reports whether the route serves every host that host matches.
 func (route *Route) HasHost(host HostKey) bool {
 	return slices.ContainsFunc(route.HostKeys(), func(k HostKey) bool { return k.Covers(host) })
 }

@@ -15,8 +15,8 @@ type Match struct {
 	Route  *Route
 	Params []urlpath.Param // only with NeedsParams
 	Path   string          // escaped
-	// Rejection is set for a CORS preflight or a PURGE, which only asks about a request of the route. It is the
-	// response unless a step responds.
+	// Rejection is set for a CORS preflight or a PURGE, which the route does not serve, but which refers to a request
+	// of the route. It is the response unless a step responds.
 	Rejection *httpmsg.StatusError
 	// Ambiguity is set if the request may proceed only after it has passed steps of other routes. It can also accompany
 	// a 404, for when the request falls through to another handler.
@@ -33,7 +33,7 @@ type Match struct {
 }
 
 // UpstreamPath returns the escaped path after stripPath or rewrite. slash reports that a lone slash must be kept, as
-// the pattern /a* does with that of /a/.
+// when the pattern /a* strips /a/ to /.
 func (m *Match) UpstreamPath() (path string, slash bool) {
 	switch {
 	case m.rewritten != "":
@@ -61,6 +61,7 @@ func (rt *Router) Match(r *http.Request, conditions Evaluator) (Match, error) {
 	if path == "" || path[0] != '/' {
 		return Match{}, httpmsg.Errorf(http.StatusNotFound, "path %q does not begin with a slash", path)
 	}
+
 	s := rt.searchFor(r, conditions)
 	defer s.release()
 	m, err := s.match(httpmsg.Method(r), path)
@@ -70,6 +71,7 @@ func (rt *Router) Match(r *http.Request, conditions Evaluator) (Match, error) {
 	return m, err
 }
 
+// match does the work of [Router.Match]. path is in normal form.
 func (s *search) match(method, path string) (Match, error) {
 	escaped := s.request.URL.EscapedPath()
 	entry := s.lookup(method, path)
@@ -82,6 +84,7 @@ func (s *search) match(method, path string) (Match, error) {
 		referenced.Rejection = rejection
 		return referenced, nil
 	}
+
 	if s.preflight && entry.Route.Resource.AnyMethod() {
 		// A route for all methods must not take the preflight of a request that another route will serve.
 		if referenced := s.referencedMatch(path); referenced.Route != nil && referenced.Route != entry.Route && referenced.Route.preflights {
@@ -90,6 +93,7 @@ func (s *search) match(method, path string) (Match, error) {
 		}
 		s.lookup(method, path) // checkAmbiguity continues from the last lookup
 	}
+
 	m := Match{Route: entry.Route, Path: escaped, wildcard: entry.matcher.Wildcard(), strict: s.strict}
 	if urlpath.HasDots(escaped) {
 		var err error
@@ -97,6 +101,7 @@ func (s *search) match(method, path string) (Match, error) {
 			return Match{}, err
 		}
 	}
+
 	if err := m.capture(s, entry, path); err != nil {
 		return Match{}, err
 	}
@@ -112,6 +117,7 @@ func (m *Match) capture(s *search, entry *Entry, path string) error {
 	if !strips && !m.Route.NeedsParams && m.Route.template == nil {
 		return nil
 	}
+
 	s.matches(entry.matcher, path)
 	if strips {
 		wildcardValue := urlpath.Value(s.values[len(s.values)-1])
@@ -134,8 +140,8 @@ func paramsOf(pattern *pathtree.Pattern, values []string) []urlpath.Param {
 	return params
 }
 
-// referencedMatch returns the route that a CORS preflight or a PURGE refers to, if it has steps, one of which may
-// respond. Its hooks get the parameters, by which they may choose the service that has such a step.
+// referencedMatch returns the route that a CORS preflight or a PURGE refers to, provided that it has steps, one of
+// which may respond. Its hooks get the parameters, by which they may choose the service that has such a step.
 func (s *search) referencedMatch(path string) (m Match) {
 	var method string
 	switch s.request.Method {
@@ -147,6 +153,7 @@ func (s *search) referencedMatch(path string) (m Match) {
 	if method == "" {
 		return m
 	}
+
 	if entry := s.lookup(method, path); entry != nil && len(entry.Route.Steps) > 0 {
 		m.Route = entry.Route
 		if entry.Route.NeedsParams {
@@ -159,8 +166,9 @@ func (s *search) referencedMatch(path string) (m Match) {
 
 // noMatch returns 405 if the path has routes for other methods, and otherwise 404.
 func (s *search) noMatch(method, path string) *httpmsg.StatusError {
-	// the conditions of other methods cannot fail the request
+	// An error in the condition of a route for another method must not fail the request.
 	defer func(err *httpmsg.StatusError) { s.err = err }(s.err)
+
 	allow := s.allowed(path)
 	if allow == nil {
 		return httpmsg.Errorf(http.StatusNotFound, "no route for %s", path)

@@ -27,18 +27,22 @@ func (pr *ParamReader) ParamIn(m Match, reading, name string) string {
 	return pr.Param(m, name)
 }
 
+// find returns the value of a parameter in the most specific pattern of the route that matches a normal path.
 func (pr *ParamReader) find(route *Route, path, name string) (value string, matched bool) {
 	if route == nil {
 		return "", false
 	}
+
 	s := searches.Get().(*search)
 	defer searches.Put(s)
+
 	var best *pathtree.Pattern
 	for _, source := range route.Resource.Paths {
 		stored, ok := pr.compiled.Load(source)
 		if !ok {
 			stored, _ = pr.compiled.LoadOrStore(source, pathtree.Compile(source))
 		}
+
 		pattern := stored.(*pathtree.Pattern)
 		if !s.matches(pattern, path) || (best != nil && pathtree.Compare(pattern, best) >= 0) {
 			continue

@@ -20,11 +20,13 @@ func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) err
 	if m.Route == nil || m.Route.pathConditions[step] == nil || m.Route.LiteralPaths {
 		return nil
 	}
+
 	cond := m.Route.pathConditions[step]
 	if escaped := u.EscapedPath(); escaped != m.Path { // an earlier step has rewritten it
 		m.Path = urlpath.Clean("/" + strings.TrimPrefix(escaped, "/"))
 		m.stripped = 0
 	}
+
 	paths := []string{u.Path}
 	if m.mayHaveOtherReadings() {
 		readings, err := m.readings()
@@ -35,7 +37,9 @@ func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) err
 			paths = append(paths, urlpath.Normalize(reading))
 		}
 	}
+
 	for _, candidate := range slices.Compact(paths) {
+		// Without strictPaths there is only one spelling, to which Compact reduces the array.
 		variants := [...]string{candidate, candidate, candidate, candidate}
 		if m.strict {
 			variants = cond.spellings(candidate)
@@ -74,6 +78,7 @@ func newPathCondition(g Guard) *pathCondition {
 		if compared.Parts&(policyinfo.Path|policyinfo.Captures) == 0 {
 			continue
 		}
+
 		named := strings.ToLower(compared.Value)
 		if dir, ok := strings.CutSuffix(strings.TrimRight(named, ".*"), "/"); ok {
 			c.withSlash = append(c.withSlash, dir)
@@ -84,6 +89,7 @@ func newPathCondition(g Guard) *pathCondition {
 			c.words = append(c.words, strings.FieldsFunc(compared.Value, notLetter)...)
 		}
 	}
+
 	// A short word comes first, so that it cannot undo the letter case of a longer one that contains it.
 	slices.SortFunc(c.words, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
 	c.words = slices.Compact(c.words)
@@ -128,6 +134,7 @@ func (c *pathCondition) toggleSlash(p string) string {
 		ok, _ := path.Match(glob, strings.ToLower(bare)) // a string may be no valid glob
 		return ok
 	}
+
 	switch namedWithSlash := slices.ContainsFunc(c.withSlash, matchesPath); {
 	case hasSlash && !namedWithSlash && bare != "":
 		return bare

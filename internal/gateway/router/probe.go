@@ -10,13 +10,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Probe stands for a request in analyses, which have none.
+// Probe stands for a request in static analyses, which have no real one.
 type Probe struct {
 	Host HostKey   // a wildcard stands for a name that no route lists
 	When [2]string // the conditions that hold
 }
 
-// Holds implements [evaluator].
+// Holds implements [Evaluator].
 func (q Probe) Holds(route *Route, _ *http.Request, _ Reading) (bool, int, error) {
 	return slices.Contains(q.When[:], route.Resource.When), 0, nil
 }
@@ -59,14 +59,14 @@ func (rt *Router) Holds(entry *Entry, r *http.Request, conditions Evaluator, met
 	return s.holds(entry, method, path)
 }
 
-// VisitPrefix visits the entries that may match a path with the given prefix, on a host of one of some routes.
+// VisitPrefix visits the entries that may match a path with the given prefix, on any host of the given routes.
 func (rt *Router) VisitPrefix(routes []*Route, prefix string, visit func(*Entry)) {
 	for tree := range rt.treesNear(routes) {
 		tree.VisitPrefix(prefix, visit)
 	}
 }
 
-// treesNear yields the trees that may share a host with one of some routes. For a wildcard, it yields all.
+// treesNear yields the trees that may share a host with any of the routes. If one has a wildcard host, it yields all.
 func (rt *Router) treesNear(routes []*Route) iter.Seq[*pathtree.Tree[*Entry]] {
 	near := map[*pathtree.Tree[*Entry]]bool{}
 	for _, route := range routes {
@@ -85,7 +85,7 @@ func (rt *Router) treesNear(routes []*Route) iter.Seq[*pathtree.Tree[*Entry]] {
 // HasHosts reports whether any route has hosts.
 func (rt *Router) HasHosts() bool { return len(rt.hosts) > 0 }
 
-// EntryOf returns the entry by which a route has matched a request, or the request that this one asks about.
+// EntryOf returns the entry by which a route has matched a request, or the request that a preflight or PURGE refers to.
 func (rt *Router) EntryOf(route *Route, r *http.Request, conditions Evaluator, method, path string) *Entry {
 	s := rt.searchFor(r, conditions)
 	defer s.release()

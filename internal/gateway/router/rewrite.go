@@ -27,15 +27,18 @@ func (m *Match) strip(rest string) {
 func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string) error {
 	// offset converts a position in the normal form to one in the escaped path.
 	offset := func(at int) int { return len(m.Path) - len(urlpath.Last(m.Path, len(urlpath.Value(path[at:])))) }
+
 	template := m.Route.template
 	var b strings.Builder
 	b.Grow(len(m.Route.Resource.Rewrite) + len(m.Path))
 	for n, name := range template.Params {
 		b.WriteString(template.Literals[n])
+
 		i := 0
 		for pattern.Name(i) != name { // validation has checked that it exists
 			i++
 		}
+
 		at := pattern.Offset(values, i)
 		start := offset(at)
 		value := m.Path[start:max(start, offset(at+len(values[i])))]
@@ -47,8 +50,10 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string)
 		}
 		b.WriteString(value)
 	}
+
 	b.WriteString(template.Literals[len(template.Params)])
 	m.rewritten = b.String()
+
 	gainsDots := !m.Dots && urlpath.HasDots(m.rewritten)
 	if gainsDots || (!m.Route.LiteralPaths && urlpath.HasHiddenDots(m.rewritten)) {
 		return httpmsg.Errorf(

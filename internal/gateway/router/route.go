@@ -15,7 +15,7 @@ type Route struct {
 	Owner any
 	// NeedsParams makes a match capture the path parameters.
 	NeedsParams bool
-	// LiteralPaths is the field of the service.
+	// LiteralPaths is the setting literalPaths of the route's service.
 	LiteralPaths bool
 	// Modules returns the effects of its modules by name, and may be nil. Only ambiguous requests need them.
 	Modules func() map[string]Effects
@@ -30,7 +30,7 @@ type Route struct {
 	access         []Guard // the start of checks: Protections, and the 403 of denyByDefault
 	stepGuards     []Guard // by index in Steps
 	denyByDefault  bool
-	judgesParams   bool                   // a step that can reject has a path parameter in its options
+	judgesParams   bool                   // a rejecting step has a path parameter in its options
 	keepsDots      bool                   // LiteralPaths, and no step needs a path without dot segments
 	condition      *condition             // nil: none
 	template       *resource.Rewrite      // nil without rewrite
@@ -56,6 +56,7 @@ func NewRoute(
 	for _, host := range route.HostPatterns() {
 		compiled.hosts = append(compiled.hosts, HostKey(host.Text))
 	}
+
 	compiled.setGuards(owners)
 	if route.Rewrite == "" {
 		return compiled, nil
