@@ -16,8 +16,8 @@ import (
 
 const accessHead = "| token | requests |\n| --- | --- |\n"
 
-// access is the reference of the admin API, with its table made anew.
-func access() ([]byte, error) {
+// adminPage is the reference of the admin API, with its table made anew.
+func adminPage() ([]byte, error) {
 	page, err := os.ReadFile("docs/reference/admin.md")
 	if err != nil {
 		return nil, err
@@ -40,14 +40,14 @@ func accessRows() string {
 		for _, everywhere := range []bool{false, true} {
 			need := adminext.Need{Role: role, Everywhere: everywhere}
 			if requests := requestsThatNeed(need, needs); requests != "" {
-				fmt.Fprintf(&rows, "| %s | %s |\n", tokenFor(need), requests)
+				fmt.Fprintf(&rows, "| %s | %s |\n", describeToken(need), requests)
 			}
 		}
 	}
 	return rows.String()
 }
 
-func tokenFor(need adminext.Need) string {
+func describeToken(need adminext.Need) string {
 	switch {
 	case need.Role == "":
 		return "none"

@@ -18,7 +18,7 @@ func TestNothingReleasedIsGone(t *testing.T) {
 	}
 
 	t.Chdir("../..")
-	offered, err := api()
+	offered, err := apiList()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,46 +23,46 @@ The JSON form of a [Caddyfile](../caddyfile.md), as ` + "`caddy adapt`" +
 or integer nanoseconds. Fields that are not set have their defaults.
 `
 
-// config is the reference of the Caddy modules that can be configured, and of what they consist of.
-func config() ([]byte, error) {
+// configPage is the reference of the Caddy modules that can be configured, and of what they consist of.
+func configPage() ([]byte, error) {
 	s, err := loadStructs(configPackages...)
 	if err != nil {
 		return nil, err
 	}
-	c := &configPage{structs: s, titles: map[string]string{}}
+	c := &configWriter{structs: s, titles: map[string]string{}}
 	c.WriteString(configHead)
 	for _, id := range slices.Sorted(maps.Keys(s.modules)) {
 		if name := s.modules[id]; len(s.fields(name)) > 0 {
-			c.section("`"+id+"`", name)
+			c.writeSection("`"+id+"`", name)
 		}
 	}
-	for i := 0; i < len(c.parts); i++ {
-		c.section(c.titles[c.parts[i]], c.parts[i])
+	for i := 0; i < len(c.nested); i++ {
+		c.writeSection(c.titles[c.nested[i]], c.nested[i])
 	}
 	return c.Bytes(), nil
 }
 
-// configPage is the page while it is written.
-type configPage struct {
+// configWriter is the page while it is written.
+type configWriter struct {
 	bytes.Buffer
 	*structs
-	parts  []string          // structs that fields have, in the order in which they were met
+	nested []string          // structs that fields have, in the order in which they were met
 	titles map[string]string // of those
 }
 
-// section writes about one struct.
-func (c *configPage) section(title, name string) {
+// writeSection writes about one struct.
+func (c *configWriter) writeSection(title, name string) {
 	fmt.Fprintf(c, "\n## %s\n\n%s\n| field | type | meaning |\n| --- | --- | --- |\n", title, c.types[name].Doc)
 	for _, f := range c.fields(name) {
 		typ := f.typ
-		if f.of != "" {
-			if c.titles[f.of] == "" {
-				c.titles[f.of] = title + " `" + f.name + "`"
-				c.parts = append(c.parts, f.of)
+		if f.structName != "" {
+			if c.titles[f.structName] == "" {
+				c.titles[f.structName] = title + " `" + f.name + "`"
+				c.nested = append(c.nested, f.structName)
 			}
-			typ = strings.Replace(typ, "object", fmt.Sprintf("[object](#%s)", anchor(c.titles[f.of])), 1)
+			typ = strings.Replace(typ, "object", fmt.Sprintf("[object](#%s)", anchor(c.titles[f.structName])), 1)
 		}
-		fmt.Fprintf(c, "| `%s` | %s | %s |\n", f.name, typ, cell(f.doc))
+		fmt.Fprintf(c, "| `%s` | %s | %s |\n", f.name, typ, tableCell(f.doc))
 	}
 }
 

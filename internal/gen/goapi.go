@@ -17,9 +17,9 @@ var goPackages = []string{
 	"", "adminext", "caddymodule", "handlers", "handlers/policy", "handlers/policy/policytest", "raftstorage", "types",
 }
 
-// goNames are the exported names of those packages, with the fields and methods of their types.
-func goNames(to names) error {
-	exports, err := compiled()
+// addGoNames are the exported names of those packages, with the fields and methods of their types.
+func addGoNames(set nameSet) error {
+	exports, err := exportFiles()
 	if err != nil {
 		return err
 	}
@@ -35,9 +35,9 @@ func goNames(to names) error {
 		for _, name := range pkg.Scope().Names() {
 			if object := pkg.Scope().Lookup(name); object.Exported() {
 				name = pkg.Name() + "." + name
-				to.add("go", name)
+				set.add("go", name)
 				if _, ok := object.(*types.TypeName); ok {
-					members(to, name, object.Type())
+					addMemberNames(set, name, object.Type())
 				}
 			}
 		}
@@ -45,14 +45,14 @@ func goNames(to names) error {
 	return nil
 }
 
-// members adds the exported fields and methods that a value of a type has, those of embedded fields included.
-func members(to names, name string, t types.Type) {
+// addMemberNames adds the exported fields and methods that a value of a type has, those of embedded fields included.
+func addMemberNames(set nameSet, name string, t types.Type) {
 	if _, ok := t.Underlying().(*types.Interface); !ok {
 		t = types.NewPointer(t)
 	}
 	for method := range types.NewMethodSet(t).Methods() {
 		if method.Obj().Exported() {
-			to.add("go", name+"."+method.Obj().Name())
+			set.add("go", name+"."+method.Obj().Name())
 		}
 	}
 	if pointer, ok := t.(*types.Pointer); ok {
@@ -61,14 +61,14 @@ func members(to names, name string, t types.Type) {
 	if s, ok := t.Underlying().(*types.Struct); ok {
 		for field := range s.Fields() {
 			if field.Exported() {
-				to.add("go", name+"."+field.Name())
+				set.add("go", name+"."+field.Name())
 			}
 		}
 	}
 }
 
-// compiled builds the packages, and tells where the compiler has put what each one exports.
-func compiled() (map[string]string, error) {
+// exportFiles builds the packages, and tells where the compiler has put what each one exports.
+func exportFiles() (map[string]string, error) {
 	cmd := exec.CommandContext(
 		context.Background(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./...",
 	)

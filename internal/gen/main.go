@@ -29,21 +29,21 @@ func main() {
 	}
 }
 
-// files are what is generated.
-var files = map[string]func() ([]byte, error){
-	"types/dgate.d.ts":                           declare,
-	"tools/types/surface.ts":                     surface,
-	"docs/reference/resources.md":                resources,
-	"docs/reference/config.md":                   config,
+// generators are what is generated.
+var generators = map[string]func() ([]byte, error){
+	"types/dgate.d.ts":                           declarations,
+	"tools/types/surface.ts":                     surfaceModule,
+	"docs/reference/resources.md":                resourcesPage,
+	"docs/reference/config.md":                   configPage,
 	"docs/reference/policies.md":                 policyPage,
 	"docs/reference/findings.md":                 findingsPage,
-	"docs/reference/api.txt":                     api,
-	"docs/reference/admin.md":                    access,
+	"docs/reference/api.txt":                     apiList,
+	"docs/reference/admin.md":                    adminPage,
 	"internal/resource/policyinfo/policies.json": policyList,
 }
 
 func run() error {
-	for name, generate := range files {
+	for name, generate := range generators {
 		text, err := generate()
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)

@@ -24,7 +24,7 @@ func TestNothingIsInvented(t *testing.T) {
 	client := fetch.New(fetch.Options{})
 	t.Cleanup(client.Close)
 	exports := map[string][]string{}
-	for _, m := range modules(host.Deps{Fetch: client}) {
+	for _, m := range allModules(host.Deps{Fetch: client}) {
 		exports[m.Name] = []string{}
 		for _, e := range m.Exports {
 			exports[m.Name] = append(exports[m.Name], e.Name)
@@ -68,8 +68,8 @@ func TestEveryFieldIsExplained(t *testing.T) {
 			if f.doc == "" {
 				t.Errorf("%s: the field %s has no comment", names[i], f.name)
 			}
-			if f.of != "" && !slices.Contains(names, f.of) {
-				names = append(names, f.of)
+			if f.structName != "" && !slices.Contains(names, f.structName) {
+				names = append(names, f.structName)
 			}
 		}
 	}

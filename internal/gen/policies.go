@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// policies describes the policies of resources by the comments of their options.
-func policies() ([]policyinfo.Policy, error) {
+// loadPolicies describes the policies of resources by the comments of their options.
+func loadPolicies() ([]policyinfo.Policy, error) {
 	s, err := loadStructs("handlers/policy/*/")
 	if err != nil {
 		return nil, err
@@ -54,20 +54,20 @@ func policies() ([]policyinfo.Policy, error) {
 var (
 	// defaultText is the sentence that ends a comment and says what an option is that is not set.
 	defaultText = regexp.MustCompile(` Default: (.*)\.$`)
-	// subject is the name of the struct at the beginning of its comment.
-	subject = regexp.MustCompile(`^\w+ `)
+	// leadingName is the name of the struct at the beginning of its comment.
+	leadingName = regexp.MustCompile(`^\w+ `)
 )
 
 // helpOf is the first paragraph of a comment, without the name that it begins with.
 func helpOf(doc string) string {
 	first, _, _ := strings.Cut(doc, "\n\n")
-	text := subject.ReplaceAllString(strings.Join(strings.Fields(first), " "), "")
-	return capital(text)
+	text := leadingName.ReplaceAllString(strings.Join(strings.Fields(first), " "), "")
+	return capitalize(text)
 }
 
 // policyList is what programs show of the policies.
 func policyList() ([]byte, error) {
-	all, err := policies()
+	all, err := loadPolicies()
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ the options that your server supports. The [JSON configuration](config.md#httpha
 `
 
 func policyPage() ([]byte, error) {
-	all, err := policies()
+	all, err := loadPolicies()
 	if err != nil {
 		return nil, err
 	}
@@ -106,19 +106,19 @@ func policyPage() ([]byte, error) {
 		}
 		b.WriteString("\n| option | type | default | meaning |\n| --- | --- | --- | --- |\n")
 		for _, o := range p.Options {
-			without := o.Default
+			defaultValue := o.Default
 			if o.Required {
-				without = "required"
+				defaultValue = "required"
 			}
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", o.Name, o.Type, cell(without), cell(o.Help))
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", o.Name, o.Type, tableCell(defaultValue), tableCell(o.Help))
 		}
 	}
 	return b.Bytes(), nil
 }
 
-// steps declares what lists `use` have.
-func steps(b *bytes.Buffer) error {
-	all, err := policies()
+// declareSteps declares what lists `use` have.
+func declareSteps(b *bytes.Buffer) error {
+	all, err := loadPolicies()
 	if err != nil {
 		return err
 	}

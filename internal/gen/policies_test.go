@@ -5,7 +5,7 @@ import "testing"
 // TestPoliciesAreExplained finds options whose type the TypeScript declarations lack.
 func TestPoliciesAreExplained(t *testing.T) {
 	t.Chdir("../..")
-	all, err := policies()
+	all, err := loadPolicies()
 	if err != nil {
 		t.Fatal(err)
 	}

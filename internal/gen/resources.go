@@ -23,22 +23,22 @@ Field names are the same in JSON, in resource files and in ` + "`dgate-cli`" + `
 | --- | --- | --- |
 `
 
-// resources is the reference of the kinds.
-func resources() ([]byte, error) {
+// resourcesPage is the reference of the kinds.
+func resourcesPage() ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteString(resourcesHead)
 	for _, kind := range resource.All {
-		fmt.Fprintf(&b, "| [%s](#%s) | %s | %s |\n", kind.Name, kind.Name, cell(kind.Help), scopes[kind.Scope])
+		fmt.Fprintf(&b, "| [%s](#%s) | %s | %s |\n", kind.Name, kind.Name, tableCell(kind.Help), scopes[kind.Scope])
 	}
 	for _, kind := range resource.All {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", kind.Name, kind.Help)
 		fmt.Fprintf(
 			&b, "CLI alias: `%s`. One %s is limited to %s of JSON.\n\n",
-			strings.Join(append(kind.Aliases, kind.Plural), "`, `"), kind.Name, size(kind.MaxBody),
+			strings.Join(append(kind.Aliases, kind.Plural), "`, `"), kind.Name, formatSize(kind.MaxBody),
 		)
 		b.WriteString("| field | type | default | meaning |\n| --- | --- | --- | --- |\n")
 		for _, f := range kind.Fields {
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Name, inWords(f.Type), defaultOf(kind, f), cell(f.Help))
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Name, describeType(f.Type), defaultOf(kind, f), tableCell(f.Help))
 		}
 	}
 	return b.Bytes(), nil
@@ -48,8 +48,8 @@ var scopes = map[resource.Scope]string{
 	resource.Global: "the store", resource.InNamespace: "its namespace", resource.InCollection: "its collection",
 }
 
-// inWords is a type of the registry for people.
-func inWords(typ string) string { return cmp.Or(typeWords[typ], typ) }
+// describeType is a type of the registry for people.
+func describeType(typ string) string { return cmp.Or(typeWords[typ], typ) }
 
 var typeWords = map[string]string{
 	"strings": "list of string", "int": "integer", "ints": "list of integer", "bytes": "base64", "json": "any JSON",
@@ -66,15 +66,15 @@ func defaultOf(kind *resource.Kind, f resource.Field) string {
 	return ""
 }
 
-// size is a number of bytes for people.
-func size(n int64) string {
+// formatSize is a number of bytes for people.
+func formatSize(n int64) string {
 	if n >= 1<<20 {
 		return fmt.Sprintf("%g MiB", float64(n)/(1<<20))
 	}
 	return fmt.Sprintf("%d KiB", n>>10)
 }
 
-// cell is a text in a table.
-func cell(text string) string {
+// tableCell is a text in a table.
+func tableCell(text string) string {
 	return strings.ReplaceAll(strings.Join(strings.Fields(text), " "), "|", `\|`)
 }

@@ -24,10 +24,10 @@ type structs struct {
 
 // field is one field of a struct, as JSON has it.
 type field struct {
-	name, doc string
-	typ       string // in words
-	of        string // the struct that it has or has a list of, if one of ours
-	siteOnly  bool   // whether resources cannot set it, which use the struct as a policy
+	name, doc  string
+	typ        string // in words
+	structName string // the struct that it has or has a list of, if one of ours
+	siteOnly   bool   // whether resources cannot set it, which use the struct as a policy
 }
 
 // loadStructs reads the packages that match some patterns.
@@ -72,8 +72,8 @@ func (s *structs) load(dir string) error {
 	pkg := files[0].Name.Name
 	for _, file := range files {
 		for _, decl := range file.Decls {
-			s.module(pkg, decl)
-			s.comment(pkg, decl)
+			s.recordModule(pkg, decl)
+			s.recordFuncDoc(pkg, decl)
 		}
 	}
 	docs, err := doc.NewFromFiles(set, files, pkg, doc.AllDecls)
@@ -86,8 +86,8 @@ func (s *structs) load(dir string) error {
 	return nil
 }
 
-// module notes the id that a method CaddyModule gives.
-func (s *structs) module(pkg string, decl ast.Decl) {
+// recordModule notes the id that a method CaddyModule gives.
+func (s *structs) recordModule(pkg string, decl ast.Decl) {
 	method, ok := decl.(*ast.FuncDecl)
 	if !ok || method.Name.Name != "CaddyModule" || method.Recv == nil {
 		return
@@ -96,7 +96,7 @@ func (s *structs) module(pkg string, decl ast.Decl) {
 		if kv, ok := n.(*ast.KeyValueExpr); ok {
 			if id, ok := kv.Value.(*ast.BasicLit); ok {
 				if name, err := strconv.Unquote(id.Value); err == nil {
-					s.modules[name] = named(pkg, method.Recv.List[0].Type)
+					s.modules[name] = typeName(pkg, method.Recv.List[0].Type)
 				}
 			}
 		}
@@ -104,24 +104,24 @@ func (s *structs) module(pkg string, decl ast.Decl) {
 	})
 }
 
-// comment notes what is said of a function.
-func (s *structs) comment(pkg string, decl ast.Decl) {
+// recordFuncDoc notes what is said of a function.
+func (s *structs) recordFuncDoc(pkg string, decl ast.Decl) {
 	f, ok := decl.(*ast.FuncDecl)
 	if !ok {
 		return
 	}
 	name := pkg
 	if f.Recv != nil {
-		name = named(pkg, f.Recv.List[0].Type)
+		name = typeName(pkg, f.Recv.List[0].Type)
 	}
 	s.funcs[name+"."+f.Name.Name] = f.Doc.Text()
 }
 
 // grammar is the syntax in the comment of a function that reads a part of a Caddyfile: one of a package,
 // or a method of a struct.
-func (s *structs) grammar(of, function string) string {
+func (s *structs) grammar(owner, function string) string {
 	var b strings.Builder
-	for line := range strings.Lines(s.funcs[of+"."+function]) {
+	for line := range strings.Lines(s.funcs[owner+"."+function]) {
 		if strings.HasPrefix(line, "\t") {
 			b.WriteString(line)
 		}
@@ -129,18 +129,18 @@ func (s *structs) grammar(of, function string) string {
 	return b.String()
 }
 
-// named is the name of the type in an expression, that of its elements if it is a list; empty if
+// typeName is the name of the type in an expression, that of its elements if it is a list; empty if
 // the type has none.
-func named(pkg string, expr ast.Expr) string {
+func typeName(pkg string, expr ast.Expr) string {
 	switch e := expr.(type) {
 	case *ast.Ident:
 		return pkg + "." + e.Name
 	case *ast.SelectorExpr:
 		return fmt.Sprint(e.X) + "." + e.Sel.Name
 	case *ast.StarExpr:
-		return named(pkg, e.X)
+		return typeName(pkg, e.X)
 	case *ast.ArrayType:
-		return named(pkg, e.Elt)
+		return typeName(pkg, e.Elt)
 	}
 	return ""
 }
@@ -162,9 +162,9 @@ func (s *structs) fields(name string) []field {
 	pkg, _, _ := strings.Cut(name, ".")
 	var list []field
 	for _, f := range body.Fields.List {
-		of := named(pkg, f.Type)
+		structName := typeName(pkg, f.Type)
 		if len(f.Names) == 0 {
-			list = append(list, s.fields(of)...)
+			list = append(list, s.fields(structName)...)
 			continue
 		}
 		if f.Tag == nil {
@@ -175,28 +175,28 @@ func (s *structs) fields(name string) []field {
 		if key == "" || key == "-" {
 			continue
 		}
-		typ := words(f.Type)
-		if s.types[of] == nil || !strings.Contains(typ, "object") {
-			of = ""
+		typ := jsonType(f.Type)
+		if s.types[structName] == nil || !strings.Contains(typ, "object") {
+			structName = ""
 		}
 		list = append(list, field{
-			name: key, doc: f.Doc.Text(), typ: typ, of: of, siteOnly: reflect.StructTag(tag).Get("use") == "-",
+			name: key, doc: f.Doc.Text(), typ: typ, structName: structName, siteOnly: reflect.StructTag(tag).Get("use") == "-",
 		})
 	}
 	return list
 }
 
-// words says what a type is in JSON.
-func words(expr ast.Expr) string {
+// jsonType says what a type is in JSON.
+func jsonType(expr ast.Expr) string {
 	switch e := expr.(type) {
 	case *ast.StarExpr:
-		return words(e.X)
+		return jsonType(e.X)
 	case *ast.ArrayType:
-		return "list of " + words(e.Elt)
+		return "list of " + jsonType(e.Elt)
 	case *ast.MapType:
-		return "object of " + words(e.Value)
+		return "object of " + jsonType(e.Value)
 	case *ast.SelectorExpr:
-		return cmp.Or(importedTypes[named("", e)], "object")
+		return cmp.Or(importedTypes[typeName("", e)], "object")
 	case *ast.Ident:
 		switch e.Name {
 		case "string", "bool":

@@ -49,13 +49,13 @@ type page struct {
 	data     []byte // the whole page with its overflow
 }
 
-type file struct {
-	r        io.ReaderAt
-	size     int64
-	pageSize int64
-	high     uint64 // high-water mark: all valid page IDs are lower
-	seen     []uint64
-	used     int64
+type checker struct {
+	r         io.ReaderAt
+	size      int64
+	pageSize  int64
+	highWater uint64 // high-water mark: all valid page IDs are lower
+	seen      []uint64
+	used      int64
 }
 
 // Check verifies the file at path. A missing or empty file is valid.
@@ -79,50 +79,50 @@ func check(r io.ReaderAt, size int64) (Report, error) {
 	if size == 0 {
 		return Report{}, nil
 	}
-	c := &file{r: r, size: size}
+	c := &checker{r: r, size: size}
 	root, err := c.readMeta()
 	if err != nil {
 		return Report{}, err
 	}
-	if c.high > uint64(size/c.pageSize) {
-		return Report{}, fmt.Errorf("the file is truncated: %d bytes for %d pages", size, c.high)
+	if c.highWater > uint64(size/c.pageSize) {
+		return Report{}, fmt.Errorf("the file is truncated: %d bytes for %d pages", size, c.highWater)
 	}
-	c.seen = make([]uint64, c.high/64+1)
+	c.seen = make([]uint64, c.highWater/64+1)
 	c.used = 2 * c.pageSize
-	if err := c.tree(root, nil, nil, 0); err != nil {
+	if err := c.checkTree(root, nil, nil, 0); err != nil {
 		return Report{}, err
 	}
 	return Report{Size: size, Used: c.used}, nil
 }
 
 // readMeta reads the newer of the valid meta pages.
-func (c *file) readMeta() (root uint64, err error) {
+func (c *checker) readMeta() (root uint64, err error) {
 	var newest uint64
 	found := false
 	// The second meta page starts at an offset equal to the page size, which only the meta pages record. The first one
 	// may be damaged, so try every possible page size.
-	for _, at := range c.metaOffsets() {
+	for _, offset := range c.metaOffsets() {
 		buf := make([]byte, headerSize+64)
-		if _, err := c.r.ReadAt(buf, at); err != nil {
+		if _, err := c.r.ReadAt(buf, offset); err != nil {
 			continue
 		}
-		m := buf[headerSize:]
+		meta := buf[headerSize:]
 		sum := fnv.New64a()
-		sum.Write(m[:56])
-		if order.Uint32(m) != magic || order.Uint32(m[4:]) != version || order.Uint64(m[56:]) != sum.Sum64() {
+		sum.Write(meta[:56])
+		if byteOrder.Uint32(meta) != magic || byteOrder.Uint32(meta[4:]) != version || byteOrder.Uint64(meta[56:]) != sum.Sum64() {
 			continue
 		}
-		size := int64(order.Uint32(m[8:]))
-		txid := order.Uint64(m[48:])
+		size := int64(byteOrder.Uint32(meta[8:]))
+		txid := byteOrder.Uint64(meta[48:])
 		plausibleSize := size >= 512 && size <= 1<<20
-		wellPlaced := at == 0 || at == size
+		wellPlaced := offset == 0 || offset == size
 		losesToFirst := found && (size != c.pageSize || txid < newest)
 		if !plausibleSize || !wellPlaced || losesToFirst {
 			continue
 		}
 		found = true
 		newest = txid
-		c.pageSize, root, c.high = size, order.Uint64(m[16:]), order.Uint64(m[40:])
+		c.pageSize, root, c.highWater = size, byteOrder.Uint64(meta[16:]), byteOrder.Uint64(meta[40:])
 	}
 	if !found {
 		return 0, errors.New("it is not a database, or both of its meta pages are damaged")
@@ -131,7 +131,7 @@ func (c *file) readMeta() (root uint64, err error) {
 }
 
 // metaOffsets returns the possible offsets of meta pages: page 0, and page 1 for every page size.
-func (c *file) metaOffsets() []int64 {
+func (c *checker) metaOffsets() []int64 {
 	offsets := []int64{0}
 	for size := int64(512); size <= 1<<20 && size < c.size; size *= 2 {
 		offsets = append(offsets, size)
@@ -139,11 +139,11 @@ func (c *file) metaOffsets() []int64 {
 	return offsets
 }
 
-var order = binary.NativeEndian
+var byteOrder = binary.NativeEndian
 
 // readPage reads a page with its overflow and marks it as seen.
-func (c *file) readPage(id uint64) (*page, error) {
-	if id < 2 || id >= c.high {
+func (c *checker) readPage(id uint64) (*page, error) {
+	if id < 2 || id >= c.highWater {
 		return nil, fmt.Errorf("page %d is outside of the file", id)
 	}
 	header := make([]byte, headerSize)
@@ -151,15 +151,15 @@ func (c *file) readPage(id uint64) (*page, error) {
 		return nil, fmt.Errorf("page %d: %w", id, err)
 	}
 	p := &page{
-		id: order.Uint64(header), flags: order.Uint16(header[8:]),
-		count: int(order.Uint16(header[10:])), overflow: uint64(order.Uint32(header[12:])),
+		id: byteOrder.Uint64(header), flags: byteOrder.Uint16(header[8:]),
+		count: int(byteOrder.Uint16(header[10:])), overflow: uint64(byteOrder.Uint32(header[12:])),
 	}
 	switch {
 	case p.id != id:
 		return nil, fmt.Errorf("page %d says that it is page %d", id, p.id)
 	case p.flags != flagBranch && p.flags != flagLeaf:
 		return nil, fmt.Errorf("page %d has the unexpected type %#x", id, p.flags)
-	case p.overflow >= c.high || id+p.overflow >= c.high:
+	case p.overflow >= c.highWater || id+p.overflow >= c.highWater:
 		return nil, fmt.Errorf("page %d reaches beyond the file", id)
 	}
 	for i := id; i <= id+p.overflow; i++ {
@@ -183,8 +183,8 @@ func (c *file) readPage(id uint64) (*page, error) {
 	return p, nil
 }
 
-// tree verifies the subtree rooted at page id. Its keys must be sorted and lie in the range [low, high).
-func (c *file) tree(id uint64, low, high []byte, depth int) error {
+// checkTree verifies the subtree rooted at page id. Its keys must be sorted and lie in the range [low, high).
+func (c *checker) checkTree(id uint64, low, high []byte, depth int) error {
 	if depth > maxDepth {
 		return fmt.Errorf("page %d is nested too deeply", id)
 	}
@@ -193,12 +193,12 @@ func (c *file) tree(id uint64, low, high []byte, depth int) error {
 		return err
 	}
 	if p.flags == flagBranch {
-		return c.branch(p, low, high, depth)
+		return c.checkBranch(p, low, high, depth)
 	}
-	return c.leaf(p, id, low, high, depth)
+	return c.checkLeaf(p, id, low, high, depth)
 }
 
-func (c *file) branch(p *page, low, high []byte, depth int) error {
+func (c *checker) checkBranch(p *page, low, high []byte, depth int) error {
 	if p.count == 0 {
 		return fmt.Errorf("page %d is an empty branch", p.id)
 	}
@@ -206,9 +206,9 @@ func (c *file) branch(p *page, low, high []byte, depth int) error {
 	children := make([]uint64, p.count)
 	for i := range p.count {
 		at := headerSize + i*elementSize
-		pos := order.Uint32(p.data[at:])
-		ksize := order.Uint32(p.data[at+4:])
-		children[i] = order.Uint64(p.data[at+8:])
+		pos := byteOrder.Uint32(p.data[at:])
+		ksize := byteOrder.Uint32(p.data[at+4:])
+		children[i] = byteOrder.Uint64(p.data[at+8:])
 		key, err := p.slice(at, pos, ksize)
 		if err != nil {
 			return err
@@ -229,21 +229,21 @@ func (c *file) branch(p *page, low, high []byte, depth int) error {
 		if i+1 < len(keys) {
 			next = keys[i+1]
 		}
-		if err := c.tree(children[i], keys[i], next, depth+1); err != nil {
+		if err := c.checkTree(children[i], keys[i], next, depth+1); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *file) leaf(p *page, id uint64, low, high []byte, depth int) error {
+func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) error {
 	var previous []byte
 	for i := range p.count {
 		at := headerSize + i*elementSize
-		flags := order.Uint32(p.data[at:])
-		pos := order.Uint32(p.data[at+4:])
-		ksize := order.Uint32(p.data[at+8:])
-		vsize := order.Uint32(p.data[at+12:])
+		flags := byteOrder.Uint32(p.data[at:])
+		pos := byteOrder.Uint32(p.data[at+4:])
+		ksize := byteOrder.Uint32(p.data[at+8:])
+		vsize := byteOrder.Uint32(p.data[at+12:])
 		key, err := p.slice(at, pos, ksize)
 		if err != nil {
 			return err
@@ -262,7 +262,7 @@ func (c *file) leaf(p *page, id uint64, low, high []byte, depth int) error {
 		switch flags {
 		case 0:
 		case leafBucket:
-			if err := c.bucket(id, value, depth); err != nil {
+			if err := c.checkBucket(id, value, depth); err != nil {
 				return err
 			}
 		default:
@@ -272,24 +272,24 @@ func (c *file) leaf(p *page, id uint64, low, high []byte, depth int) error {
 	return nil
 }
 
-// bucket verifies a nested bucket, which is either a separate tree or a single page stored inline in value.
-func (c *file) bucket(id uint64, value []byte, depth int) error {
+// checkBucket verifies a nested bucket, which is either a separate tree or a single page stored inline in value.
+func (c *checker) checkBucket(id uint64, value []byte, depth int) error {
 	if len(value) < 16 {
 		return fmt.Errorf("page %d: a bucket is truncated", id)
 	}
-	root := order.Uint64(value)
+	root := byteOrder.Uint64(value)
 	if root != 0 {
-		return c.tree(root, nil, nil, depth+1)
+		return c.checkTree(root, nil, nil, depth+1)
 	}
 	inline := value[16:]
 	if len(inline) < headerSize {
 		return fmt.Errorf("page %d: a bucket is truncated", id)
 	}
-	p := &page{id: id, flags: order.Uint16(inline[8:]), count: int(order.Uint16(inline[10:])), data: inline}
+	p := &page{id: id, flags: byteOrder.Uint16(inline[8:]), count: int(byteOrder.Uint16(inline[10:])), data: inline}
 	if p.flags != flagLeaf || headerSize+p.count*elementSize > len(inline) || depth > maxDepth {
 		return fmt.Errorf("page %d: a bucket inside of it is damaged", id)
 	}
-	return c.leaf(p, id, nil, nil, depth+1)
+	return c.checkLeaf(p, id, nil, nil, depth+1)
 }
 
 // slice returns p.data[element+pos:][:size], or an error if that is out of bounds. element is the offset of an
