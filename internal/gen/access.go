@@ -77,8 +77,9 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 		parent := strings.TrimPrefix(path, "/dgate")
 		name := ""
 		for _, group := range []string{"/api/v1/", "/raftadmin/"} {
-			if rest, ok := strings.CutPrefix(parent, group); ok && !strings.Contains(rest, "/") &&
-				(group != "/api/v1/" || kindOfPath(path) != "") {
+			rest, ok := strings.CutPrefix(parent, group)
+			isDirectChild := ok && !strings.Contains(rest, "/")
+			if isDirectChild && (group != "/api/v1/" || kindOfPath(path) != "") {
 				parent = group
 				name = rest
 			}

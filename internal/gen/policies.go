@@ -36,7 +36,8 @@ func loadPolicies() ([]policyinfo.Policy, error) {
 			}
 			o := policyinfo.Option{Name: f.name, Type: f.typ, Help: strings.Join(strings.Fields(f.doc), " ")}
 			if m := defaultText.FindStringSubmatch(o.Help); m != nil {
-				o.Default, o.Help = m[1], strings.Replace(o.Help, m[0], "", 1)
+				o.Default = m[1]
+				o.Help = strings.Replace(o.Help, m[0], "", 1)
 			}
 			if help, ok := strings.CutSuffix(o.Help, " Required."); ok {
 				o.Required = true
@@ -180,8 +181,11 @@ func blockYAML(text string) ([]byte, error) {
 	if err := yaml.Unmarshal([]byte(text), &root); err != nil {
 		return nil, err
 	}
-	for todo := []*yaml.Node{&root}; len(todo) > 0; todo = append(todo[1:], todo[0].Content...) {
-		todo[0].Style &^= yaml.FlowStyle
+	queue := []*yaml.Node{&root}
+	for len(queue) > 0 {
+		node := queue[0]
+		node.Style &^= yaml.FlowStyle
+		queue = append(queue[1:], node.Content...)
 	}
 	return manifest.EncodeYAML(&root)
 }

@@ -109,7 +109,8 @@ func (c *checker) readMeta() (root uint64, err error) {
 		meta := buf[headerSize:]
 		sum := fnv.New64a()
 		sum.Write(meta[:56])
-		if byteOrder.Uint32(meta) != magic || byteOrder.Uint32(meta[4:]) != version || byteOrder.Uint64(meta[56:]) != sum.Sum64() {
+		knownFormat := byteOrder.Uint32(meta) == magic && byteOrder.Uint32(meta[4:]) == version
+		if !knownFormat || byteOrder.Uint64(meta[56:]) != sum.Sum64() {
 			continue
 		}
 		size := int64(byteOrder.Uint32(meta[8:]))
@@ -122,7 +123,9 @@ func (c *checker) readMeta() (root uint64, err error) {
 		}
 		found = true
 		newest = txid
-		c.pageSize, root, c.highWater = size, byteOrder.Uint64(meta[16:]), byteOrder.Uint64(meta[40:])
+		c.pageSize = size
+		root = byteOrder.Uint64(meta[16:])
+		c.highWater = byteOrder.Uint64(meta[40:])
 	}
 	if !found {
 		return 0, errors.New("it is not a database, or both of its meta pages are damaged")
@@ -151,8 +154,10 @@ func (c *checker) readPage(id uint64) (*page, error) {
 		return nil, fmt.Errorf("page %d: %w", id, err)
 	}
 	p := &page{
-		id: byteOrder.Uint64(header), flags: byteOrder.Uint16(header[8:]),
-		count: int(byteOrder.Uint16(header[10:])), overflow: uint64(byteOrder.Uint32(header[12:])),
+		id:       byteOrder.Uint64(header),
+		flags:    byteOrder.Uint16(header[8:]),
+		count:    int(byteOrder.Uint16(header[10:])),
+		overflow: uint64(byteOrder.Uint32(header[12:])),
 	}
 	switch {
 	case p.id != id:
