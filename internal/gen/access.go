@@ -16,23 +16,26 @@ import (
 
 const accessHead = "| token | requests |\n| --- | --- |\n"
 
-// adminPage is the reference of the admin API, with its table made anew.
+// adminPage returns the reference of the admin API, with its table of roles regenerated.
 func adminPage() ([]byte, error) {
 	page, err := os.ReadFile("docs/reference/admin.md")
 	if err != nil {
 		return nil, err
 	}
+
 	before, after, ok := bytes.Cut(page, []byte(accessHead))
 	if !ok {
 		return nil, errors.New("the page has no table of roles")
 	}
+
+	// Skip the old rows.
 	for bytes.HasPrefix(after, []byte("|")) {
 		_, after, _ = bytes.Cut(after, []byte("\n"))
 	}
 	return slices.Concat(before, []byte(accessHead+accessRows()), after), nil
 }
 
-// accessRows has a row for each thing that endpoints need.
+// accessRows returns a table row for each kind of token that some endpoint requires.
 func accessRows() string {
 	needs := adminext.Needs()
 	var rows strings.Builder
@@ -57,13 +60,14 @@ func describeToken(need adminext.Need) string {
 	return "`" + need.Role + "`"
 }
 
-// requestsThatNeed lists the endpoints with a need: paths with their methods, and in place of the paths of a kind
-// or of the commands of the original DGate their names.
+// requestsThatNeed lists the endpoints that require need, as paths with their methods. The paths of resource kinds, and
+// those of the original DGate's /raftadmin commands, are grouped under their common prefix.
 func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string {
 	methods := map[string][]string{} // by path
 	for _, endpoint := range slices.Sorted(maps.Keys(needs)) {
 		method, path, _ := strings.Cut(endpoint, " ")
 		kind := kindOfPath(path)
+		// A path below a kind is covered by the kind's own path if both require the same.
 		if kind != "" && needs[method+" "+kind] == needs[endpoint] {
 			path = kind
 		}
@@ -71,8 +75,9 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 			methods[path] = append(methods[path], method)
 		}
 	}
+
 	var order []string
-	names := map[string][]string{} // of the last segments, by what is before
+	names := map[string][]string{} // last path segments, by methods and parent path
 	for _, path := range slices.Sorted(maps.Keys(methods)) {
 		parent := strings.TrimPrefix(path, "/dgate")
 		name := ""
@@ -84,12 +89,14 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 				name = rest
 			}
 		}
+
 		request := strings.Join(methods[path], ", ") + " " + cmp.Or(parent, "/")
 		if names[request] == nil {
 			order = append(order, request)
 		}
 		names[request] = append(names[request], name)
 	}
+
 	for i, request := range order {
 		order[i] = "`" + request + "`"
 		if names[request][0] != "" {
@@ -99,7 +106,7 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 	return strings.Join(order, "; ")
 }
 
-// kindOfPath is the path of the kind whose resources a path is about, "" if there is none.
+// kindOfPath returns the API path of the resource kind that path belongs to, or "" if there is none.
 func kindOfPath(path string) string {
 	rest, ok := strings.CutPrefix(path, "/dgate/api/v1/")
 	name, _, _ := strings.Cut(rest, "/")

@@ -23,12 +23,13 @@ The JSON form of a [Caddyfile](../caddyfile.md), as ` + "`caddy adapt`" +
 or integer nanoseconds. Fields that are not set have their defaults.
 `
 
-// configPage is the reference of the Caddy modules that can be configured, and of what they consist of.
+// configPage returns the reference of the configurable Caddy modules and the structs that they contain.
 func configPage() ([]byte, error) {
 	s, err := loadStructs(configPackages...)
 	if err != nil {
 		return nil, err
 	}
+
 	c := &configWriter{structs: s, titles: map[string]string{}}
 	c.WriteString(configHead)
 	for _, id := range slices.Sorted(maps.Keys(s.modules)) {
@@ -36,21 +37,23 @@ func configPage() ([]byte, error) {
 			c.writeSection("`"+id+"`", name)
 		}
 	}
+
+	// Writing a section may append to c.nested.
 	for i := 0; i < len(c.nested); i++ {
 		c.writeSection(c.titles[c.nested[i]], c.nested[i])
 	}
 	return c.Bytes(), nil
 }
 
-// configWriter is the page while it is written.
+// configWriter builds the configuration reference.
 type configWriter struct {
 	bytes.Buffer
 	*structs
-	nested []string          // structs that fields have, in the order in which they were met
-	titles map[string]string // of those
+	nested []string          // structs that are used by fields, in the order of their first use
+	titles map[string]string // section titles of the nested structs
 }
 
-// writeSection writes about one struct.
+// writeSection writes the section for the named struct, and queues the structs that its fields use.
 func (c *configWriter) writeSection(title, name string) {
 	fmt.Fprintf(c, "\n## %s\n\n%s\n| field | type | meaning |\n| --- | --- | --- |\n", title, c.types[name].Doc)
 	for _, f := range c.fields(name) {
@@ -66,7 +69,7 @@ func (c *configWriter) writeSection(title, name string) {
 	}
 }
 
-// anchor is how links name a heading.
+// anchor returns the URL fragment that links to a heading.
 func anchor(title string) string {
 	return strings.NewReplacer("`", "", ".", "", " ", "-").Replace(title)
 }

@@ -17,21 +17,24 @@ var goPackages = []string{
 	"", "adminext", "caddymodule", "handlers", "handlers/policy", "handlers/policy/policytest", "raftstorage", "types",
 }
 
-// addGoNames are the exported names of those packages, with the fields and methods of their types.
+// addGoNames adds the exported names of goPackages, with the fields and methods of their types.
 func addGoNames(set nameSet) error {
 	exports, err := exportFiles()
 	if err != nil {
 		return err
 	}
+
 	imports := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(exports[path]) //nolint:gosec // by go list
 	})
+
 	for _, dir := range goPackages {
 		path := strings.TrimSuffix("github.com/dgate-io/caddy-dgate/"+dir, "/")
 		pkg, err := imports.Import(path)
 		if err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
+
 		for _, name := range pkg.Scope().Names() {
 			if object := pkg.Scope().Lookup(name); object.Exported() {
 				name = pkg.Name() + "." + name
@@ -45,16 +48,18 @@ func addGoNames(set nameSet) error {
 	return nil
 }
 
-// addMemberNames adds the exported fields and methods that a value of a type has, those of embedded fields included.
+// addMemberNames adds the exported fields and methods of a type. The methods include those of embedded fields.
 func addMemberNames(set nameSet, name string, t types.Type) {
 	if _, ok := t.Underlying().(*types.Interface); !ok {
 		t = types.NewPointer(t)
 	}
+
 	for method := range types.NewMethodSet(t).Methods() {
 		if method.Obj().Exported() {
 			set.add("go", name+"."+method.Obj().Name())
 		}
 	}
+
 	if pointer, ok := t.(*types.Pointer); ok {
 		t = pointer.Elem()
 	}
@@ -67,13 +72,14 @@ func addMemberNames(set nameSet, name string, t types.Type) {
 	}
 }
 
-// exportFiles builds the packages, and tells where the compiler has put what each one exports.
+// exportFiles builds the packages, and returns the file with each one's export data, by import path.
 func exportFiles() (map[string]string, error) {
 	cmd := exec.CommandContext(
 		context.Background(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./...",
 	)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
+
 	files := map[string]string{}
 	for line := range strings.Lines(string(out)) {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")

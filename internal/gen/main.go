@@ -1,5 +1,5 @@
-// Command gen writes what is generated of the program itself. Run `go generate ./types` after a
-// change of the resource kinds, the hooks, what host modules export, or the configuration:
+// Command gen generates the files that are derived from the program itself. Run `go generate ./types` after changing
+// the resource kinds, the hooks, the exports of host modules, or the configuration:
 //
 //   - types/dgate.d.ts, the TypeScript declarations for authors of modules: the kinds from the
 //     registry, the hooks from their table, and the file types.d.ts of each package whose objects
@@ -29,7 +29,7 @@ func main() {
 	}
 }
 
-// generators are what is generated.
+// generators maps each generated file to the function that returns its content.
 var generators = map[string]func() ([]byte, error){
 	"types/dgate.d.ts":                           declarations,
 	"tools/types/surface.ts":                     surfaceModule,

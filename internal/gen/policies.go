@@ -15,21 +15,24 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// loadPolicies describes the policies of resources by the comments of their options.
+// loadPolicies describes the policies that resources can use, from the comments of their option structs.
 func loadPolicies() ([]policyinfo.Policy, error) {
 	s, err := loadStructs("handlers/policy/*/")
 	if err != nil {
 		return nil, err
 	}
+
 	var all []policyinfo.Policy
 	for _, info := range handlers.PolicyInfos() {
 		name := info.Options.String()
 		if s.types[name] == nil {
 			return nil, fmt.Errorf("%s has no comment", name)
 		}
+
 		p := policyinfo.Policy{
 			Name: info.Name, Help: helpOf(s.types[name].Doc), Example: info.Example, Options: []policyinfo.Option{},
 		}
+
 		for _, f := range s.fields(name) {
 			if f.siteOnly {
 				continue
@@ -45,6 +48,7 @@ func loadPolicies() ([]policyinfo.Policy, error) {
 			}
 			p.Options = append(p.Options, o)
 		}
+
 		p.TakesString = len(p.Options) == 0 &&
 			reflect.PointerTo(info.Options).Implements(reflect.TypeFor[json.Unmarshaler]())
 		all = append(all, p)
@@ -53,9 +57,9 @@ func loadPolicies() ([]policyinfo.Policy, error) {
 }
 
 var (
-	// defaultText is the sentence that ends a comment and says what an option is that is not set.
+	// defaultText matches the last sentence of an option's comment, if that gives the default value.
 	defaultText = regexp.MustCompile(` Default: (.*)\.$`)
-	// leadingName is the name of the struct at the beginning of its comment.
+	// leadingName matches the name of the struct at the beginning of its comment.
 	leadingName = regexp.MustCompile(`^\w+ `)
 )
 
@@ -66,12 +70,13 @@ func helpOf(doc string) string {
 	return capitalize(text)
 }
 
-// policyList is what programs show of the policies.
+// policyList returns the descriptions of the policies as JSON, for programs to display.
 func policyList() ([]byte, error) {
 	all, err := loadPolicies()
 	if err != nil {
 		return nil, err
 	}
+
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
@@ -89,11 +94,13 @@ These are the options of the [policies](../policies.md) in a resource's ` + "`us
 the options that your server supports. The [JSON configuration](config.md#httphandlersdgate_cors) lists those of the directives.
 `
 
+// policyPage returns the reference of the policies and their options.
 func policyPage() ([]byte, error) {
 	all, err := loadPolicies()
 	if err != nil {
 		return nil, err
 	}
+
 	var b bytes.Buffer
 	b.WriteString(policiesHead)
 	for _, p := range all {
@@ -105,6 +112,7 @@ func policyPage() ([]byte, error) {
 		if len(p.Options) == 0 {
 			continue
 		}
+
 		b.WriteString("\n| option | type | default | meaning |\n| --- | --- | --- | --- |\n")
 		for _, o := range p.Options {
 			defaultValue := o.Default
@@ -117,12 +125,13 @@ func policyPage() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// declareSteps declares what lists `use` have.
+// declareSteps writes the TypeScript types for the elements of a `use` list.
 func declareSteps(b *bytes.Buffer) error {
 	all, err := loadPolicies()
 	if err != nil {
 		return err
 	}
+
 	b.WriteString(
 		"\ndeclare namespace DGate {\n\t/** The policies that `use` can list, with their options. */\n\tinterface Policies {\n",
 	)
@@ -132,6 +141,7 @@ func declareSteps(b *bytes.Buffer) error {
 			b.WriteString("string;\n")
 			continue
 		}
+
 		b.WriteString("{\n")
 		for _, o := range p.Options {
 			help := o.Help
@@ -142,6 +152,7 @@ func declareSteps(b *bytes.Buffer) error {
 			if o.Required {
 				optional = ""
 			}
+
 			declared, known := optionTypes[o.Type]
 			if !known {
 				return fmt.Errorf("%s.%s: the type %q is not among optionTypes", p.Name, o.Name, o.Type)
@@ -150,6 +161,7 @@ func declareSteps(b *bytes.Buffer) error {
 		}
 		b.WriteString("\t\t};\n")
 	}
+
 	b.WriteString(`	}
 
 	/** An element of ` + "`use`" + `: a policy, or a module whose hooks run. */
@@ -181,6 +193,7 @@ func blockYAML(text string) ([]byte, error) {
 	if err := yaml.Unmarshal([]byte(text), &root); err != nil {
 		return nil, err
 	}
+
 	queue := []*yaml.Node{&root}
 	for len(queue) > 0 {
 		node := queue[0]

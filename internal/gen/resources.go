@@ -23,13 +23,14 @@ Field names are the same in JSON, in resource files and in ` + "`dgate-cli`" + `
 | --- | --- | --- |
 `
 
-// resourcesPage is the reference of the kinds.
+// resourcesPage returns the reference of the resource kinds.
 func resourcesPage() ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteString(resourcesHead)
 	for _, kind := range resource.All {
 		fmt.Fprintf(&b, "| [%s](#%s) | %s | %s |\n", kind.Name, kind.Name, tableCell(kind.Help), scopes[kind.Scope])
 	}
+
 	for _, kind := range resource.All {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", kind.Name, kind.Help)
 		fmt.Fprintf(
@@ -48,14 +49,14 @@ var scopes = map[resource.Scope]string{
 	resource.Global: "the store", resource.InNamespace: "its namespace", resource.InCollection: "its collection",
 }
 
-// describeType is a type of the registry for people.
+// describeType returns the name that the manual uses for a field type of the registry.
 func describeType(typ string) string { return cmp.Or(typeWords[typ], typ) }
 
 var typeWords = map[string]string{
 	"strings": "list of string", "int": "integer", "ints": "list of integer", "bytes": "base64", "json": "any JSON",
 }
 
-// defaultOf is what a field has that is not set.
+// defaultOf returns the text of a field's "default" column.
 func defaultOf(kind *resource.Kind, f resource.Field) string {
 	switch {
 	case f.Required || (slices.Contains(kind.KeyFields(), f.Name) && f.Default == ""):
@@ -66,7 +67,7 @@ func defaultOf(kind *resource.Kind, f resource.Field) string {
 	return ""
 }
 
-// formatSize is a number of bytes for people.
+// formatSize formats a number of bytes in MiB or KiB.
 func formatSize(n int64) string {
 	if n >= 1<<20 {
 		return fmt.Sprintf("%g MiB", float64(n)/(1<<20))
@@ -74,7 +75,7 @@ func formatSize(n int64) string {
 	return fmt.Sprintf("%d KiB", n>>10)
 }
 
-// tableCell is a text in a table.
+// tableCell formats text for a Markdown table: on one line, and with vertical bars escaped.
 func tableCell(text string) string {
 	return strings.ReplaceAll(strings.Join(strings.Fields(text), " "), "|", `\|`)
 }

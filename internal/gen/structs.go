@@ -14,20 +14,20 @@ import (
 	"strings"
 )
 
-// structs are the exported structs of some packages, with their comments. They go by the name of
-// their package and their own, as in "handlers.Limits".
+// structs holds the types of some packages, with their comments. They are keyed by qualified name, as in
+// "handlers.Limits".
 type structs struct {
 	types   map[string]*doc.Type
 	funcs   map[string]string // comments of functions, and of methods as "handlers.Limits.Set"
-	modules map[string]string // by the id of the Caddy module that they are
+	modules map[string]string // struct names, by Caddy module ID
 }
 
 // field is one field of a struct, as JSON has it.
 type field struct {
 	name, doc  string
-	typ        string // in words
-	structName string // the struct that it has or has a list of, if one of ours
-	siteOnly   bool   // whether resources cannot set it, which use the struct as a policy
+	typ        string // the JSON type, such as "list of string"
+	structName string // the loaded struct that is its type or element type, or ""
+	siteOnly   bool   // only a site can set it, not a resource that uses the policy
 }
 
 // loadStructs reads the packages that match some patterns.
@@ -38,6 +38,7 @@ func loadStructs(dirs ...string) (*structs, error) {
 		if files == nil {
 			return nil, fmt.Errorf("%s has no Go files", pattern)
 		}
+		// Keep one file of each directory, so that each package is loaded once.
 		for _, file := range slices.CompactFunc(files, func(a, b string) bool {
 			return filepath.Dir(a) == filepath.Dir(b)
 		}) {
@@ -49,11 +50,13 @@ func loadStructs(dirs ...string) (*structs, error) {
 	return s, nil
 }
 
+// load parses the package in dir, without its tests.
 func (s *structs) load(dir string) error {
 	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		return err
 	}
+
 	set := token.NewFileSet()
 	var files []*ast.File
 	for _, name := range names {
@@ -69,6 +72,7 @@ func (s *structs) load(dir string) error {
 	if len(files) == 0 {
 		return fmt.Errorf("%s has no Go files", dir)
 	}
+
 	pkg := files[0].Name.Name
 	for _, file := range files {
 		for _, decl := range file.Decls {
@@ -76,6 +80,7 @@ func (s *structs) load(dir string) error {
 			s.recordFuncDoc(pkg, decl)
 		}
 	}
+
 	docs, err := doc.NewFromFiles(set, files, pkg, doc.AllDecls)
 	if err != nil {
 		return err
@@ -86,12 +91,13 @@ func (s *structs) load(dir string) error {
 	return nil
 }
 
-// recordModule notes the id that a method CaddyModule gives.
+// recordModule records the module ID that decl returns, if decl is a CaddyModule method.
 func (s *structs) recordModule(pkg string, decl ast.Decl) {
 	method, ok := decl.(*ast.FuncDecl)
 	if !ok || method.Name.Name != "CaddyModule" || method.Recv == nil {
 		return
 	}
+
 	ast.Inspect(method, func(n ast.Node) bool {
 		if kv, ok := n.(*ast.KeyValueExpr); ok {
 			if id, ok := kv.Value.(*ast.BasicLit); ok {
@@ -104,12 +110,13 @@ func (s *structs) recordModule(pkg string, decl ast.Decl) {
 	})
 }
 
-// recordFuncDoc notes what is said of a function.
+// recordFuncDoc records the doc comment of decl, if it is a function or method.
 func (s *structs) recordFuncDoc(pkg string, decl ast.Decl) {
 	f, ok := decl.(*ast.FuncDecl)
 	if !ok {
 		return
 	}
+
 	name := pkg
 	if f.Recv != nil {
 		name = typeName(pkg, f.Recv.List[0].Type)
@@ -117,8 +124,8 @@ func (s *structs) recordFuncDoc(pkg string, decl ast.Decl) {
 	s.funcs[name+"."+f.Name.Name] = f.Doc.Text()
 }
 
-// grammar is the syntax in the comment of a function that reads a part of a Caddyfile: one of a package,
-// or a method of a struct.
+// grammar returns the Caddyfile syntax in a function's comment, which is its indented lines. owner is the function's
+// package, or the struct of a method.
 func (s *structs) grammar(owner, function string) string {
 	var b strings.Builder
 	for line := range strings.Lines(s.funcs[owner+"."+function]) {
@@ -129,8 +136,8 @@ func (s *structs) grammar(owner, function string) string {
 	return b.String()
 }
 
-// typeName is the name of the type in an expression, that of its elements if it is a list; empty if
-// the type has none.
+// typeName returns the qualified name of the type in expr, or of its elements for a pointer or a list. It returns "" if
+// the type has no name.
 func typeName(pkg string, expr ast.Expr) string {
 	switch e := expr.(type) {
 	case *ast.Ident:
@@ -145,7 +152,7 @@ func typeName(pkg string, expr ast.Expr) string {
 	return ""
 }
 
-// fields lists what a struct has in JSON, embedded fields included.
+// fields lists the JSON fields of the named struct, including those of embedded structs.
 func (s *structs) fields(name string) []field {
 	t, ok := s.types[name]
 	if !ok {
@@ -159,6 +166,7 @@ func (s *structs) fields(name string) []field {
 	if !ok {
 		return nil
 	}
+
 	pkg, _, _ := strings.Cut(name, ".")
 	var list []field
 	for _, f := range body.Fields.List {
@@ -170,11 +178,13 @@ func (s *structs) fields(name string) []field {
 		if f.Tag == nil {
 			continue
 		}
+
 		tag, _ := strconv.Unquote(f.Tag.Value)
 		key, _, _ := strings.Cut(reflect.StructTag(tag).Get("json"), ",")
 		if key == "" || key == "-" {
 			continue
 		}
+
 		typ := jsonType(f.Type)
 		if s.types[structName] == nil || !strings.Contains(typ, "object") {
 			structName = ""
@@ -186,7 +196,7 @@ func (s *structs) fields(name string) []field {
 	return list
 }
 
-// jsonType says what a type is in JSON.
+// jsonType describes the JSON form of a Go type, such as "list of string".
 func jsonType(expr ast.Expr) string {
 	switch e := expr.(type) {
 	case *ast.StarExpr:

@@ -53,8 +53,8 @@ type checker struct {
 	r         io.ReaderAt
 	size      int64
 	pageSize  int64
-	highWater uint64 // high-water mark: all valid page IDs are lower
-	seen      []uint64
+	highWater uint64   // high-water mark: all valid page IDs are lower
+	seen      []uint64 // a bit set of the pages that were visited
 	used      int64
 }
 
@@ -68,6 +68,7 @@ func Check(path string) (Report, error) {
 		return Report{}, err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return Report{}, err
@@ -75,10 +76,12 @@ func Check(path string) (Report, error) {
 	return check(f, info.Size())
 }
 
+// check verifies a file of the given size.
 func check(r io.ReaderAt, size int64) (Report, error) {
 	if size == 0 {
 		return Report{}, nil
 	}
+
 	c := &checker{r: r, size: size}
 	root, err := c.readMeta()
 	if err != nil {
@@ -87,8 +90,9 @@ func check(r io.ReaderAt, size int64) (Report, error) {
 	if c.highWater > uint64(size/c.pageSize) {
 		return Report{}, fmt.Errorf("the file is truncated: %d bytes for %d pages", size, c.highWater)
 	}
+
 	c.seen = make([]uint64, c.highWater/64+1)
-	c.used = 2 * c.pageSize
+	c.used = 2 * c.pageSize // the two meta pages
 	if err := c.checkTree(root, nil, nil, 0); err != nil {
 		return Report{}, err
 	}
@@ -106,6 +110,9 @@ func (c *checker) readMeta() (root uint64, err error) {
 		if _, err := c.r.ReadAt(buf, offset); err != nil {
 			continue
 		}
+
+		// Offsets in a meta page: magic 0, version 4, page size 8, root page 16, high-water mark 40, transaction ID 48,
+		// and at 56 the checksum of the bytes before it.
 		meta := buf[headerSize:]
 		sum := fnv.New64a()
 		sum.Write(meta[:56])
@@ -113,6 +120,7 @@ func (c *checker) readMeta() (root uint64, err error) {
 		if !knownFormat || byteOrder.Uint64(meta[56:]) != sum.Sum64() {
 			continue
 		}
+
 		size := int64(byteOrder.Uint32(meta[8:]))
 		txid := byteOrder.Uint64(meta[48:])
 		plausibleSize := size >= 512 && size <= 1<<20
@@ -121,12 +129,14 @@ func (c *checker) readMeta() (root uint64, err error) {
 		if !plausibleSize || !wellPlaced || losesToFirst {
 			continue
 		}
+
 		found = true
 		newest = txid
 		c.pageSize = size
 		root = byteOrder.Uint64(meta[16:])
 		c.highWater = byteOrder.Uint64(meta[40:])
 	}
+
 	if !found {
 		return 0, errors.New("it is not a database, or both of its meta pages are damaged")
 	}
@@ -149,10 +159,12 @@ func (c *checker) readPage(id uint64) (*page, error) {
 	if id < 2 || id >= c.highWater {
 		return nil, fmt.Errorf("page %d is outside of the file", id)
 	}
+
 	header := make([]byte, headerSize)
 	if _, err := c.r.ReadAt(header, int64(id)*c.pageSize); err != nil {
 		return nil, fmt.Errorf("page %d: %w", id, err)
 	}
+
 	p := &page{
 		id:       byteOrder.Uint64(header),
 		flags:    byteOrder.Uint16(header[8:]),
@@ -167,17 +179,20 @@ func (c *checker) readPage(id uint64) (*page, error) {
 	case p.overflow >= c.highWater || id+p.overflow >= c.highWater:
 		return nil, fmt.Errorf("page %d reaches beyond the file", id)
 	}
+
 	for i := id; i <= id+p.overflow; i++ {
 		if c.seen[i/64]&(1<<(i%64)) != 0 {
 			return nil, fmt.Errorf("page %d is used twice", i)
 		}
 		c.seen[i/64] |= 1 << (i % 64)
 	}
+
 	size := (int64(p.overflow) + 1) * c.pageSize
 	c.used += size
 	if size > maxPage {
 		return nil, fmt.Errorf("page %d is too large", id)
 	}
+
 	p.data = make([]byte, size)
 	if _, err := c.r.ReadAt(p.data, int64(id)*c.pageSize); err != nil {
 		return nil, fmt.Errorf("page %d: %w", id, err)
@@ -193,6 +208,7 @@ func (c *checker) checkTree(id uint64, low, high []byte, depth int) error {
 	if depth > maxDepth {
 		return fmt.Errorf("page %d is nested too deeply", id)
 	}
+
 	p, err := c.readPage(id)
 	if err != nil {
 		return err
@@ -203,10 +219,12 @@ func (c *checker) checkTree(id uint64, low, high []byte, depth int) error {
 	return c.checkLeaf(p, id, low, high, depth)
 }
 
+// checkBranch verifies a branch page and the subtrees below it, like [checker.checkTree].
 func (c *checker) checkBranch(p *page, low, high []byte, depth int) error {
 	if p.count == 0 {
 		return fmt.Errorf("page %d is an empty branch", p.id)
 	}
+
 	keys := make([][]byte, p.count)
 	children := make([]uint64, p.count)
 	for i := range p.count {
@@ -214,6 +232,7 @@ func (c *checker) checkBranch(p *page, low, high []byte, depth int) error {
 		pos := byteOrder.Uint32(p.data[at:])
 		ksize := byteOrder.Uint32(p.data[at+4:])
 		children[i] = byteOrder.Uint64(p.data[at+8:])
+
 		key, err := p.slice(at, pos, ksize)
 		if err != nil {
 			return err
@@ -223,11 +242,13 @@ func (c *checker) checkBranch(p *page, low, high []byte, depth int) error {
 		}
 		keys[i] = bytes.Clone(key)
 	}
+
 	startsTooLow := low != nil && bytes.Compare(keys[0], low) < 0
 	endsTooHigh := high != nil && bytes.Compare(keys[p.count-1], high) >= 0
 	if startsTooLow || endsTooHigh {
 		return fmt.Errorf("page %d: keys are out of bounds", p.id)
 	}
+
 	p.data = nil // release the page's memory before recursing
 	for i := range keys {
 		next := high
@@ -241,6 +262,7 @@ func (c *checker) checkBranch(p *page, low, high []byte, depth int) error {
 	return nil
 }
 
+// checkLeaf verifies a leaf page and the buckets in it, like [checker.checkTree].
 func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) error {
 	var previous []byte
 	for i := range p.count {
@@ -249,6 +271,7 @@ func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) err
 		pos := byteOrder.Uint32(p.data[at+4:])
 		ksize := byteOrder.Uint32(p.data[at+8:])
 		vsize := byteOrder.Uint32(p.data[at+12:])
+
 		key, err := p.slice(at, pos, ksize)
 		if err != nil {
 			return err
@@ -257,6 +280,7 @@ func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) err
 		if err != nil || pos+ksize < pos {
 			return fmt.Errorf("page %d: a value is outside of its page", id)
 		}
+
 		switch {
 		case i > 0 && bytes.Compare(previous, key) >= 0,
 			low != nil && bytes.Compare(key, low) < 0,
@@ -264,6 +288,7 @@ func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) err
 			return fmt.Errorf("page %d: keys are out of order", id)
 		}
 		previous = key
+
 		switch flags {
 		case 0:
 		case leafBucket:
@@ -282,14 +307,18 @@ func (c *checker) checkBucket(id uint64, value []byte, depth int) error {
 	if len(value) < 16 {
 		return fmt.Errorf("page %d: a bucket is truncated", id)
 	}
+
+	// A bucket's header has 16 bytes, and begins with its root page. That is 0 for an inline bucket.
 	root := byteOrder.Uint64(value)
 	if root != 0 {
 		return c.checkTree(root, nil, nil, depth+1)
 	}
+
 	inline := value[16:]
 	if len(inline) < headerSize {
 		return fmt.Errorf("page %d: a bucket is truncated", id)
 	}
+
 	p := &page{id: id, flags: byteOrder.Uint16(inline[8:]), count: int(byteOrder.Uint16(inline[10:])), data: inline}
 	if p.flags != flagLeaf || headerSize+p.count*elementSize > len(inline) || depth > maxDepth {
 		return fmt.Errorf("page %d: a bucket inside of it is damaged", id)
