@@ -194,8 +194,8 @@ func intRange(low, high int64) shape {
 	}}
 }
 
-// minDuration returns the shape of a duration of at least low. It also accepts 0, which stands for the default.
-func minDuration(low time.Duration) shape {
+// span returns the shape of a duration of at least low. It also accepts 0, which stands for the default.
+func span(low time.Duration) shape {
 	schema := jsonSchema{"type": []string{"string", "integer"}}
 	return shape{schema: schema, check: func(at string, v any) []error {
 		var d time.Duration

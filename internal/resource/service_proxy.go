@@ -44,7 +44,7 @@ func (s *Service) checkProxy() []error {
 	if len(m) == 0 {
 		s.Proxy = nil
 	}
-	return s.checkTogether(m)
+	return s.checkProxyCombinations(m)
 }
 
 // durationMember matches the durations in a canonical object `proxy`. Headers do not match, because their values are
@@ -59,9 +59,9 @@ func respellDurations(proxy []byte) []byte {
 	})
 }
 
-// checkTogether looks for members of an object `proxy` that would silently do nothing.
-func (s *Service) checkTogether(proxy map[string]any) (errs []error) {
-	at := func(path ...string) (v any) {
+// checkProxyCombinations looks for members of an object `proxy` that would silently do nothing.
+func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
+	lookup := func(path ...string) (v any) {
 		v = proxy
 		for _, name := range path {
 			m, _ := v.(map[string]any)
@@ -69,13 +69,13 @@ func (s *Service) checkTogether(proxy map[string]any) (errs []error) {
 		}
 		return v
 	}
-	if active, ok := at("health_checks", "active").(map[string]any); ok && active["uri"] == nil &&
+	if active, ok := lookup("health_checks", "active").(map[string]any); ok && active["uri"] == nil &&
 		active["port"] == nil {
 		errs = append(errs, Invalid(
 			"proxy.health_checks.active", "", "must have uri or port: nothing is checked otherwise",
 		))
 	}
-	if passive, ok := at("health_checks", "passive").(map[string]any); ok && passive["fail_duration"] == nil &&
+	if passive, ok := lookup("health_checks", "passive").(map[string]any); ok && passive["fail_duration"] == nil &&
 		passive["unhealthy_request_count"] == nil {
 		errs = append(errs, Invalid(
 			"proxy.health_checks.passive",
@@ -83,13 +83,13 @@ func (s *Service) checkTogether(proxy map[string]any) (errs []error) {
 			"must have fail_duration or unhealthy_request_count: failures are not tracked otherwise",
 		))
 	}
-	if weights, ok := at("load_balancing", "selection_policy", "weights").([]any); ok && len(weights) != len(s.URLs) {
+	if weights, ok := lookup("load_balancing", "selection_policy", "weights").([]any); ok && len(weights) != len(s.URLs) {
 		errs = append(errs, Invalid(
 			"proxy.load_balancing.selection_policy.weights", "", "must have as many entries as urls: %d, not %d",
 			len(s.URLs), len(weights),
 		))
 	}
-	if at("load_balancing", "selection_policy", "weights") != nil && (s.Discovery != "" || s.Instances != "") {
+	if lookup("load_balancing", "selection_policy", "weights") != nil && (s.Discovery != "" || s.Instances != "") {
 		errs = append(errs, Invalid(
 			"proxy.load_balancing.selection_policy.weights",
 			"",
@@ -99,11 +99,11 @@ func (s *Service) checkTogether(proxy map[string]any) (errs []error) {
 	for _, option := range [...]string{
 		"health_checks.active.port", "transport.read_timeout", "transport.write_timeout",
 	} {
-		if s.hasSocket() && at(strings.Split(option, ".")...) != nil {
+		if s.hasSocket() && lookup(strings.Split(option, ".")...) != nil {
 			errs = append(errs, Invalid("proxy."+option, "", "does not work with a Unix socket: remove it"))
 		}
 	}
-	if at("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, usesTLS) && s.activeCheckScheme() != "https" {
+	if lookup("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, usesTLS) && s.activeCheckScheme() != "https" {
 		errs = append(errs, Invalid("proxy.transport.tls", "", "has no effect: none of urls begins with https or wss"))
 	}
 	return errs
@@ -135,67 +135,67 @@ func usesTLS(raw string) bool {
 //nolint:gochecknoglobals // a table
 var proxyShape = objectOf(map[string]shape{
 	"load_balancing": objectOf(map[string]shape{
-		"selection_policy": policy(),
+		"selection_policy": selectionPolicyShape(),
 		"retries":          intRange(0, MaxRetries),
-		"try_duration":     minDuration(0),
-		"try_interval":     minDuration(time.Millisecond),
+		"try_duration":     span(0),
+		"try_interval":     span(time.Millisecond),
 	}),
 	"health_checks": objectOf(map[string]shape{
 		"active": objectOf(map[string]shape{
-			"uri":              stringWith(requestURI),
+			"uri":              stringWith(requestURIProblem),
 			"port":             intRange(1, math.MaxUint16),
 			"scheme":           oneOf("http", "https", "h2c"),
 			"method":           stringWith(tokenProblem),
 			"headers":          headerValues,
-			"body":             stringWith(plain),
-			"follow_redirects": truth,
-			"interval":         minDuration(minInterval),
-			"timeout":          minDuration(0),
+			"body":             stringWith(literalProblem),
+			"follow_redirects": boolean,
+			"interval":         span(minInterval),
+			"timeout":          span(0),
 			"passes":           intRange(0, math.MaxInt32),
 			"fails":            intRange(0, math.MaxInt32),
 			"max_size":         intRange(0, maxBuffer),
 			"expect_status":    statusCode,
-			"expect_body":      stringWith(expression),
+			"expect_body":      stringWith(regexpProblem),
 		}),
 		"passive": objectOf(map[string]shape{
-			"fail_duration":           minDuration(0),
+			"fail_duration":           span(0),
 			"max_fails":               intRange(0, math.MaxInt32),
 			"unhealthy_request_count": intRange(0, math.MaxInt32),
 			"unhealthy_status":        listOf(statusCode),
-			"unhealthy_latency":       minDuration(0),
+			"unhealthy_latency":       span(0),
 		}),
 	}),
 	"transport": taggedUnion("protocol", map[string]shape{"http": objectOf(map[string]shape{
 		"tls": objectOf(map[string]shape{
 			"ca": taggedUnion("provider", map[string]shape{"inline": objectOf(map[string]shape{
-				"trusted_ca_certs": listOf(stringWith(plain)),
+				"trusted_ca_certs": listOf(stringWith(literalProblem)),
 			})}),
-			"insecure_skip_verify": truth,
-			"handshake_timeout":    minDuration(0),
-			"server_name":          stringWith(plain),
+			"insecure_skip_verify": boolean,
+			"handshake_timeout":    span(0),
+			"server_name":          stringWith(literalProblem),
 			"renegotiation":        oneOf("never", "once", "freely"),
-			"curves":               listOf(stringWith(plain)),
+			"curves":               listOf(stringWith(literalProblem)),
 		}),
 		"keep_alive": objectOf(map[string]shape{
-			"enabled":                 truth,
-			"probe_interval":          minDuration(math.MinInt64),
+			"enabled":                 boolean,
+			"probe_interval":          span(math.MinInt64),
 			"max_idle_conns":          intRange(0, math.MaxInt32),
 			"max_idle_conns_per_host": intRange(-1, math.MaxInt32),
-			"idle_timeout":            minDuration(0),
+			"idle_timeout":            span(0),
 		}),
-		"compression":              truth,
+		"compression":              boolean,
 		"max_conns_per_host":       intRange(0, math.MaxInt32),
-		"dial_timeout":             minDuration(0),
-		"dial_fallback_delay":      minDuration(math.MinInt64),
-		"response_header_timeout":  minDuration(0),
-		"expect_continue_timeout":  minDuration(0),
+		"dial_timeout":             span(0),
+		"dial_fallback_delay":      span(math.MinInt64),
+		"response_header_timeout":  span(0),
+		"expect_continue_timeout":  span(0),
 		"max_response_header_size": intRange(0, maxBuffer),
 		"write_buffer_size":        intRange(0, 1<<20),
 		"read_buffer_size":         intRange(0, 1<<20),
-		"read_timeout":             minDuration(0),
-		"write_timeout":            minDuration(0),
+		"read_timeout":             span(0),
+		"write_timeout":            span(0),
 		"versions":                 listOf(oneOf("1.1", "2", "h2c")),
-		"resolver":                 objectOf(map[string]shape{"addresses": listOf(stringWith(ipAddress))}),
+		"resolver":                 objectOf(map[string]shape{"addresses": listOf(stringWith(ipAddressProblem))}),
 	})}),
 	"headers": objectOf(map[string]shape{
 		"request": objectOf(map[string]shape{
@@ -203,53 +203,53 @@ var proxyShape = objectOf(map[string]shape{
 		}),
 		"response": objectOf(map[string]shape{
 			"add": headerValues, "set": headerValues, "delete": listOf(stringWith(tokenProblem)), "replace": headerReplacements,
-			"deferred": truth,
+			"deferred": boolean,
 			"require":  objectOf(map[string]shape{"status_code": listOf(statusCode), "headers": headerValues}),
 		}),
 	}),
-	"flush_interval":     minDuration(math.MinInt64),
+	"flush_interval":     span(math.MinInt64),
 	"request_buffers":    intRange(0, maxBuffer),
 	"response_buffers":   intRange(0, maxBuffer),
-	"stream_timeout":     minDuration(0),
+	"stream_timeout":     span(0),
 	"stream_buffer_size": intRange(0, 1<<20),
-	"stream_close_delay": minDuration(0),
+	"stream_close_delay": span(0),
 })
 
-// policy is a selection policy, perhaps with one that stands in for it. It has no secret for the
+// selectionPolicyShape is a selection policy, perhaps with one that stands in for it. It has no secret for the
 // cookie: services are stored and answered in clear.
-func policy() shape {
+func selectionPolicyShape() shape {
 	fallback := shape{
 		jsonSchema{"type": "object", "additionalProperties": true},
-		func(at string, v any) []error { return policy().check(at, v) },
+		func(at string, v any) []error { return selectionPolicyShape().check(at, v) },
 	}
-	none := objectOf(nil)
+	noOptions := objectOf(nil)
 	return taggedUnion("policy", map[string]shape{
-		"random": none, "least_conn": none, "round_robin": none, "first": none,
-		"ip_hash": none, "client_ip_hash": none, "uri_hash": none,
+		"random": noOptions, "least_conn": noOptions, "round_robin": noOptions, "first": noOptions,
+		"ip_hash": noOptions, "client_ip_hash": noOptions, "uri_hash": noOptions,
 		"random_choose":        objectOf(map[string]shape{"choose": intRange(2, MaxURLs)}),
 		"weighted_round_robin": objectOf(map[string]shape{"weights": listOf(intRange(0, math.MaxInt16))}),
-		"query":                objectOf(map[string]shape{"key": stringWith(plain), "fallback": fallback}),
+		"query":                objectOf(map[string]shape{"key": stringWith(literalProblem), "fallback": fallback}),
 		"header":               objectOf(map[string]shape{"field": stringWith(tokenProblem), "fallback": fallback}),
-		"cookie":               objectOf(map[string]shape{"name": stringWith(tokenProblem), "max_age": minDuration(0), "fallback": fallback}),
+		"cookie":               objectOf(map[string]shape{"name": stringWith(tokenProblem), "max_age": span(0), "fallback": fallback}),
 	})
 }
 
 //nolint:gochecknoglobals // tables
 var (
-	truth        = shape{jsonSchema{"type": "boolean"}, checkBoolean}
+	boolean      = shape{jsonSchema{"type": "boolean"}, checkBoolean}
 	statusCode   = intRange(1, 599) // 1 to 5 stand for whole classes
-	headerValues = mapOf(tokenProblem, listOf(stringWith(plain)))
+	headerValues = mapOf(tokenProblem, listOf(stringWith(literalProblem)))
 
 	headerReplacements = mapOf(tokenProblem, listOf(objectOf(map[string]shape{
-		"search":        stringWith(plain),
-		"search_regexp": stringWith(func(s string) string { return cmp.Or(plain(s), expression(s)) }),
-		"replace":       stringWith(plain),
+		"search":        stringWith(literalProblem),
+		"search_regexp": stringWith(func(s string) string { return cmp.Or(literalProblem(s), regexpProblem(s)) }),
+		"replace":       stringWith(literalProblem),
 	})))
 )
 
-// plain is text that Caddy takes as it is. Its placeholders would give away the environment and
+// literalProblem is text that Caddy takes as it is. Its placeholders would give away the environment and
 // the files of the node.
-func plain(s string) string {
+func literalProblem(s string) string {
 	switch {
 	case strings.ContainsAny(s, "{}"):
 		return "must not have placeholders or braces"
@@ -272,8 +272,8 @@ func tokenProblem(s string) string {
 	return ""
 }
 
-// requestURI is a path, perhaps with a query.
-func requestURI(s string) string {
+// requestURIProblem is a path, perhaps with a query.
+func requestURIProblem(s string) string {
 	// // would be followed by a host
 	if !strings.HasPrefix(s, "/") || strings.HasPrefix(s, "//") || strings.Contains(s, "#") {
 		return "must begin with one slash: it is an upstream path with an optional query"
@@ -281,21 +281,21 @@ func requestURI(s string) string {
 	if _, err := url.Parse(s); err != nil {
 		return "must be a path with an optional query"
 	}
-	return plain(s)
+	return literalProblem(s)
 }
 
-// ipAddress is where a name server is.
-func ipAddress(s string) string {
-	_, bare := netip.ParseAddr(s)
-	_, withPort := netip.ParseAddrPort(s)
-	if bare != nil && withPort != nil {
+// ipAddressProblem is where a name server is.
+func ipAddressProblem(s string) string {
+	_, addrErr := netip.ParseAddr(s)
+	_, addrPortErr := netip.ParseAddrPort(s)
+	if addrErr != nil && addrPortErr != nil {
 		return "must be an IP address with an optional port (default 53)"
 	}
 	return ""
 }
 
-// expression is a regular expression.
-func expression(s string) string {
+// regexpProblem is a regular expression.
+func regexpProblem(s string) string {
 	if _, err := compileRegexp(s); err != nil {
 		return "must be a regular expression: " + err.Error()
 	}

@@ -103,7 +103,7 @@ type SecretUse struct {
 // SecretUses lists the secrets that a resource and its policies need, including the alternatives in an option `any`.
 func SecretUses(holder PolicyHolder) []SecretUse {
 	namespace := cmp.Or(holder.Key().Namespace, holder.Key().Name)
-	var all []SecretUse
+	var uses []SecretUse
 	var visit func(at string, step Step, isMethod bool)
 	visit = func(at string, step Step, isMethod bool) {
 		var options struct {
@@ -115,7 +115,7 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 		}
 		field := at + "." + step.Policy
 		if options.Secret != "" {
-			all = append(all, SecretUse{
+			uses = append(uses, SecretUse{
 				Field:  field + ".secret",
 				Step:   step,
 				Secret: Key{Kind: "secret", Namespace: namespace, Name: options.Secret},
@@ -131,9 +131,9 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 		visit(at, step, false)
 	}
 	if s, ok := holder.(*Service); ok {
-		all = append(all, s.secretUses()...)
+		uses = append(uses, s.secretUses()...)
 	}
-	return all
+	return uses
 }
 
 // ServiceUses lists the services that the policies of a resource name in an option `service`, or in the lists of an
@@ -181,11 +181,11 @@ func readUse(use json.RawMessage) []Step {
 		return nil
 	}
 	return slices.Clone(parsedUses.Get(use, func() []Step {
-		all, _ := parseUse("use", use)
-		for i, step := range all {
-			all[i].derived = step.derive()
+		steps, _ := parseUse("use", use)
+		for i, step := range steps {
+			steps[i].derived = step.derive()
 		}
-		return all
+		return steps
 	}))
 }
 
@@ -201,21 +201,21 @@ var (
 // said without the policies. An empty one is as good as none.
 // route is nil for the list of a service or a namespace.
 func checkUse(use *json.RawMessage, route *Route) []error {
-	if errs := canonicalUse(use); errs != nil {
+	if errs := normalizeUseCached(use); errs != nil {
 		return errs
 	}
 	return checkOrigin(*use, route)
 }
 
-func canonicalUse(use *json.RawMessage) (errs []error) {
+func normalizeUseCached(use *json.RawMessage) (errs []error) {
 	given := *use
-	checked := false
-	canonical := canonicalUses.Get(given, func() bool {
+	ranNow := false
+	isCanonical := canonicalUses.Get(given, func() bool {
 		errs = normalizeUse(use)
-		checked = true
+		ranNow = true
 		return errs == nil && len(given) > 0 && bytes.Equal(*use, given)
 	})
-	if canonical || checked {
+	if isCanonical || ranNow {
 		return errs
 	}
 	return normalizeUse(use)
@@ -225,15 +225,15 @@ func normalizeUse(use *json.RawMessage) []error {
 	if errs := checkOptionalJSON("use", use, MaxUseSize); errs != nil || *use == nil {
 		return errs
 	}
-	all, errs := parseUse("use", *use)
-	if len(all)+len(errs) == 0 {
+	steps, errs := parseUse("use", *use)
+	if len(steps)+len(errs) == 0 {
 		*use = nil
 	}
 	return errs
 }
 
 // parseUse reads a list of objects that each name one policy.
-func parseUse(at string, use json.RawMessage) (all []Step, errs []error) {
+func parseUse(at string, use json.RawMessage) (steps []Step, errs []error) {
 	var list []json.RawMessage
 	if json.Unmarshal(use, &list) != nil {
 		return nil, errorAt(at, `must be a list of policies, such as [{"cors": {"origins": ["https://example.com"]}}]`)
@@ -242,11 +242,11 @@ func parseUse(at string, use json.RawMessage) (all []Step, errs []error) {
 		return nil, errorAt(at, "must not be more than %d", MaxSteps)
 	}
 	for i, data := range list {
-		step, wrong := parseStep(indexPath(at, i), data)
-		all = append(all, step)
-		errs = append(errs, wrong...)
+		step, stepErrs := parseStep(indexPath(at, i), data)
+		steps = append(steps, step)
+		errs = append(errs, stepErrs...)
 	}
-	return all, errs
+	return steps, errs
 }
 
 func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
@@ -344,9 +344,9 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 			)...)
 		}
 	}
-	options, wrong := stepOptions(at+".options", members["options"])
+	options, optionErrs := stepOptions(at+".options", members["options"])
 	step.Options = options
-	return append(errs, wrong...)
+	return append(errs, optionErrs...)
 }
 
 // stepOptions are an object; nothing, as after "- cors:" in YAML, is an empty one.

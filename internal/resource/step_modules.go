@@ -23,7 +23,7 @@ type StepModule struct {
 
 // Modules returns the modules that a step runs, in order: its own, or those of the policy authenticate, also as a
 // method of auth.
-func (s Step) Modules() (all []StepModule) {
+func (s Step) Modules() (modules []StepModule) {
 	switch {
 	case s.Module != "":
 		return []StepModule{{Name: s.Module, Options: s.Options}}
@@ -34,11 +34,11 @@ func (s Step) Modules() (all []StepModule) {
 		_ = json.Unmarshal(s.Options, &options) // the policy reports invalid options
 		for i, method := range readUse(options.Any) {
 			if method.Policy == policyinfo.Authenticate {
-				all = append(all, method.authenticator(indexPath(".auth.any", i))...)
+				modules = append(modules, method.authenticator(indexPath(".auth.any", i))...)
 			}
 		}
 	}
-	return all
+	return modules
 }
 
 // authenticator returns the module of an authenticate step, if it names one. The policy reports invalid options.
@@ -60,7 +60,7 @@ func (s Step) authenticator(path string) []StepModule {
 // step with origin: true, and those of its split.
 func ListedSteps(holder PolicyHolder) iter.Seq2[string, Step] {
 	return func(yield func(string, Step) bool) {
-		each := func(list string, steps []Step) bool {
+		yieldAll := func(list string, steps []Step) bool {
 			for i, step := range steps {
 				if !yield(indexPath(list, i), step) {
 					return false
@@ -70,12 +70,12 @@ func ListedSteps(holder PolicyHolder) iter.Seq2[string, Step] {
 		}
 		r, isRoute := holder.(*Route)
 		if !isRoute {
-			each("use", holder.Steps())
+			yieldAll("use", holder.Steps())
 			return
 		}
-		more := each("use", readUse(r.Use))
+		more := yieldAll("use", readUse(r.Use))
 		for i, entry := range r.splitEntries() {
-			more = more && each(indexPath("split", i)+".use", readUse(entry.Use))
+			more = more && yieldAll(indexPath("split", i)+".use", readUse(entry.Use))
 		}
 	}
 }

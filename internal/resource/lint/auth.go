@@ -58,15 +58,15 @@ type KeyAuth struct {
 
 // Findings returns the advice.
 func (k KeyAuth) Findings() (f Findings) {
-	f.consumerNames("plans", k.Plans)
-	f.consumerNames("tags", k.Tags)
+	f.checkConsumerFilter("plans", k.Plans)
+	f.checkConsumerFilter("tags", k.Tags)
 	f.addIf(strings.ContainsAny(k.KeyQuery, "?=&, ") || k.KeyQuery == "true", literalValue, "key_query",
 		"looks for a query parameter named %q: key_query takes one name, such as apikey", k.KeyQuery)
 	return append(f, droppedHeaders(DroppedHeaderOption, "key_header", k.KeyHeader...)...)
 }
 
-func (fs *Findings) consumerNames(option string, list []string) {
-	fs.addIf(emptyList(list), EmptyOption, option,
+func (fs *Findings) checkConsumerFilter(option string, list []string) {
+	fs.addIf(isEmptyList(list), EmptyOption, option,
 		"admits every consumer, because %s is an empty list: add entries, or remove it", option)
 	for _, entry := range list {
 		fs.addIf(looksLikeList(entry), literalValue, option,
@@ -99,8 +99,8 @@ type Authenticate struct {
 
 // Findings returns the advice.
 func (a Authenticate) Findings() Findings {
-	f := a.findings()
-	f.consumerNames("plans", a.Plans)
+	f := a.commonFindings()
+	f.checkConsumerFilter("plans", a.Plans)
 	return f
 }
 
@@ -118,20 +118,20 @@ var entraHost = regexp.MustCompile(`\.microsoftonline\.|//sts\.windows\.net/|\.c
 
 // Findings returns the advice.
 func (j JWT) Findings() Findings {
-	f := j.findings()
+	f := j.commonFindings()
 	requiresClaims := len(j.Claims)+len(j.ClaimValues) > 0
 	if j.Resource == "" {
-		f.addIf(emptyList(j.Audience), anyAudience, "audience",
+		f.addIf(isEmptyList(j.Audience), anyAudience, "audience",
 			"accepts any audience, because audience is an empty list: add entries, or remove it")
-		shared := j.Google || j.MultiTenant
-		f.addIf(j.Audience == nil && !requiresClaims && shared, anyAudience, "audience",
+		isSharedIssuer := j.Google || j.MultiTenant
+		f.addIf(j.Audience == nil && !requiresClaims && isSharedIssuer, anyAudience, "audience",
 			"accepts tokens that %s issued for any application: set audience", j.Issuer)
 	}
 	for _, audience := range j.Audience {
 		f.addIf(looksLikeList(audience) || strings.Contains(audience, " "), literalValue, "audience",
 			"compares the audience with %q literally: for several audiences, write a list", audience)
 	}
-	f.addIf(j.MetadataPath != "" && j.unrouted(j.MetadataPath), unroutedPath, "resource",
+	f.addIf(j.MetadataPath != "" && j.isUnrouted(j.MetadataPath), unroutedPath, "resource",
 		"cannot serve the metadata of resource, because no route has the path %s: add it to this route", j.MetadataPath)
 	advertisesClaim := j.Resource != "" && j.Scopes == nil && j.Claims["scp"] != ""
 	f.addIf(
@@ -143,9 +143,9 @@ func (j JWT) Findings() Findings {
 	)
 	f.addIf(len(j.Scopes) > 0 && !requiresClaims, ineffectiveScope, "scopes",
 		"advertises scopes, but accepts tokens without them: require scope or scp in claims")
-	f.fixed(j.Place, "scopes", j.Scopes...)
-	f.fixed(j.Place, "audience", j.Audience...)
-	f.fixed(j.Place, "jwks", j.JWKS)
+	f.checkNoPlaceholders(j.Place, "scopes", j.Scopes...)
+	f.checkNoPlaceholders(j.Place, "audience", j.Audience...)
+	f.checkNoPlaceholders(j.Place, "jwks", j.JWKS)
 	f.addIf(strings.HasSuffix(j.JWKS, "/.well-known/openid-configuration"), unusableIssuer, "jwks",
 		"finds no keys, because jwks is a discovery document: use its jwks_uri, or only issuer")
 	f.addIf(strings.Count(j.Key, "PUBLIC KEY-") > 2, unusedKey, "key",
@@ -169,19 +169,19 @@ type OIDC struct {
 
 // Findings returns the advice.
 func (o OIDC) Findings() Findings {
-	f := o.findings()
-	f.fixed(o.Place, "client_id", o.ClientID)
-	f.fixed(o.Place, "scopes", o.Scopes...)
-	f.fixed(o.Place, "params", slices.Sorted(maps.Values(o.Params))...)
-	f.fixed(o.Place, "logged_out", o.LoggedOut)
+	f := o.commonFindings()
+	f.checkNoPlaceholders(o.Place, "client_id", o.ClientID)
+	f.checkNoPlaceholders(o.Place, "scopes", o.Scopes...)
+	f.checkNoPlaceholders(o.Place, "params", slices.Sorted(maps.Values(o.Params))...)
+	f.checkNoPlaceholders(o.Place, "logged_out", o.LoggedOut)
 
-	f.addIf(o.unrouted(o.Callback), unroutedPath, "callback",
+	f.addIf(o.isUnrouted(o.Callback), unroutedPath, "callback",
 		"cannot complete a login, because no route has the callback path %s: add it to this route", o.Callback)
-	f.addIf(o.WantsLogout && o.unrouted(o.Logout), unroutedPath, "logout",
+	f.addIf(o.WantsLogout && o.isUnrouted(o.Logout), unroutedPath, "logout",
 		"cannot log out, because no route has the logout path %s: add it to this route", o.Logout)
-	const pattern = "compares the path %s literally: callback and logout take no patterns or escapes"
-	f.addIf(strings.ContainsAny(o.Callback, "*{%"), literalValue, "callback", pattern, o.Callback)
-	f.addIf(strings.ContainsAny(o.Logout, "*{%"), literalValue, "logout", pattern, o.Logout)
+	const literalPathMessage = "compares the path %s literally: callback and logout take no patterns or escapes"
+	f.addIf(strings.ContainsAny(o.Callback, "*{%"), literalValue, "callback", literalPathMessage, o.Callback)
+	f.addIf(strings.ContainsAny(o.Logout, "*{%"), literalValue, "logout", literalPathMessage, o.Logout)
 	f.addIf(o.Callback == o.Logout, brokenLogout, "logout",
 		"cannot log out, because callback and logout are both %s: change one", o.Logout)
 	f.addIf(o.LoggedOut == o.Logout || o.LoggedOut == o.Callback, brokenLogout, "logged_out",
@@ -195,38 +195,38 @@ func (o OIDC) Findings() Findings {
 	f.addIf(o.MalformedMaxAge, malformedMaxAge, "params.max_age",
 		"cannot enforce params.max_age %q: write a number of seconds, such as 300", o.Params["max_age"])
 
-	cognito := strings.HasPrefix(o.Issuer, "https://cognito-idp.")
-	f.addIf(cognito && o.LoggedOut == "", brokenLogout, "logged_out",
+	isCognito := strings.HasPrefix(o.Issuer, "https://cognito-idp.")
+	f.addIf(isCognito && o.LoggedOut == "", brokenLogout, "logged_out",
 		"cannot log out of Amazon Cognito without logged_out: set it to a registered sign-out URL")
-	f.addIf(emptyList(o.Scopes), EmptyOption, "scopes",
+	f.addIf(isEmptyList(o.Scopes), EmptyOption, "scopes",
 		"requests profile and email, because scopes is empty: write [openid] for neither")
 	for _, scope := range o.Scopes {
 		f.addIf(strings.Contains(scope, ","), literalValue, "scopes", "requests %q as one scope: write a list", scope)
-		f.addIf(scope == "offline_access" && (cognito || o.Google), ineffectiveScope, "scopes",
+		f.addIf(scope == "offline_access" && (isCognito || o.Google), ineffectiveScope, "scopes",
 			"requests the scope offline_access, which this provider does not support: remove it")
 	}
 	return f
 }
 
-// unrouted reports whether a path is known to have no route.
-func (t Tokens) unrouted(path string) bool { return t.Place.Routed != nil && !t.Place.Routed(path) }
+// isUnrouted reports whether a path is known to have no route.
+func (t Tokens) isUnrouted(path string) bool { return t.Place.Routed != nil && !t.Place.Routed(path) }
 
-func (t Tokens) findings() (f Findings) {
+func (t Tokens) commonFindings() (f Findings) {
 	f.addIf(t.MultiTenant && len(t.Tenants) == 0, unusableIssuer, "issuer",
 		"admits nobody, because the issuer is multi-tenant: list the allowed tenant IDs in tenants")
 	f.addIf(strings.Contains(t.Issuer, "/.well-known/"), unusableIssuer, "issuer",
 		"admits nobody, because issuer is the URL of a document: remove /.well-known/ and what follows")
 	f.addIf(strings.Contains(t.Issuer, "*") || strings.Count(t.Issuer, "://") > 1, literalValue, "issuer",
 		"compares the issuer with %q literally: for tokens of several issuers, use the policy auth", t.Issuer)
-	f.fixed(t.Place, "issuer", t.FixedIssuer)
-	f.claims(t)
-	f.claimHeaders(t.Headers)
+	f.checkNoPlaceholders(t.Place, "issuer", t.FixedIssuer)
+	f.checkClaims(t)
+	f.checkClaimHeaders(t.Headers)
 	return f
 }
 
-// fixed reports placeholders in an option that has a fixed value. In the steps of resources, {env.*} is reported for
-// the options of all policies alike.
-func (fs *Findings) fixed(place Place, option string, values ...string) {
+// checkNoPlaceholders reports placeholders in an option that has a fixed value. In the steps of resources, {env.*} is
+// reported for the options of all policies alike.
+func (fs *Findings) checkNoPlaceholders(place Place, option string, values ...string) {
 	for _, value := range values {
 		for _, name := range policyinfo.Placeholder.FindAllString(value, -1) {
 			variable, isEnv := strings.CutPrefix(name, "{env.")
@@ -241,24 +241,24 @@ func (fs *Findings) fixed(place Place, option string, values ...string) {
 // beside = belongs to an LDAP name.
 var patternLike = regexp.MustCompile(`\*|^[!^~<>\[]|\|\||&&| \| |^[^=]*,[^=]*$`)
 
-func (fs *Findings) claims(t Tokens) {
+func (fs *Findings) checkClaims(t Tokens) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(t.Claims)), maps.Keys(t.ClaimValues))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		field := "claims." + name
-		fs.claimName("claims", name)
+		fs.checkClaimName("claims", name)
 		if value, ok := t.Claims[name]; ok {
 			fs.addIf(strings.TrimSpace(value) == "", claimValue, field,
 				"requires the claim %s to be empty: give it a value", name)
 			fs.addIf(patternLike.MatchString(value), literalValue, field,
 				"compares the claim %s with %q literally: write a list of exact values, or [%[2]q] if that is meant",
 				name, value)
-			fs.fixed(t.Place, field, value)
+			fs.checkNoPlaceholders(t.Place, field, value)
 		}
 		for _, value := range t.ClaimValues[name] {
 			switch value := value.(type) {
 			case string:
-				fs.fixed(t.Place, field, value)
+				fs.checkNoPlaceholders(t.Place, field, value)
 			case json.Number:
 				fs.Add(claimValue, field,
 					"has the number %s in %s, which JSON tools such as the console round: put it in quotes", value,
@@ -268,20 +268,20 @@ func (fs *Findings) claims(t Tokens) {
 	}
 }
 
-func (fs *Findings) claimName(option, name string) {
-	expression := strings.ContainsAny(name, "{[,*") || strings.HasPrefix(name, "$") ||
+func (fs *Findings) checkClaimName(option, name string) {
+	isExpression := strings.ContainsAny(name, "{[,*") || strings.HasPrefix(name, "$") ||
 		strings.HasPrefix(name, "http.auth.")
-	fs.addIf(expression, literalValue, option,
+	fs.addIf(isExpression, literalValue, option,
 		"looks for a claim named %q in %s: write one name, such as sub or realm_access.roles", name, option)
 }
 
-func (fs *Findings) claimHeaders(headers map[string]string) {
+func (fs *Findings) checkClaimHeaders(headers map[string]string) {
 	seen := map[string]bool{}
-	custom := func(name string) bool { return strings.HasPrefix(strings.ToLower(name), "x-") }
+	isCustom := func(name string) bool { return strings.HasPrefix(strings.ToLower(name), "x-") }
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
 		claim, canonical, field := headers[name], http.CanonicalHeaderKey(name), "headers."+name
-		fs.claimName("headers", claim)
-		fs.addIf(custom(claim) && !custom(name), claimHeader, field,
+		fs.checkClaimName("headers", claim)
+		fs.addIf(isCustom(claim) && !isCustom(name), claimHeader, field,
 			"sets the header %s from the claim %s: if they are swapped, write %[2]s: %[1]s", name, claim)
 		fs.addIf(seen[canonical], claimHeader, field, "sets the header %s twice: remove one spelling", canonical)
 		fs.addIf(canonical == "Host", claimHeader, field, "cannot set Host from a claim: use another header")

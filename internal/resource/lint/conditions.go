@@ -44,23 +44,23 @@ func RouteCondition(c Condition) (f Findings) {
 		f.Add(unknownPlaceholder, "", "reads %s, which no request sets, so it is always empty: check its spelling",
 			policyinfo.Written(name))
 	}
-	if i := slices.IndexFunc(c.Placeholders, setBySteps); i >= 0 {
+	if i := slices.IndexFunc(c.Placeholders, isSetBySteps); i >= 0 {
 		f.Add(conditionTooEarly, "",
 			"is evaluated before the steps, so %s is empty unless the site sets it: put the condition on a step",
 			policyinfo.Written(c.Placeholders[i]))
 	}
-	return append(f, c.deadParts()...)
+	return append(f, c.deadComparisonFindings()...)
 }
 
-// setBySteps reports whether a placeholder gets its value only after a route has matched.
-func setBySteps(name string) bool {
+// isSetBySteps reports whether a placeholder gets its value only after a route has matched.
+func isSetBySteps(name string) bool {
 	return strings.HasPrefix(name, "http.auth.") || strings.HasPrefix(name, "http.dgate.")
 }
 
 // stepCondition returns the findings about the condition of a step. identified is true after a step that may
 // authenticate.
-func stepCondition(st *Step, onRoute, identified bool) (f Findings) {
-	c := st.Condition
+func stepCondition(step *Step, onRoute, mayBeAuthenticated bool) (f Findings) {
+	c := step.Condition
 	for _, name := range c.Unset {
 		f.Add(unknownPlaceholder, "",
 			"has a condition on %s, which no request sets, so it is always empty: check its spelling",
@@ -70,22 +70,22 @@ func stepCondition(st *Step, onRoute, identified bool) (f Findings) {
 		f.addIf(!onRoute, missingParameter, "", // see Route for the steps of a route
 			"has a condition on {path.%s}, which is empty on routes without the parameter {%[1]s}", name)
 	}
-	f.addIf(onRoute && !identified && c.Does(policyinfo.User), conditionTooEarly, "",
+	f.addIf(onRoute && !mayBeAuthenticated && c.Does(policyinfo.User), conditionTooEarly, "",
 		"has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
-	if input := c.compared(isEncoded); input != "" && st.Guard != policyinfo.NoGuard && !c.MentionsEscapes {
+	if input := c.findInput(isEncoded); input != "" && step.Guard != policyinfo.NoGuard && !c.MentionsEscapes {
 		f.Add(encodedInput, "",
 			"has a condition on %s, which clients can spell in several ways: use {path}, {query.name} or {cookie.name}",
 			input)
 	}
-	if input := c.compared(isWholeList); input != "" {
+	if input := c.findInput(isWholeList); input != "" {
 		f.Add(listAsString, "", "compares all of %s as one string: to find an item, write 'item' in %[1]s", input)
 	}
-	return append(f, c.deadParts()...)
+	return append(f, c.deadComparisonFindings()...)
 }
 
-// compared returns the input of the first comparison that a test selects, as messages show it, or "". A comparison with
-// the empty string does not count: it only asks whether there is a value.
-func (c Condition) compared(selects func(policyinfo.Comparison) bool) string {
+// findInput returns the input of the first comparison that a test selects, as messages show it, or "". A comparison
+// with the empty string does not count: it only asks whether there is a value.
+func (c Condition) findInput(selects func(policyinfo.Comparison) bool) string {
 	for _, comparison := range c.Comparisons {
 		if comparison.Value != "" && selects(comparison) {
 			return policyinfo.Written(comparison.Input)
@@ -120,10 +120,10 @@ var deadComparisons = []struct {
 	},
 }
 
-// deadParts reports the parts of a condition that no ordinary request satisfies.
-func (c Condition) deadParts() (f Findings) {
+// deadComparisonFindings reports the parts of a condition that no ordinary request satisfies.
+func (c Condition) deadComparisonFindings() (f Findings) {
 	for _, dead := range deadComparisons {
-		input := c.compared(func(comparison policyinfo.Comparison) bool {
+		input := c.findInput(func(comparison policyinfo.Comparison) bool {
 			// A regular expression such as (?i)get may well match a method.
 			exact := comparison.Whole || comparison.Parts != policyinfo.Method
 			return comparison.Input == dead.input && exact && dead.value.MatchString(comparison.Value)

@@ -28,9 +28,9 @@ func (c CORS) Findings() (f Findings) {
 			"compares origins with %q literally: write a list of origins", origin)
 	}
 	const useDefault = "uses the default %s, because the list is empty: add entries, or remove it"
-	f.addIf(emptyList(c.Methods), EmptyOption, "methods", useDefault, "methods")
+	f.addIf(isEmptyList(c.Methods), EmptyOption, "methods", useDefault, "methods")
 	f.corsNames("methods", c.Methods)
-	f.addIf(emptyList(c.Headers), EmptyOption, "headers", useDefault, "headers")
+	f.addIf(isEmptyList(c.Headers), EmptyOption, "headers", useDefault, "headers")
 	f.corsNames("headers", c.Headers)
 	f.corsNames("expose_headers", c.ExposeHeaders)
 	f.addIf(c.Credentials && slices.Contains(c.ExposeHeaders, "*"), corsWildcard, "expose_headers",

@@ -31,8 +31,8 @@ var (
 		"Write the start of the range, or the address without a length.")
 )
 
-// emptyList reports whether an option was given as a list without items.
-func emptyList(list []string) bool { return list != nil && len(list) == 0 }
+// isEmptyList reports whether an option was given as a list without items.
+func isEmptyList(list []string) bool { return list != nil && len(list) == 0 }
 
 // ranges reports the ranges that begin before the address that they name.
 func (fs *Findings) ranges(option string, list []string) {

@@ -30,7 +30,7 @@ type IP struct {
 func (p IP) Findings() (f Findings) {
 	f.ranges("allow", p.Allow)
 	f.ranges("deny", p.Deny)
-	f.addIf(emptyList(p.Allow), EmptyOption, "allow",
+	f.addIf(isEmptyList(p.Allow), EmptyOption, "allow",
 		"admits every address that is not denied, because allow is an empty list: add entries, or remove it")
 	denied := make(map[netip.Prefix]bool, len(p.Denied))
 	for _, prefix := range p.Denied {
