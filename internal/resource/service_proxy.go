@@ -69,27 +69,31 @@ func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
 		}
 		return v
 	}
-	if active, ok := lookup("health_checks", "active").(map[string]any); ok && active["uri"] == nil &&
-		active["port"] == nil {
+
+	active, hasActive := lookup("health_checks", "active").(map[string]any)
+	if hasActive && active["uri"] == nil && active["port"] == nil {
 		errs = append(errs, Invalid(
 			"proxy.health_checks.active", "", "must have uri or port: nothing is checked otherwise",
 		))
 	}
-	if passive, ok := lookup("health_checks", "passive").(map[string]any); ok && passive["fail_duration"] == nil &&
-		passive["unhealthy_request_count"] == nil {
+
+	passive, hasPassive := lookup("health_checks", "passive").(map[string]any)
+	if hasPassive && passive["fail_duration"] == nil && passive["unhealthy_request_count"] == nil {
 		errs = append(errs, Invalid(
 			"proxy.health_checks.passive",
 			"",
 			"must have fail_duration or unhealthy_request_count: failures are not tracked otherwise",
 		))
 	}
-	if weights, ok := lookup("load_balancing", "selection_policy", "weights").([]any); ok && len(weights) != len(s.URLs) {
+
+	weights := lookup("load_balancing", "selection_policy", "weights")
+	if list, ok := weights.([]any); ok && len(list) != len(s.URLs) {
 		errs = append(errs, Invalid(
 			"proxy.load_balancing.selection_policy.weights", "", "must have as many entries as urls: %d, not %d",
-			len(s.URLs), len(weights),
+			len(s.URLs), len(list),
 		))
 	}
-	if lookup("load_balancing", "selection_policy", "weights") != nil && (s.Discovery != "" || s.Instances != "") {
+	if weights != nil && (s.Discovery != "" || s.Instances != "") {
 		errs = append(errs, Invalid(
 			"proxy.load_balancing.selection_policy.weights",
 			"",
@@ -199,10 +203,16 @@ var proxyShape = objectOf(map[string]shape{
 	})}),
 	"headers": objectOf(map[string]shape{
 		"request": objectOf(map[string]shape{
-			"add": headerValues, "set": headerValues, "delete": listOf(stringWith(tokenProblem)), "replace": headerReplacements,
+			"add":     headerValues,
+			"set":     headerValues,
+			"delete":  listOf(stringWith(tokenProblem)),
+			"replace": headerReplacements,
 		}),
 		"response": objectOf(map[string]shape{
-			"add": headerValues, "set": headerValues, "delete": listOf(stringWith(tokenProblem)), "replace": headerReplacements,
+			"add":      headerValues,
+			"set":      headerValues,
+			"delete":   listOf(stringWith(tokenProblem)),
+			"replace":  headerReplacements,
 			"deferred": boolean,
 			"require":  objectOf(map[string]shape{"status_code": listOf(statusCode), "headers": headerValues}),
 		}),
@@ -219,8 +229,8 @@ var proxyShape = objectOf(map[string]shape{
 // cookie: services are stored and answered in clear.
 func selectionPolicyShape() shape {
 	fallback := shape{
-		jsonSchema{"type": "object", "additionalProperties": true},
-		func(at string, v any) []error { return selectionPolicyShape().check(at, v) },
+		schema: jsonSchema{"type": "object", "additionalProperties": true},
+		check:  func(at string, v any) []error { return selectionPolicyShape().check(at, v) },
 	}
 	noOptions := objectOf(nil)
 	return taggedUnion("policy", map[string]shape{
@@ -230,13 +240,15 @@ func selectionPolicyShape() shape {
 		"weighted_round_robin": objectOf(map[string]shape{"weights": listOf(intRange(0, math.MaxInt16))}),
 		"query":                objectOf(map[string]shape{"key": stringWith(literalProblem), "fallback": fallback}),
 		"header":               objectOf(map[string]shape{"field": stringWith(tokenProblem), "fallback": fallback}),
-		"cookie":               objectOf(map[string]shape{"name": stringWith(tokenProblem), "max_age": span(0), "fallback": fallback}),
+		"cookie": objectOf(map[string]shape{
+			"name": stringWith(tokenProblem), "max_age": span(0), "fallback": fallback,
+		}),
 	})
 }
 
 //nolint:gochecknoglobals // tables
 var (
-	boolean      = shape{jsonSchema{"type": "boolean"}, checkBoolean}
+	boolean      = shape{schema: jsonSchema{"type": "boolean"}, check: checkBoolean}
 	statusCode   = intRange(1, 599) // 1 to 5 stand for whole classes
 	headerValues = mapOf(tokenProblem, listOf(stringWith(literalProblem)))
 

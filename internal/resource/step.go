@@ -43,11 +43,13 @@ type Step struct {
 	// ServesRefused lets the hooks of a module send requests, and respond with any status, after a refusal.
 	ServesRefused bool
 
-	hasServesField bool             // also servesRefused: false, which an older release cannot read
-	hasOriginField bool             // also origin: false, which an older release cannot read
-	hasPublicField bool             // also public: false, which an older release cannot read
-	hasGuardField  bool             // also guard: false, which an older release cannot read
-	derived        *derivedFromStep // nil unless the step comes from [PolicyHolder.Steps]
+	// These record that a member is present, even as false, which an older release cannot read either.
+	hasServesField bool
+	hasOriginField bool
+	hasPublicField bool
+	hasGuardField  bool
+
+	derived *derivedFromStep // nil unless the step comes from [PolicyHolder.Steps]
 }
 
 // derivedFromStep holds what is computed once for a step, however many routes inherit it.
@@ -218,6 +220,8 @@ func normalizeUseCached(use *json.RawMessage) (errs []error) {
 	if isCanonical || ranNow {
 		return errs
 	}
+
+	// The cache knows that the list is invalid or not canonical, but has neither the errors nor the result.
 	return normalizeUse(use)
 }
 

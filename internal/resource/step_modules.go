@@ -178,7 +178,10 @@ func WithImports(names []string, find func(name string) *Module) (modules []*Mod
 		if m == nil {
 			return nil, names[i]
 		}
-		seen[m.Name], modules, names = true, append(modules, m), append(names, m.Imports...)
+
+		seen[m.Name] = true
+		modules = append(modules, m)
+		names = append(names, m.Imports...)
 	}
 	return modules, ""
 }

@@ -279,7 +279,9 @@ func (fs *Findings) checkClaimHeaders(headers map[string]string) {
 	seen := map[string]bool{}
 	isCustom := func(name string) bool { return strings.HasPrefix(strings.ToLower(name), "x-") }
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
-		claim, canonical, field := headers[name], http.CanonicalHeaderKey(name), "headers."+name
+		claim := headers[name]
+		canonical := http.CanonicalHeaderKey(name)
+		field := "headers." + name
 		fs.checkClaimName("headers", claim)
 		fs.addIf(isCustom(claim) && !isCustom(name), claimHeader, field,
 			"sets the header %s from the claim %s: if they are swapped, write %[2]s: %[1]s", name, claim)
