@@ -18,19 +18,20 @@ import (
 // MaxProxySize bounds the object `proxy` of a service, in bytes of its JSON.
 const MaxProxySize = 64 << 10
 
-// maxBuffer bounds what a proxy may hold back of one request or one answer, in bytes.
+// maxBuffer is the most that a proxy may buffer of one request or response, in bytes.
 const maxBuffer = 64 << 20
 
-// minInterval bounds how often upstreams can be asked for their health.
+// minInterval is the shortest interval of active health checks.
 const minInterval = 100 * time.Millisecond
 
-// checkProxy brings the object `proxy` into canonical form and says what is wrong with it, as far
-// as that can be said without Caddy. An empty one is as good as none.
+// checkProxy brings the object `proxy` into canonical form, and validates it as far as that is possible without Caddy.
+// An empty object is the same as none.
 func (s *Service) checkProxy() []error {
 	if errs := checkOptionalJSON("proxy", &s.Proxy, MaxProxySize); errs != nil || s.Proxy == nil {
 		return errs
 	}
 	s.Proxy = respellDurations(s.Proxy)
+
 	dec := json.NewDecoder(bytes.NewReader(s.Proxy))
 	dec.UseNumber()
 	var v any
@@ -40,6 +41,7 @@ func (s *Service) checkProxy() []error {
 	if errs := proxyShape.check("proxy", v); len(errs) > 0 {
 		return errs
 	}
+
 	m, _ := v.(map[string]any)
 	if len(m) == 0 {
 		s.Proxy = nil
@@ -59,7 +61,8 @@ func respellDurations(proxy []byte) []byte {
 	})
 }
 
-// checkProxyCombinations looks for members of an object `proxy` that would silently do nothing.
+// checkProxyCombinations rejects members of `proxy` that would silently do nothing, given its other members and the
+// service's fields.
 func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
 	lookup := func(path ...string) (v any) {
 		v = proxy
@@ -100,6 +103,7 @@ func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
 			"cannot be used with discovery or instances, which change the number of upstreams",
 		))
 	}
+
 	for _, option := range [...]string{
 		"health_checks.active.port", "transport.read_timeout", "transport.write_timeout",
 	} {
@@ -107,6 +111,7 @@ func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
 			errs = append(errs, Invalid("proxy."+option, "", "does not work with a Unix socket: remove it"))
 		}
 	}
+
 	if lookup("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, usesTLS) && s.activeCheckScheme() != "https" {
 		errs = append(errs, Invalid("proxy.transport.tls", "", "has no effect: none of urls begins with https or wss"))
 	}
@@ -133,8 +138,8 @@ func usesTLS(raw string) bool {
 	return scheme == "https" || scheme == "wss"
 }
 
-// proxyShape is the part of the JSON of Caddy's reverse_proxy that services may have. What is left
-// out reads files of the node, leads to other places than urls, or runs other handlers.
+// proxyShape is the subset of the JSON of Caddy's reverse_proxy that services may use. The options that are left out
+// read files of the node, connect to other places than urls, or run other handlers.
 //
 //nolint:gochecknoglobals // a table
 var proxyShape = objectOf(map[string]shape{
@@ -225,14 +230,16 @@ var proxyShape = objectOf(map[string]shape{
 	"stream_close_delay": span(0),
 })
 
-// selectionPolicyShape is a selection policy, perhaps with one that stands in for it. It has no secret for the
-// cookie: services are stored and answered in clear.
+// selectionPolicyShape returns the shape of a load balancing policy, some of which can have a fallback policy. The
+// cookie policy has no option secret, because services are stored and returned unencrypted.
 func selectionPolicyShape() shape {
+	// The shape is recursive, so that of the fallback is built only when it is checked.
 	fallback := shape{
 		schema: jsonSchema{"type": "object", "additionalProperties": true},
 		check:  func(at string, v any) []error { return selectionPolicyShape().check(at, v) },
 	}
 	noOptions := objectOf(nil)
+
 	return taggedUnion("policy", map[string]shape{
 		"random": noOptions, "least_conn": noOptions, "round_robin": noOptions, "first": noOptions,
 		"ip_hash": noOptions, "client_ip_hash": noOptions, "uri_hash": noOptions,
@@ -259,8 +266,8 @@ var (
 	})))
 )
 
-// literalProblem is text that Caddy takes as it is. Its placeholders would give away the environment and
-// the files of the node.
+// literalProblem accepts only text that Caddy uses literally. Placeholders would reveal the environment and the files
+// of the node.
 func literalProblem(s string) string {
 	switch {
 	case strings.ContainsAny(s, "{}"):
@@ -271,7 +278,7 @@ func literalProblem(s string) string {
 	return ""
 }
 
-// tokenProblem is the name of a header, where it can have stars, or a method.
+// tokenProblem accepts an HTTP token: a method, or the name of a header, which may contain stars as wildcards.
 func tokenProblem(s string) string {
 	for i := range len(s) {
 		if c := s[i]; !isLetterOrDigit(c) && strings.IndexByte("!#$%&'*+-.^_`|~", c) < 0 {
@@ -284,9 +291,9 @@ func tokenProblem(s string) string {
 	return ""
 }
 
-// requestURIProblem is a path, perhaps with a query.
+// requestURIProblem accepts a path with an optional query.
 func requestURIProblem(s string) string {
-	// // would be followed by a host
+	// After two slashes, a host would follow.
 	if !strings.HasPrefix(s, "/") || strings.HasPrefix(s, "//") || strings.Contains(s, "#") {
 		return "must begin with one slash: it is an upstream path with an optional query"
 	}
@@ -296,7 +303,7 @@ func requestURIProblem(s string) string {
 	return literalProblem(s)
 }
 
-// ipAddressProblem is where a name server is.
+// ipAddressProblem accepts the address of a name server: an IP address with an optional port.
 func ipAddressProblem(s string) string {
 	_, addrErr := netip.ParseAddr(s)
 	_, addrPortErr := netip.ParseAddrPort(s)
@@ -306,7 +313,7 @@ func ipAddressProblem(s string) string {
 	return ""
 }
 
-// regexpProblem is a regular expression.
+// regexpProblem accepts a regular expression within the size limits.
 func regexpProblem(s string) string {
 	if _, err := compileRegexp(s); err != nil {
 		return "must be a regular expression: " + err.Error()

@@ -15,6 +15,7 @@ func SocketOf(raw string) string {
 	if !strings.HasPrefix(raw, "unix:/") || strings.ContainsAny(raw, "?#") {
 		return ""
 	}
+
 	u, err := url.Parse(raw)
 	if err != nil || u.Host != "" || u.User != nil {
 		return ""

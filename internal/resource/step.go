@@ -28,10 +28,11 @@ type Step struct {
 	Policy string
 	// Module is the name of the module; empty for a policy.
 	Module string
-	// Options are an object of JSON, or a text for policies that have only one.
+	// Options are a JSON object, or a single value for a policy that has only one option.
 	Options json.RawMessage
-	// When is an expression that a request must fit, or empty.
+	// When is the condition that a request must meet, or empty.
 	When string
+
 	// Guard declares that a module, a caddy step or a plugin admits only the clients that may use the route.
 	Guard bool
 	// NeverGuards declares, with guard: never, that a module has no part in who may use the route.
@@ -58,10 +59,12 @@ type derivedFromStep struct {
 	digest  [sha256.Size]byte
 }
 
+// derive returns the cached values of the step, or computes them if it has none.
 func (s Step) derive() *derivedFromStep {
 	if s.derived != nil {
 		return s.derived
 	}
+
 	text := fmt.Appendf(nil, "%q %q %q %t %s", s.Policy, s.Module, s.When, s.Guard, s.Options)
 	if s.Public {
 		text = append(text, " public"...)
@@ -78,7 +81,7 @@ func (s Step) derive() *derivedFromStep {
 // OptionsText returns the options as a string that the copies of the step share.
 func (s Step) OptionsText() string { return s.derive().options }
 
-// Digest is equal for equal steps.
+// Digest returns a hash that is equal for equal steps.
 func (s Step) Digest() [sha256.Size]byte { return s.derive().digest }
 
 // Traits classifies the step. It decodes the options, so keep the result.
@@ -89,7 +92,7 @@ func (s Step) Traits() policyinfo.Traits {
 // PolicyHolder is a resource with a list `use`.
 type PolicyHolder interface {
 	Object
-	// Steps are the policies of the resource, which must be valid, in order.
+	// Steps returns the steps of the resource in order. The resource must be valid.
 	Steps() []Step
 }
 
@@ -104,8 +107,10 @@ type SecretUse struct {
 
 // SecretUses lists the secrets that a resource and its policies need, including the alternatives in an option `any`.
 func SecretUses(holder PolicyHolder) []SecretUse {
-	namespace := cmp.Or(holder.Key().Namespace, holder.Key().Name)
+	namespace := cmp.Or(holder.Key().Namespace, holder.Key().Name) // a namespace has only a name
 	var uses []SecretUse
+
+	// isMethod is set for an alternative in `any`, which cannot have alternatives of its own.
 	var visit func(at string, step Step, isMethod bool)
 	visit = func(at string, step Step, isMethod bool) {
 		var options struct {
@@ -115,6 +120,7 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 		if step.Policy == "" || len(step.Options) <= len("{}") || json.Unmarshal(step.Options, &options) != nil {
 			return
 		}
+
 		field := at + "." + step.Policy
 		if options.Secret != "" {
 			uses = append(uses, SecretUse{
@@ -129,6 +135,7 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 			}
 		}
 	}
+
 	for at, step := range ListedSteps(holder) {
 		visit(at, step, false)
 	}
@@ -145,17 +152,20 @@ func ServiceUses(holder PolicyHolder) (refs []Reference) {
 		if step.Policy == "" || !bytes.Contains(step.Options, []byte(`"service"`)) {
 			continue
 		}
+
 		var options struct {
 			Service string                                `json:"service"`
 			Models  map[string][]struct{ Service string } `json:"models"`
 		}
 		_ = json.Unmarshal(step.Options, &options) // a member of another type is no reference
+
 		add := func(field, name string) {
 			if name != "" {
 				target := Key{Kind: "service", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: name}
 				refs = append(refs, Reference{Field: at + "." + step.Policy + "." + field, Target: target})
 			}
 		}
+
 		add("service", options.Service)
 		for _, model := range slices.Sorted(maps.Keys(options.Models)) {
 			for n, entry := range options.Models[model] {
@@ -177,7 +187,7 @@ func (r *Route) Steps() []Step {
 	return slices.DeleteFunc(readUse(r.Use), func(s Step) bool { return s.Origin })
 }
 
-// readUse reads a list that was checked.
+// readUse returns the steps of a valid list `use`. The caller may modify the slice.
 func readUse(use json.RawMessage) []Step {
 	if use == nil {
 		return nil
@@ -191,7 +201,7 @@ func readUse(use json.RawMessage) []Step {
 	}))
 }
 
-// Many routes have the same list, and each check of a change reads it again.
+// These caches exist because many routes have the same list, and each check of a change reads it again.
 //
 //nolint:gochecknoglobals // caches of pure functions
 var (
@@ -199,9 +209,8 @@ var (
 	canonicalUses memoize.Table[bool]
 )
 
-// checkUse brings a list `use` into canonical form and says what is wrong with it, as far as that can be
-// said without the policies. An empty one is as good as none.
-// route is nil for the list of a service or a namespace.
+// checkUse brings a list `use` into canonical form, and validates it as far as that is possible without the policies.
+// An empty list is the same as none. route is nil for the list of a service or a namespace.
 func checkUse(use *json.RawMessage, route *Route) []error {
 	if errs := normalizeUseCached(use); errs != nil {
 		return errs
@@ -209,6 +218,7 @@ func checkUse(use *json.RawMessage, route *Route) []error {
 	return checkOrigin(*use, route)
 }
 
+// normalizeUseCached is [normalizeUse], but does nothing for a list that is already known to be valid and canonical.
 func normalizeUseCached(use *json.RawMessage) (errs []error) {
 	given := *use
 	ranNow := false
@@ -225,6 +235,7 @@ func normalizeUseCached(use *json.RawMessage) (errs []error) {
 	return normalizeUse(use)
 }
 
+// normalizeUse validates a list `use`, and brings it into canonical form.
 func normalizeUse(use *json.RawMessage) []error {
 	if errs := checkOptionalJSON("use", use, MaxUseSize); errs != nil || *use == nil {
 		return errs
@@ -236,7 +247,7 @@ func normalizeUse(use *json.RawMessage) []error {
 	return errs
 }
 
-// parseUse reads a list of objects that each name one policy.
+// parseUse parses the list of steps at a path.
 func parseUse(at string, use json.RawMessage) (steps []Step, errs []error) {
 	var list []json.RawMessage
 	if json.Unmarshal(use, &list) != nil {
@@ -245,6 +256,7 @@ func parseUse(at string, use json.RawMessage) (steps []Step, errs []error) {
 	if len(list) > MaxSteps {
 		return nil, errorAt(at, "must not be more than %d", MaxSteps)
 	}
+
 	for i, data := range list {
 		step, stepErrs := parseStep(indexPath(at, i), data)
 		steps = append(steps, step)
@@ -253,17 +265,21 @@ func parseUse(at string, use json.RawMessage) (steps []Step, errs []error) {
 	return steps, errs
 }
 
+// parseStep parses one step. It first removes the members that any step may have. What is left must be a module with
+// its own members, or exactly one policy.
 func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(data, &members) != nil || members == nil {
 		return step, errorAt(at, `must be an object that names a policy, such as {"cors": {}}`)
 	}
+
 	if when, ok := members["when"]; ok {
 		if json.Unmarshal(when, &step.When) != nil || step.When == "" {
 			return step, errorAt(at+".when", "must be an expression, such as method('POST')")
 		}
 		delete(members, "when")
 	}
+
 	if guard, ok := members["guard"]; ok && len(members) > 1 { // alone, it is the name of a policy
 		if errs := step.readGuard(at+".guard", guard, members["module"] != nil); errs != nil {
 			return step, errs
@@ -271,6 +287,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		step.hasGuardField = true
 		delete(members, "guard")
 	}
+
 	// A plugin may have this name too. Then nothing else names a policy.
 	if public, ok := members["public"]; ok && len(members) > 1 {
 		if json.Unmarshal(public, &step.Public) != nil {
@@ -279,6 +296,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		step.hasPublicField = true
 		delete(members, "public")
 	}
+
 	if module, ok := members["module"]; ok {
 		errs = step.readModule(at, module, members)
 		return step, errs
@@ -286,6 +304,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	if _, ok := members["servesRefused"]; ok && len(members) > 1 {
 		return step, errorAt(at+".servesRefused", "is only for a module: set it on the step that has the errorHandler")
 	}
+
 	names := sortedKeys(members)
 	if len(names) != 1 {
 		found := "none"
@@ -298,8 +317,9 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 			found,
 		)
 	}
+
 	step.Policy = names[0]
-	// the policy knows what it takes
+	// Options that are not an object are left to the policy to validate.
 	if options := members[step.Policy]; options[0] != '{' && string(options) != "null" {
 		step.Options = options
 		return step, nil
@@ -328,6 +348,7 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 	if err := checkName(at+".module", step.Module); err != nil {
 		errs = append(errs, err)
 	}
+
 	if origin, ok := members["origin"]; ok {
 		step.hasOriginField = true
 		if json.Unmarshal(origin, &step.Origin) != nil {
@@ -340,6 +361,7 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 			errs = append(errs, errorAt(at+".servesRefused", "must be true or false")...)
 		}
 	}
+
 	for _, name := range sortedKeys(members) {
 		if !slices.Contains([]string{"module", "options", "origin", "servesRefused"}, name) {
 			errs = append(errs, errorAt(
@@ -348,12 +370,14 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 			)...)
 		}
 	}
+
 	options, optionErrs := stepOptions(at+".options", members["options"])
 	step.Options = options
 	return append(errs, optionErrs...)
 }
 
-// stepOptions are an object; nothing, as after "- cors:" in YAML, is an empty one.
+// stepOptions checks that the options of a step are an object. Missing or null options, as after "- cors:" in YAML,
+// become an empty object.
 func stepOptions(at string, data json.RawMessage) (json.RawMessage, []error) {
 	if len(data) == 0 || string(data) == "null" {
 		return json.RawMessage("{}"), nil

@@ -21,8 +21,8 @@ type StepModule struct {
 	Authenticates bool
 }
 
-// Modules returns the modules that a step runs, in order: its own, or those of the policy authenticate, also as a
-// method of auth.
+// Modules returns the modules that a step runs, in order: its own module, that of the policy authenticate, or those of
+// the authenticate methods in the policy auth.
 func (s Step) Modules() (modules []StepModule) {
 	switch {
 	case s.Module != "":
@@ -45,6 +45,7 @@ func (s Step) Modules() (modules []StepModule) {
 func (s Step) authenticator(path string) []StepModule {
 	var given struct{ Module, Options json.RawMessage }
 	_ = json.Unmarshal(s.Options, &given)
+
 	m := StepModule{Path: path + "." + s.Policy, Authenticates: true}
 	if json.Unmarshal(given.Module, &m.Name) != nil {
 		m.Name = string(given.Module) // policies accept a number as a string
@@ -52,6 +53,7 @@ func (s Step) authenticator(path string) []StepModule {
 	if m.Name == "" {
 		return nil
 	}
+
 	m.Options, _ = stepOptions("", given.Options)
 	return []StepModule{m}
 }
@@ -68,11 +70,13 @@ func ListedSteps(holder PolicyHolder) iter.Seq2[string, Step] {
 			}
 			return true
 		}
+
 		r, isRoute := holder.(*Route)
 		if !isRoute {
 			yieldAll("use", holder.Steps())
 			return
 		}
+
 		more := yieldAll("use", readUse(r.Use))
 		for i, entry := range r.splitEntries() {
 			more = more && yieldAll(indexPath("split", i)+".use", readUse(entry.Use))
@@ -93,8 +97,9 @@ func ModuleUses(holder PolicyHolder) (refs []Reference) {
 	return refs
 }
 
-// Last returns the module that runs after all steps, also those of the service: that of a step with origin: true, or
-// the first of the field modules, which has no options. Its Module is "" if there is none.
+// Last returns the step of the module that runs after all other steps, including those of the service. That is the
+// first module in the field modules, which has no options, or else the step with origin: true. Its Module is "" if
+// there is none.
 func (r *Route) Last() Step {
 	if len(r.Modules) > 0 {
 		return Step{Module: r.Modules[0]}
@@ -110,6 +115,7 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 	if !bytes.Contains(use, []byte(`"origin"`)) {
 		return nil
 	}
+
 	steps := readUse(use)
 	for i, step := range steps {
 		var problem string
@@ -139,7 +145,8 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 	return errs
 }
 
-// Bundle names the modules that an entry runs with: those of the route can be imported.
+// Bundle returns the modules that are compiled together with the module entry: itself, and those in the field modules,
+// which it can import.
 func (r *Route) Bundle(entry string) []string {
 	names := []string{entry}
 	for _, name := range r.Modules {
@@ -150,7 +157,7 @@ func (r *Route) Bundle(entry string) []string {
 	return names
 }
 
-// Entries are the modules whose hooks run, in order.
+// Entries returns the modules whose hooks run, in order.
 func (r *Route) Entries() (names []string) {
 	for _, step := range ListedSteps(r) {
 		for _, m := range step.Modules() {
@@ -159,6 +166,7 @@ func (r *Route) Entries() (names []string) {
 			}
 		}
 	}
+
 	if last := r.Last().Module; last != "" {
 		names = append(names, last)
 	}
@@ -170,6 +178,7 @@ func (r *Route) Entries() (names []string) {
 func WithImports(names []string, find func(name string) *Module) (modules []*Module, missing string) {
 	names = slices.Clone(names)
 	seen := map[string]bool{}
+	// names grows during the loop, so that imports are followed transitively.
 	for i := 0; i < len(names); i++ {
 		if seen[names[i]] {
 			continue

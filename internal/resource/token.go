@@ -16,14 +16,14 @@ var tokenKind = Kind{
 	},
 }
 
-// The roles of tokens. Each may do what those before it may.
+// The roles of tokens. Each includes the rights of those before it.
 const (
 	RoleRead  = "read"
 	RoleWrite = "write"
 	RoleAdmin = "admin"
 )
 
-// Roles has them in this order.
+// Roles lists the roles in ascending order of rights.
 var Roles = []string{RoleRead, RoleWrite, RoleAdmin}
 
 // RoleKeys manages consumers and their keys. It is not one of the ordered [Roles], because it can read nothing else.
@@ -55,7 +55,7 @@ func (t *Token) Key() Key { return Key{Kind: "token", Name: t.Name} }
 // SetKey implements [Object].
 func (t *Token) SetKey(key Key) { t.Name = key.Name }
 
-// Validate implements [Object]. It puts the hash of the text in place of the text.
+// Validate implements [Object]. It replaces a plaintext value with its hash.
 func (t *Token) Validate() error {
 	t.Tags = unique(t.Tags)
 	errs := append(checkTags(t.Tags), checkName("name", t.Name))
@@ -65,7 +65,7 @@ func (t *Token) Validate() error {
 	return errors.Join(errs...)
 }
 
-// CheckRights says what is wrong with what the token may do.
+// CheckRights validates the role and the namespaces of the token.
 func (t *Token) CheckRights() (errs []error) {
 	roles := append(slices.Clone(Roles), RoleKeys)
 	switch {
@@ -74,6 +74,7 @@ func (t *Token) CheckRights() (errs []error) {
 	case !slices.Contains(roles, t.Role):
 		errs = append(errs, Invalid("role", t.Role, "must be one of %s", strings.Join(roles, ", ")))
 	}
+
 	t.Namespaces = unique(t.Namespaces)
 	switch {
 	case t.All():
@@ -85,6 +86,7 @@ func (t *Token) CheckRights() (errs []error) {
 			"namespaces", "", "must be %s for the admin role, which is cluster-wide", Everywhere,
 		))
 	}
+
 	for i, name := range t.Namespaces {
 		if name == Everywhere {
 			errs = append(errs, Invalid(
@@ -97,10 +99,11 @@ func (t *Token) CheckRights() (errs []error) {
 	return errs
 }
 
-// All tells whether the token is for all namespaces.
+// All reports whether the token is for all namespaces.
 func (t *Token) All() bool { return slices.Equal(t.Namespaces, []string{Everywhere}) }
 
-// References implements [Object]: a namespace that is made anew later is another one, and needs another token.
+// References implements [Object]. A token refers to its namespaces, so that it cannot outlive one and then apply to a
+// new namespace of the same name.
 func (t *Token) References() (refs []Reference) {
 	if t.All() {
 		return nil

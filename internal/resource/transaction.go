@@ -2,7 +2,7 @@ package resource
 
 import "time"
 
-// Transaction is one of the history, as the admin API shows it.
+// Transaction is an entry of the history, as the admin API shows it.
 type Transaction struct {
 	Index  uint64    `json:"index"`
 	Time   time.Time `json:"time"`
@@ -14,7 +14,8 @@ type Transaction struct {
 	Reverts uint64 `json:"reverts,omitempty"`
 	// Canary is what it did to a canary, if anything.
 	Canary *CanaryEvent `json:"canary,omitempty"`
-	// Changes are empty if it restored a backup. A list has only the first ones, and More is how many others there are.
+	// Changes are empty if it restored a backup. In a list of transactions, each has only its first changes, and More
+	// counts the others.
 	Changes []Revision `json:"changes"`
 	More    int        `json:"more,omitempty"`
 }
@@ -25,11 +26,11 @@ type Revision struct {
 	Key  map[string]string `json:"key"`
 	// Action is one of created, changed and deleted.
 	Action string `json:"action"`
-	// Project owned the resource after the transaction, or before a deletion; only of one transaction.
+	// Project owned the resource after the transaction, or before a deletion. It is omitted in lists of transactions.
 	Project string `json:"project,omitempty"`
-	// Fields are those with other values than before; only of one transaction.
+	// Fields are those whose values have changed. They are omitted in lists of transactions.
 	Fields []Difference `json:"fields,omitempty"`
-	// Unknown tells that the values are not kept any more.
+	// Unknown is set if the history no longer has the values.
 	Unknown bool `json:"unknown,omitempty"`
 }
 

@@ -56,7 +56,7 @@ type KeyAuth struct {
 	KeyQuery               string
 }
 
-// Findings returns the advice.
+// Findings returns the warnings about the options.
 func (k KeyAuth) Findings() (f Findings) {
 	f.checkConsumerFilter("plans", k.Plans)
 	f.checkConsumerFilter("tags", k.Tags)
@@ -65,6 +65,7 @@ func (k KeyAuth) Findings() (f Findings) {
 	return append(f, droppedHeaders(DroppedHeaderOption, "key_header", k.KeyHeader...)...)
 }
 
+// checkConsumerFilter checks an option that admits only the consumers with certain plans or tags.
 func (fs *Findings) checkConsumerFilter(option string, list []string) {
 	fs.addIf(isEmptyList(list), EmptyOption, option,
 		"admits every consumer, because %s is an empty list: add entries, or remove it", option)
@@ -77,14 +78,14 @@ func (fs *Findings) checkConsumerFilter(option string, list []string) {
 // Tokens has the options that the policies jwt and oidc share.
 type Tokens struct {
 	Issuer string
-	// FixedIssuer is the issuer without the placeholder for a tenant, which is replaced.
+	// FixedIssuer is the issuer without the placeholder for a tenant, which the policy does replace.
 	FixedIssuer string
 	// Google is true for Google's issuer, and MultiTenant for the shared endpoints of Entra ID.
 	Google, MultiTenant bool
 	Tenants             []string
 	Scopes              []string
-	// Claims has the required claims that are written as one string, and ClaimValues the values of the others. Of
-	// numbers, those are only the ones too large for a float64.
+	// Claims has the required claims that are written as one string, and ClaimValues has the values of the others.
+	// ClaimValues has a number only if it is too large for a float64.
 	Claims      map[string]string
 	ClaimValues map[string][]any
 	Headers     map[string]string
@@ -97,7 +98,7 @@ type Authenticate struct {
 	Plans []string
 }
 
-// Findings returns the advice.
+// Findings returns the warnings about the options.
 func (a Authenticate) Findings() Findings {
 	f := a.commonFindings()
 	f.checkConsumerFilter("plans", a.Plans)
@@ -116,10 +117,11 @@ type JWT struct {
 // entraHost matches the issuers of Entra ID.
 var entraHost = regexp.MustCompile(`\.microsoftonline\.|//sts\.windows\.net/|\.ciamlogin\.com/`)
 
-// Findings returns the advice.
+// Findings returns the warnings about the options.
 func (j JWT) Findings() Findings {
 	f := j.commonFindings()
 	requiresClaims := len(j.Claims)+len(j.ClaimValues) > 0
+
 	if j.Resource == "" {
 		f.addIf(isEmptyList(j.Audience), anyAudience, "audience",
 			"accepts any audience, because audience is an empty list: add entries, or remove it")
@@ -131,8 +133,10 @@ func (j JWT) Findings() Findings {
 		f.addIf(looksLikeList(audience) || strings.Contains(audience, " "), literalValue, "audience",
 			"compares the audience with %q literally: for several audiences, write a list", audience)
 	}
+
 	f.addIf(j.MetadataPath != "" && j.isUnrouted(j.MetadataPath), unroutedPath, "resource",
 		"cannot serve the metadata of resource, because no route has the path %s: add it to this route", j.MetadataPath)
+
 	advertisesClaim := j.Resource != "" && j.Scopes == nil && j.Claims["scp"] != ""
 	f.addIf(
 		advertisesClaim && entraHost.MatchString(j.Issuer),
@@ -143,11 +147,14 @@ func (j JWT) Findings() Findings {
 	)
 	f.addIf(len(j.Scopes) > 0 && !requiresClaims, ineffectiveScope, "scopes",
 		"advertises scopes, but accepts tokens without them: require scope or scp in claims")
+
 	f.checkNoPlaceholders(j.Place, "scopes", j.Scopes...)
 	f.checkNoPlaceholders(j.Place, "audience", j.Audience...)
 	f.checkNoPlaceholders(j.Place, "jwks", j.JWKS)
+
 	f.addIf(strings.HasSuffix(j.JWKS, "/.well-known/openid-configuration"), unusableIssuer, "jwks",
 		"finds no keys, because jwks is a discovery document: use its jwks_uri, or only issuer")
+	// Each key has this text twice, in its BEGIN and END lines.
 	f.addIf(strings.Count(j.Key, "PUBLIC KEY-") > 2, unusedKey, "key",
 		"uses only the first public key in key: for several keys, use jwks or the policy auth")
 	f.addIf(j.Cookie == "true" || strings.ContainsAny(j.Cookie, "=;, {"), literalValue, "cookie",
@@ -167,7 +174,7 @@ type OIDC struct {
 	MalformedMaxAge bool
 }
 
-// Findings returns the advice.
+// Findings returns the warnings about the options.
 func (o OIDC) Findings() Findings {
 	f := o.commonFindings()
 	f.checkNoPlaceholders(o.Place, "client_id", o.ClientID)
@@ -179,6 +186,7 @@ func (o OIDC) Findings() Findings {
 		"cannot complete a login, because no route has the callback path %s: add it to this route", o.Callback)
 	f.addIf(o.WantsLogout && o.isUnrouted(o.Logout), unroutedPath, "logout",
 		"cannot log out, because no route has the logout path %s: add it to this route", o.Logout)
+
 	const literalPathMessage = "compares the path %s literally: callback and logout take no patterns or escapes"
 	f.addIf(strings.ContainsAny(o.Callback, "*{%"), literalValue, "callback", literalPathMessage, o.Callback)
 	f.addIf(strings.ContainsAny(o.Logout, "*{%"), literalValue, "logout", literalPathMessage, o.Logout)
@@ -188,6 +196,7 @@ func (o OIDC) Findings() Findings {
 		"shows no page after logout, because logged_out is its own path %s: name a public page", o.LoggedOut)
 	f.addIf(strings.HasPrefix(o.LoggedOut, "//"), brokenLogout, "logged_out",
 		"treats logged_out %s as a path: add https: for another host", o.LoggedOut)
+
 	f.addIf(o.Params["client_secret"] != "", publicClientSecret, "params.client_secret",
 		"reveals params.client_secret to every browser: remove it, and replace the secret")
 	f.addIf(o.Params["scopes"] != "", ineffectiveScope, "params.scopes",
@@ -211,6 +220,7 @@ func (o OIDC) Findings() Findings {
 // isUnrouted reports whether a path is known to have no route.
 func (t Tokens) isUnrouted(path string) bool { return t.Place.Routed != nil && !t.Place.Routed(path) }
 
+// commonFindings returns the warnings about the options that the policies share.
 func (t Tokens) commonFindings() (f Findings) {
 	f.addIf(t.MultiTenant && len(t.Tenants) == 0, unusableIssuer, "issuer",
 		"admits nobody, because the issuer is multi-tenant: list the allowed tenant IDs in tenants")
@@ -218,14 +228,15 @@ func (t Tokens) commonFindings() (f Findings) {
 		"admits nobody, because issuer is the URL of a document: remove /.well-known/ and what follows")
 	f.addIf(strings.Contains(t.Issuer, "*") || strings.Count(t.Issuer, "://") > 1, literalValue, "issuer",
 		"compares the issuer with %q literally: for tokens of several issuers, use the policy auth", t.Issuer)
+
 	f.checkNoPlaceholders(t.Place, "issuer", t.FixedIssuer)
 	f.checkClaims(t)
 	f.checkClaimHeaders(t.Headers)
 	return f
 }
 
-// checkNoPlaceholders reports placeholders in an option that has a fixed value. In the steps of resources, {env.*} is
-// reported for the options of all policies alike.
+// checkNoPlaceholders warns about placeholders in an option that does not replace them. It reports {env.*} only in a
+// site, because in the steps of resources, that is reported for the options of all policies alike.
 func (fs *Findings) checkNoPlaceholders(place Place, option string, values ...string) {
 	for _, value := range values {
 		for _, name := range policyinfo.Placeholder.FindAllString(value, -1) {
@@ -241,9 +252,11 @@ func (fs *Findings) checkNoPlaceholders(place Place, option string, values ...st
 // beside = belongs to an LDAP name.
 var patternLike = regexp.MustCompile(`\*|^[!^~<>\[]|\|\||&&| \| |^[^=]*,[^=]*$`)
 
+// checkClaims warns about required claims whose names or values do not mean what they appear to.
 func (fs *Findings) checkClaims(t Tokens) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(t.Claims)), maps.Keys(t.ClaimValues))
 	slices.Sort(names)
+
 	for _, name := range slices.Compact(names) {
 		field := "claims." + name
 		fs.checkClaimName("claims", name)
@@ -255,6 +268,7 @@ func (fs *Findings) checkClaims(t Tokens) {
 				name, value)
 			fs.checkNoPlaceholders(t.Place, field, value)
 		}
+
 		for _, value := range t.ClaimValues[name] {
 			switch value := value.(type) {
 			case string:
@@ -268,6 +282,7 @@ func (fs *Findings) checkClaims(t Tokens) {
 	}
 }
 
+// checkClaimName warns about the name of a claim that looks like an expression or a placeholder.
 func (fs *Findings) checkClaimName(option, name string) {
 	isExpression := strings.ContainsAny(name, "{[,*") || strings.HasPrefix(name, "$") ||
 		strings.HasPrefix(name, "http.auth.")
@@ -275,6 +290,7 @@ func (fs *Findings) checkClaimName(option, name string) {
 		"looks for a claim named %q in %s: write one name, such as sub or realm_access.roles", name, option)
 }
 
+// checkClaimHeaders checks the option headers, which maps the names of headers to claims.
 func (fs *Findings) checkClaimHeaders(headers map[string]string) {
 	seen := map[string]bool{}
 	isCustom := func(name string) bool { return strings.HasPrefix(strings.ToLower(name), "x-") }

@@ -57,7 +57,7 @@ func isSetBySteps(name string) bool {
 	return strings.HasPrefix(name, "http.auth.") || strings.HasPrefix(name, "http.dgate.")
 }
 
-// stepCondition returns the findings about the condition of a step. identified is true after a step that may
+// stepCondition returns the findings about the condition of a step. mayBeAuthenticated is true if an earlier step may
 // authenticate.
 func stepCondition(step *Step, onRoute, mayBeAuthenticated bool) (f Findings) {
 	c := step.Condition
@@ -70,8 +70,10 @@ func stepCondition(step *Step, onRoute, mayBeAuthenticated bool) (f Findings) {
 		f.addIf(!onRoute, missingParameter, "", // see Route for the steps of a route
 			"has a condition on {path.%s}, which is empty on routes without the parameter {%[1]s}", name)
 	}
+
 	f.addIf(onRoute && !mayBeAuthenticated && c.Does(policyinfo.User), conditionTooEarly, "",
 		"has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
+
 	if input := c.findInput(isEncoded); input != "" && step.Guard != policyinfo.NoGuard && !c.MentionsEscapes {
 		f.Add(encodedInput, "",
 			"has a condition on %s, which clients can spell in several ways: use {path}, {query.name} or {cookie.name}",
@@ -83,8 +85,8 @@ func stepCondition(step *Step, onRoute, mayBeAuthenticated bool) (f Findings) {
 	return append(f, c.deadComparisonFindings()...)
 }
 
-// findInput returns the input of the first comparison that a test selects, as messages show it, or "". A comparison
-// with the empty string does not count: it only asks whether there is a value.
+// findInput returns the input of the first comparison for which selects is true, as messages show it, or "". A
+// comparison with the empty string does not count, because it only asks whether there is a value.
 func (c Condition) findInput(selects func(policyinfo.Comparison) bool) string {
 	for _, comparison := range c.Comparisons {
 		if comparison.Value != "" && selects(comparison) {
@@ -106,7 +108,7 @@ var listClaim = regexp.MustCompile(`^http\.auth\.user\.(.*[.:/])?(groups|roles|p
 
 func isWholeList(c policyinfo.Comparison) bool { return c.Whole && listClaim.MatchString(c.Input) }
 
-// deadComparisons lists the strings that an input never equals.
+// deadComparisons lists inputs, each with a pattern for the strings that it never equals.
 var deadComparisons = []struct {
 	input   string
 	value   *regexp.Regexp
@@ -130,6 +132,7 @@ func (c Condition) deadComparisonFindings() (f Findings) {
 		})
 		f.addIf(input != "", deadComparison, "", "%s", dead.message)
 	}
+
 	f.addIf(slices.Contains(c.Placeholders, policyinfo.HeaderPrefix+"Host"), deadComparison, "",
 		"reads {header.Host}, which is always empty: write {host}")
 	return append(f, droppedHeaders(droppedHeader, "", c.Headers...)...)
