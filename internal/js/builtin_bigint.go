@@ -127,8 +127,12 @@ func newBigInt(vm *VM) goja.Value {
 	_ = proto.DefineDataProperty("constructor", fn, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 
 	_ = vm.localizeNumbers("BigInt")
-	_ = vm.defineMethod(fn, "asUintN", 2, func(call goja.FunctionCall) goja.Value { return vm.truncateBigInt(call, false) })
-	_ = vm.defineMethod(fn, "asIntN", 2, func(call goja.FunctionCall) goja.Value { return vm.truncateBigInt(call, true) })
+	_ = vm.defineMethod(fn, "asUintN", 2, func(call goja.FunctionCall) goja.Value {
+		return vm.truncateBigInt(call, false)
+	})
+	_ = vm.defineMethod(fn, "asIntN", 2, func(call goja.FunctionCall) goja.Value {
+		return vm.truncateBigInt(call, true)
+	})
 	return fn
 }
 

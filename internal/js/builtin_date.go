@@ -58,7 +58,8 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		}
 
 		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
-			setter := jsval.Native(exports.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
+			newSetter := jsval.Native(exports.Get("setter"))
+			setter := newSetter(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
 			arity := int(jsval.Integer(proto.Get("set" + part).(*goja.Object).Get("length")))
 			_ = vm.defineMethod(proto, "set"+part, arity, jsval.Native(setter))
 		}

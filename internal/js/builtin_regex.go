@@ -71,7 +71,9 @@ func (vm *VM) installMatching() error {
 
 // splitWithExec implements RegExp.prototype[Symbol.split] for an unmodified RegExp. goja's version is too slow once
 // exec has been replaced: it tries to match at every position, and decodes the whole string each time.
-func (vm *VM) splitWithExec(exec func(goja.FunctionCall) goja.Value, re *goja.Object, call goja.FunctionCall) goja.Value {
+func (vm *VM) splitWithExec(
+	exec func(goja.FunctionCall) goja.Value, re *goja.Object, call goja.FunctionCall,
+) goja.Value {
 	s := vm.toString(call.Argument(0))
 	flags := strings.NewReplacer("y", "", "g", "", "d", "", "v", "u").Replace(re.Get("flags").String()) + "g"
 	splitter, err := vm.rt.New(vm.builtin("RegExp"), re, vm.rt.ToValue(flags))

@@ -53,7 +53,9 @@ func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 
 	translated, gojaFlags, err := regex.Translate(written)
 	if err != nil {
-		vm.Throw(&SyntaxError{Message: "Invalid regular expression: /" + written.Source + "/" + written.Flags + ": " + err.Error()})
+		vm.Throw(&SyntaxError{
+			Message: "Invalid regular expression: /" + written.Source + "/" + written.Flags + ": " + err.Error(),
+		})
 	}
 	vm.warnAboutPattern(written)
 
@@ -144,7 +146,9 @@ func (vm *VM) installOriginalGetters() {
 		return original
 	}
 
-	vm.translation.source = overrideGetter("source", func(w regex.Written) goja.Value { return vm.rt.ToValue(w.Escaped()) })
+	vm.translation.source = overrideGetter("source", func(w regex.Written) goja.Value {
+		return vm.rt.ToValue(w.Escaped())
+	})
 	overrideGetter("flags", func(w regex.Written) goja.Value {
 		flags := []byte(w.Flags)
 		slices.Sort(flags)

@@ -180,7 +180,8 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 	contextRefs := strings.Count(template, "$`") + strings.Count(template, "$'")
 	groupRefs := float64(strings.Count(template, "$") - contextRefs)
 	length := float64(s.Length())
-	perMatch := float64(replacement.Length()) + float64(contextRefs)*length // length of one replacement, excluding capture groups
+	// perMatch is the length of one replacement, excluding capture groups.
+	perMatch := float64(replacement.Length()) + float64(contextRefs)*length
 	if (length+1)*(perMatch+groupRefs*length)+length <= maxString {
 		return 0 // within the limit even if every position matches
 	}

@@ -44,7 +44,7 @@ func panicError(x any) error {
 	return &goPanicError{x, debug.Stack()}
 }
 
-// convertPanic is like [VM.failure], but converts a recovered panic. It runs no JavaScript.
+// convertPanic is like [VM.convertError], but converts a recovered panic. It runs no JavaScript.
 func (vm *VM) convertPanic(x any) *Error {
 	err := panicError(x)
 	if ex, ok := errors.AsType[*goja.Exception](err); ok {

@@ -52,7 +52,8 @@ func (e *Engine) budgetFor(lim Limits) *budget {
 
 	b, ok := e.budgets.Load(key)
 	if !ok {
-		b, _ = e.budgets.LoadOrStore(key, &budget{capacity: capacity, full: full, bytes: semaphore.NewWeighted(capacity)})
+		created := &budget{capacity: capacity, full: full, bytes: semaphore.NewWeighted(capacity)}
+		b, _ = e.budgets.LoadOrStore(key, created)
 	}
 	return b.(*budget)
 }

@@ -164,8 +164,8 @@ func (p *Pool) create(ctx context.Context, s *routeShare) (*VM, error) {
 type waitQueue []chan *VM
 
 // grant sends vm to the caller that has waited longest, and reports whether any caller was waiting. In Pool.waiting, a
-// nil vm tells the caller to create its own VM. In share.waiting, vm is always nil and means that the route may now
-// borrow another VM.
+// nil vm tells the caller to create its own VM. In routeShare.waiting, vm is always nil and means that the route may
+// now borrow another VM.
 func (q *waitQueue) grant(vm *VM) bool {
 	if len(*q) == 0 {
 		return false

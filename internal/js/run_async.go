@@ -79,7 +79,9 @@ func Cancelable[T any](
 
 // runRecovering calls work and converts a panic to an error. It logs the stack, because the script gets only the
 // message.
-func runRecovering[T any](ctx context.Context, log *zap.Logger, work func(context.Context) (T, error)) (v T, err error) {
+func runRecovering[T any](
+	ctx context.Context, log *zap.Logger, work func(context.Context) (T, error),
+) (v T, err error) {
 	defer func() {
 		if x := recover(); x != nil {
 			log.Error("an asynchronous operation panicked", zap.Any("panic", x), zap.Stack("stack"))

@@ -17,7 +17,7 @@ type instance struct {
 	data       goja.DynamicObject
 	vm         *VM
 	proxy      *goja.Object
-	added      *goja.Object    // holds the properties that scripts add; created on demand, inherits from the proxy target
+	added      *goja.Object    // holds the added properties; created on demand, inherits from the proxy target
 	addedNames map[string]bool // string keys of the added properties, which shadow the Go data
 }
 

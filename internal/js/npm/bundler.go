@@ -155,7 +155,8 @@ func (b *bundler) convertErrors(messages []api.Message) error {
 				text = b.explainUnresolved(quoted, m)
 			}
 			line, column := b.position(l)
-			text = fmt.Sprintf("%s:%d:%d: %s", l.File[max(0, strings.LastIndex(l.File, packagesDir)):], line, column, text)
+			file := l.File[max(0, strings.LastIndex(l.File, packagesDir)):]
+			text = fmt.Sprintf("%s:%d:%d: %s", file, line, column, text)
 		}
 		errs = append(errs, errors.New(text))
 	}

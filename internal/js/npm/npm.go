@@ -5,6 +5,12 @@
 // with no other imports is left as it is, unless a tsconfig.json configures its JSX.
 //
 // The package works only on files. It neither runs code nor accesses the store.
+//
+// # Source files
+//
+//   - npm.go has [File] and decides whether to bundle; bundler.go runs esbuild.
+//   - resolve.go and load.go are esbuild's callbacks; runtimes.go patches packages; volume.go handles symbolic links.
+//   - cache.go and inputs.go reuse bundles; sourcemap.go reduces their source maps.
 package npm
 
 import (

@@ -68,6 +68,8 @@ func Listen(ctx context.Context, vm *js.VM, signal *goja.Object, fn func(reason 
 		fn(call.Argument(0))
 		return goja.Undefined()
 	})
-	isExpired := vm.Func("over", 0, func(goja.FunctionCall) goja.Value { return vm.Runtime().ToValue(ctx.Err() != nil) })
+	isExpired := vm.Func("over", 0, func(goja.FunctionCall) goja.Value {
+		return vm.Runtime().ToValue(ctx.Err() != nil)
+	})
 	script.Call(vm, "listen", signal, listener, isExpired)
 }

@@ -76,7 +76,8 @@ func (c *class) equals(call goja.FunctionCall) goja.Value {
 // compare implements compare(target, targetStart, targetEnd, sourceStart, sourceEnd).
 func (c *class) compare(call goja.FunctionCall) goja.Value {
 	target := subrange(c.bytesOf("compare", call.Argument(0)), call.Argument(1), call.Argument(2))
-	return c.vm.Runtime().ToValue(bytes.Compare(subrange(c.thisBytes(call), call.Argument(3), call.Argument(4)), target))
+	source := subrange(c.thisBytes(call), call.Argument(3), call.Argument(4))
+	return c.vm.Runtime().ToValue(bytes.Compare(source, target))
 }
 
 // write implements write(string, offset, length, encoding); only the string is required. It writes whole characters and

@@ -63,13 +63,14 @@ func numberMethods() map[string]native.Method[*class] {
 	for i := range numberFormats {
 		format := &numberFormats[i]
 		for _, endianness := range []string{"LE", "BE"} {
+			bigEndian := endianness == "BE"
 			name := format.name + endianness
 			if format.size == 1 {
 				name = format.name
 			}
 			for _, name := range []string{name, strings.Replace(name, "UInt", "Uint", 1)} {
-				all["read"+name] = native.Method[*class]{Arity: 1, Call: readMethod("read"+name, format, endianness == "BE")}
-				all["write"+name] = native.Method[*class]{Arity: 2, Call: writeMethod("write"+name, format, endianness == "BE")}
+				all["read"+name] = native.Method[*class]{Arity: 1, Call: readMethod("read"+name, format, bigEndian)}
+				all["write"+name] = native.Method[*class]{Arity: 2, Call: writeMethod("write"+name, format, bigEndian)}
 			}
 		}
 	}

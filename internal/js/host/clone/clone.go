@@ -26,7 +26,12 @@ var script = native.NewScript("structuredClone", source, func(vm *js.VM) []goja.
 	export := func(name string, fn func(*js.VM, goja.Value) goja.Value) goja.Value {
 		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value { return fn(vm, call.Argument(0)) })
 	}
-	return []goja.Value{export("classify", classify), export("share", share), export("detach", detach), export("refuse", throwDataCloneError)}
+	return []goja.Value{
+		export("classify", classify),
+		export("share", share),
+		export("detach", detach),
+		export("refuse", throwDataCloneError),
+	}
 })
 
 // classify is like kindOf, but throws a DataCloneError if v cannot be cloned.

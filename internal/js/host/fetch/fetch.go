@@ -2,6 +2,15 @@
 // Response. For hooks, it presents the incoming request as a Request and converts the returned Response. It enforces
 // the rules for outgoing connections at dial time. It has no cookie jar or cache, and ignores proxy environment
 // variables.
+//
+// # Source files
+//
+//   - fetch.go has the [Client] and fetch itself; service.go and forwarded.go have service(name).fetch.
+//   - classes.go, request.go and response.go have the classes; body.go and source.go have their bodies.
+//   - build.go, url.go and redirect.go turn a Request into HTTP requests; neterror.go describes their failures.
+//   - dial.go and origin.go decide where a request may go.
+//   - answer.go converts the Response of a hook; hooks.go has other helpers for hooks.
+//   - decode.go and encode.go handle content codings.
 package fetch
 
 import (
@@ -105,10 +114,12 @@ func New(opts Options) *Client {
 	transport := lenientLocation{currentTransport{c}}
 	c.follow = http.Client{Transport: transport, CheckRedirect: prepareRedirect}
 	c.manual = http.Client{
-		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport:     transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	c.reject = http.Client{
-		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return errRedirect },
+		Transport:     transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return errRedirect },
 	}
 	return c
 }

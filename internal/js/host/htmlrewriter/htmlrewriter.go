@@ -104,7 +104,7 @@ type session struct {
 	classes     *classes
 	charset     charset
 	rules       []*rule
-	read        goja.Callable // read(content, fill) passes the text of a stream or Response to fill, and returns a promise
+	read        goja.Callable // read(content, fill) passes the text of content to fill, and returns a promise
 	doc         *markup.Rewriter
 	hasNewInput bool // whether doc.Write or doc.Close was called since the last call of advance
 

@@ -112,7 +112,8 @@ func (m module) getCollection(a *arguments) goja.Value {
 // addCollection implements addCollection({name, schema, type, visibility, tags}), which resolves to the stored
 // collection.
 func (m module) addCollection(a *arguments) goja.Value {
-	o := a.object(0, "{ name, schema, visibility }").warnUnlessOnly("name", "namespace", "schema", "type", "visibility", "tags")
+	o := a.object(0, "{ name, schema, visibility }").
+		warnUnlessOnly("name", "namespace", "schema", "type", "visibility", "tags")
 	o.checkNamespace(a.namespace)
 	c := &resource.Collection{
 		Namespace: a.namespace, Name: o.required("name"), Schema: o.json("schema"),

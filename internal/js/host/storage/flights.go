@@ -31,7 +31,7 @@ type outcome struct {
 	failure []byte // the thrown value, as compute.js describes it
 }
 
-// join returns the value in s, or else the flight that computes it. If leads is true, the flight is new, and the
+// join returns the value in s, or else the flight that computes it. If isLeader is true, the flight is new, and the
 // caller must end it.
 func (fs *flights) join(s store, k key) (value []byte, f *flight, isLeader bool) {
 	fs.mu.Lock()

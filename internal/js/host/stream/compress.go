@@ -96,7 +96,9 @@ func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 			return asyncMethod("close", func([]byte) error { return errors.Join(in.Close(), w.Close()) })
 		}},
 		{Name: "abort", New: func(*js.VM) goja.Value {
-			return asyncMethod("abort", func([]byte) error { return w.CloseWithError(errors.New("the stream was aborted")) })
+			return asyncMethod("abort", func([]byte) error {
+				return w.CloseWithError(errors.New("the stream was aborted"))
+			})
 		}},
 	})
 }

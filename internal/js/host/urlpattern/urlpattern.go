@@ -97,7 +97,8 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm:   vm,
 		spec: compiled,
 		texts: [...]string{
-			compiled.Protocol(), compiled.Username(), compiled.Password(), compiled.Hostname(), compiled.Port(), compiled.Pathname(), compiled.Search(), compiled.Hash(),
+			compiled.Protocol(), compiled.Username(), compiled.Password(), compiled.Hostname(),
+			compiled.Port(), compiled.Pathname(), compiled.Search(), compiled.Hash(),
 		},
 	}
 

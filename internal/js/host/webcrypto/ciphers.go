@@ -164,7 +164,8 @@ func decrypt(vm *js.VM, args []goja.Value) job {
 		plain, err := do(data)
 		if err != nil { // hide the cause, which could give an attacker a padding oracle
 			return nil, domexception.Errorf(
-				"OperationError", "decrypt: the data was not encrypted with this key%s, or has changed", k.scheme.paramsHint,
+				"OperationError", "decrypt: the data was not encrypted with this key%s, or has changed",
+				k.scheme.paramsHint,
 			)
 		}
 		return plain, nil

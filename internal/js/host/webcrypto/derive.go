@@ -100,7 +100,9 @@ func derivation(p params, k *key, n int) job {
 		}
 		return job{
 			slow: iterations > 100,
-			do:   func() (any, error) { return derivationResult(pbkdf2.Key(h.New, string(secret), salt, iterations, n)) },
+			do: func() (any, error) {
+				return derivationResult(pbkdf2.Key(h.New, string(secret), salt, iterations, n))
+			},
 		}
 	default: // HKDF, the only other scheme that can derive keys
 		info := p.bytes("info")

@@ -76,7 +76,9 @@ func nodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 			k.scheme = schemeNamed("RSA-PSS")
 			s.saltLength = nodeSalt(options)
 		} else if !native.Missing(padding) && padding.ToInteger() != paddingPKCS1 {
-			options.throwUnsupported("padding", padding.String(), []string{"RSA_PKCS1_PADDING", "RSA_PKCS1_PSS_PADDING"})
+			options.throwUnsupported(
+				"padding", padding.String(), []string{"RSA_PKCS1_PADDING", "RSA_PKCS1_PSS_PADDING"},
+			)
 		}
 	}
 	return s

@@ -5,6 +5,13 @@
 //
 // Promises are settled immediately, except for slow operations: RSA private key operations and PBKDF2 run on other
 // goroutines, at most one per processor.
+//
+// # Source files
+//
+//   - webcrypto.go has the globals and runs operations; arguments.go parses their arguments.
+//   - schemes.go lists the algorithms, and signs and verifies; ciphers.go encrypts; derive.go hashes and derives.
+//   - key.go has CryptoKey; import.go, export.go, jwk.go and rsa.go read, write and generate keys.
+//   - nodekeys.go, nodesign.go and scrypt.go serve the module node:crypto.
 package webcrypto
 
 import (

@@ -70,7 +70,7 @@ func newConn(vm *js.VM, client *fetch.Client) *conn {
 		done:    make(chan struct{}),
 		permit:  fetch.PermitOf(vm),
 	}
-	c.socketCtx, c.abort = context.WithCancel(context.WithoutCancel(c.callCtx)) //nolint:gosec // dial and write call c.abort
+	c.socketCtx, c.abort = context.WithCancel(context.WithoutCancel(c.callCtx)) //nolint:gosec // dial and writeLoop call c.abort
 	return c
 }
 

@@ -65,8 +65,12 @@ func New(rules []Rule, limit int64, decode func(string) string) *Rewriter {
 		needsInput: true,
 	}
 
-	r.needsTypeCounts = slices.ContainsFunc(rules, func(rule Rule) bool { return rule.Selector != nil && rule.Selector.ofType })
-	document := matches{own: r.emptySet, within: r.emptySet, text: r.documentRules(Text), comments: r.documentRules(Comment)}
+	r.needsTypeCounts = slices.ContainsFunc(rules, func(rule Rule) bool {
+		return rule.Selector != nil && rule.Selector.ofType
+	})
+	document := matches{
+		own: r.emptySet, within: r.emptySet, text: r.documentRules(Text), comments: r.documentRules(Comment),
+	}
 	r.stack = []frame{{matches: document, namespace: htmlNS, childNamespace: htmlNS}}
 	return r
 }
@@ -192,7 +196,8 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 	}
 
 	u := &Unit{
-		Kind: Element, Name: name, Namespace: top.childNamespace, SelfClosing: t.kind == html.SelfClosingTagToken, raw: t.raw,
+		Kind: Element, Name: name, Namespace: top.childNamespace,
+		SelfClosing: t.kind == html.SelfClosingTagToken, raw: t.raw,
 	}
 	switch {
 	case name == "svg" && (top.childNamespace == htmlNS || top.name == "annotation-xml"):
@@ -217,7 +222,9 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 	if len(r.stack) > maxDepth {
 		return nil, fmt.Errorf("more than %d elements are open at once", maxDepth)
 	}
-	r.stack = append(r.stack, frame{matches: m, name: name, namespace: u.Namespace, childNamespace: contentNamespace(u)})
+	r.stack = append(r.stack, frame{
+		matches: m, name: name, namespace: u.Namespace, childNamespace: contentNamespace(u),
+	})
 	r.open[name]++
 	return u, nil
 }
