@@ -102,8 +102,8 @@ func solvesChallenge(matches []gatewayv1.HTTPRouteMatch) bool {
 		return false
 	}
 	path := matches[0].Path
-	isLiteral := text(path.Type, "") != "RegularExpression"
-	return isLiteral && strings.HasPrefix(text(path.Value, ""), challengePath)
+	isLiteral := stringOr(path.Type, "") != "RegularExpression"
+	return isLiteral && strings.HasPrefix(stringOr(path.Value, ""), challengePath)
 }
 
 // fail makes the action invalid, unless p is nil. The first problem is kept.

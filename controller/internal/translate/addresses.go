@@ -20,7 +20,7 @@ func (t *translation) setClassAddresses(ingress *networkingv1.Ingress, class *ne
 	var addresses []string
 	for _, address := range splitList(class.Annotations[addressesAnnotation]) {
 		if ip := net.ParseIP(address); ip != nil {
-			addresses = appendNew(addresses, ip.String()) // the API server wants the canonical form
+			addresses = appendUnique(addresses, ip.String()) // the API server wants the canonical form
 			continue
 		}
 
@@ -35,7 +35,7 @@ func (t *translation) setClassAddresses(ingress *networkingv1.Ingress, class *ne
 			)
 			return
 		}
-		addresses = appendNew(addresses, address)
+		addresses = appendUnique(addresses, address)
 	}
 
 	if addresses != nil {

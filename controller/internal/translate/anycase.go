@@ -46,7 +46,7 @@ func (g *gateway) addOtherCases() {
 			for _, pattern := range byHost[host] {
 				prefix, isWide := strings.CutSuffix(pattern, "*")
 				if isWide && strings.HasPrefix(start, strings.ToLower(prefix)) {
-					shorter = appendNew(shorter, pattern)
+					shorter = appendUnique(shorter, pattern)
 				}
 			}
 		}

@@ -41,7 +41,7 @@ func (g *gateway) addRoute(r *route) {
 		a := g.attach(r, parent)
 		attachments = append(attachments, a)
 		for _, l := range a.listeners {
-			listeners = appendNew(listeners, l)
+			listeners = appendUnique(listeners, l)
 		}
 	}
 
@@ -114,7 +114,7 @@ func (g *gateway) scopesOf(r *route, s site, listeners []*listener) (scopes []sc
 			if !l.serves() || !g.owns(l, host) {
 				continue
 			}
-			hosts = appendNew(hosts, host)
+			hosts = appendUnique(hosts, host)
 			ports[host] |= g.portSetOf(l.port)
 
 			// An Ingress lists the hosts that get certificates.

@@ -71,7 +71,7 @@ func (b Backend) Addresses(endpointSlices []*discoveryv1.EndpointSlice) []string
 func (b Backend) portIn(slice *discoveryv1.EndpointSlice) (fallback int32) {
 	for _, port := range slice.Ports {
 		switch number := ptr.Deref(port.Port, 0); {
-		case text(port.Name, "") == b.PortName:
+		case stringOr(port.Name, "") == b.PortName:
 			return number
 		case number == b.target, b.isOnlyPort && len(slice.Ports) == 1:
 			fallback = number
@@ -156,7 +156,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 		backend.family = families[0]
 	}
 
-	protocol := strings.TrimPrefix(strings.ToLower(text(port.AppProtocol, "")), "kubernetes.io/")
+	protocol := strings.TrimPrefix(strings.ToLower(stringOr(port.AppProtocol, "")), "kubernetes.io/")
 	if f.protocol != "" {
 		// The final S of HTTPS and GRPCS only selects TLS, which is handled below.
 		protocol = strings.ToLower(strings.TrimSuffix(f.protocol, "S"))
@@ -164,7 +164,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	body := serviceBody{
 		Instances: backend.list, Retries: 1, PreserveHost: true, HideDGateHeaders: true,
 		HTTP2Only:    use.grpc || protocol == "h2c" || protocol == "grpc",
-		TotalTimeout: text(f.timeouts.Request, ""), RequestTimeout: text(f.timeouts.BackendRequest, ""),
+		TotalTimeout: stringOr(f.timeouts.Request, ""), RequestTimeout: stringOr(f.timeouts.BackendRequest, ""),
 	}
 	body.Proxy.Headers = proxyHeaders(f)
 	body.ConnectTimeout = f.connectTimeout
@@ -220,11 +220,11 @@ func (g *gateway) findPort(
 	from object.Ref, to gatewayv1.BackendObjectReference,
 ) (*corev1.Service, *corev1.ServicePort, *problem) {
 	ref := object.Ref{
-		Kind:      text(to.Kind, "Service"),
-		Namespace: text(to.Namespace, from.Namespace),
+		Kind:      stringOr(to.Kind, "Service"),
+		Namespace: stringOr(to.Namespace, from.Namespace),
 		Name:      string(to.Name),
 	}
-	if text(to.Group, "") != "" || ref.Kind != "Service" {
+	if stringOr(to.Group, "") != "" || ref.Kind != "Service" {
 		return nil, nil, problemf("InvalidKind", "%s must be a Service of the core group", to.Name)
 	}
 	if denied := g.checkGrant(from, ref); denied != nil {

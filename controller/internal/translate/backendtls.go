@@ -26,7 +26,7 @@ func (t *translation) indexPolicies() {
 		for _, target := range policy.Spec.TargetRefs {
 			if target.Group == "" {
 				ref := object.Ref{Kind: string(target.Kind), Namespace: policy.Namespace, Name: string(target.Name)}
-				t.policies[ref] = appendNew(t.policies[ref], policy)
+				t.policies[ref] = appendUnique(t.policies[ref], policy)
 			}
 		}
 	}
@@ -47,7 +47,7 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 				continue
 			}
 
-			section := text(target.SectionName, "")
+			section := stringOr(target.SectionName, "")
 			isSection := func(p corev1.ServicePort) bool { return section == "" || p.Name == section }
 			var ignored *problem
 			winners[section] = cmp.Or(winners[section], policy)
@@ -111,7 +111,7 @@ func (t *translation) readPolicy(policy *gatewayv1.BackendTLSPolicy) (_ *backend
 		settings.transport["ca"] = fields{"provider": "inline", "trusted_ca_certs": roots}
 	case unresolved != nil:
 		invalid = unresolved.as("NoValidCACertificate")
-	case text(validation.WellKnownCACertificates, "") != "System":
+	case stringOr(validation.WellKnownCACertificates, "") != "System":
 		invalid = problemf("Invalid", "validation needs caCertificateRefs, or wellKnownCACertificates: System")
 	}
 	return settings, invalid, unresolved

@@ -135,7 +135,7 @@ func (g *gateway) addFallbacks() {
 	ports := map[string]portSet{}
 	for _, l := range g.listeners {
 		if l.port != (Port{}) {
-			hosts = appendNew(hosts, l.host)
+			hosts = appendUnique(hosts, l.host)
 			ports[l.host] |= g.portSetOf(l.port)
 		}
 	}

@@ -38,12 +38,12 @@ type certificateSource struct{ owner, secret object.Ref }
 // Offline, it returns nil without a problem.
 func (t *translation) readKeyPair(from object.Ref, to gatewayv1.SecretObjectReference, reason string) (*keyPair, *problem) {
 	ref := object.Ref{
-		Kind:      text(to.Kind, "Secret"),
-		Namespace: text(to.Namespace, from.Namespace),
+		Kind:      stringOr(to.Kind, "Secret"),
+		Namespace: stringOr(to.Namespace, from.Namespace),
 		Name:      string(to.Name),
 	}
 
-	if text(to.Group, "") != "" || ref.Kind != "Secret" {
+	if stringOr(to.Group, "") != "" || ref.Kind != "Secret" {
 		return nil, problemf(reason, "%s must be a Secret of the core group", to.Name)
 	}
 	if denied := t.checkGrant(from, ref); denied != nil || t.Offline {

@@ -150,9 +150,9 @@ func (a *action) redirectOptions(filter *gatewayv1.HTTPRequestRedirectFilter) fi
 	}
 
 	if path := filter.Path; path != nil && path.Type == gatewayv1.FullPathHTTPPathModifier {
-		options["path"] = cmp.Or(text(path.ReplaceFullPath, ""), "/")
+		options["path"] = cmp.Or(stringOr(path.ReplaceFullPath, ""), "/")
 	} else if path != nil {
-		options["prefix"] = cmp.Or(text(path.ReplacePrefixMatch, ""), "/")
+		options["prefix"] = cmp.Or(stringOr(path.ReplacePrefixMatch, ""), "/")
 	}
 
 	if ports := a.gateway.Ports; len(options) == 0 && len(ports) > 0 {

@@ -149,7 +149,7 @@ func (g *gateway) chooseAddress() (badType, unusable *problem) {
 	for i, address := range g.Object.Spec.Addresses {
 		parsed, err := netip.ParseAddr(address.Value)
 		switch {
-		case text(address.Type, "IPAddress") != "IPAddress":
+		case stringOr(address.Type, "IPAddress") != "IPAddress":
 			badType = problemf("UnsupportedAddress", "addresses[%d].type must be IPAddress", i)
 		case address.Value == "": // asks for any address
 		case err != nil:

@@ -31,7 +31,7 @@ func (t *translation) checkGrant(from, to object.Ref) *problem {
 	}
 
 	isTarget := func(target gatewayv1.ReferenceGrantTo) bool {
-		return target.Group == "" && string(target.Kind) == to.Kind && text(target.Name, to.Name) == to.Name
+		return target.Group == "" && string(target.Kind) == to.Kind && stringOr(target.Name, to.Name) == to.Name
 	}
 	for _, grant := range t.grants[to.Namespace] {
 		if slices.Contains(grant.Spec.From, source) && slices.ContainsFunc(grant.Spec.To, isTarget) {

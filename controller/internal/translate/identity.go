@@ -77,7 +77,7 @@ func (g *gateway) recordIdentityHeaders(a *action) {
 			continue
 		}
 		for _, service := range a.backends {
-			g.identity[service] = appendNew(g.identity[service], name)
+			g.identity[service] = appendUnique(g.identity[service], name)
 		}
 	}
 }

@@ -28,14 +28,14 @@ func (t *translation) ingresses() (routes []*route) {
 
 	var nginxIngresses []*nginxIngress
 	for _, ingress := range oldestFirst[*networkingv1.Ingress](t, "Ingress") {
-		class := classes[text(ingress.Spec.IngressClassName, ingress.Annotations[classAnnotation])]
+		class := classes[stringOr(ingress.Spec.IngressClassName, ingress.Annotations[classAnnotation])]
 		if class == nil || class.Spec.Controller != t.Controller {
 			continue
 		}
 
 		var parent object.Ref
-		if p := class.Spec.Parameters; p != nil && text(p.APIGroup, "") == gatewayv1.GroupName {
-			parent = object.Ref{Kind: p.Kind, Namespace: text(p.Namespace, ""), Name: p.Name}
+		if p := class.Spec.Parameters; p != nil && stringOr(p.APIGroup, "") == gatewayv1.GroupName {
+			parent = object.Ref{Kind: p.Kind, Namespace: stringOr(p.Namespace, ""), Name: p.Name}
 		}
 		g := t.parents[parent]
 		if g == nil {
@@ -112,7 +112,7 @@ func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []site)
 // ingressRule converts a path of an Ingress to the equivalent rule of an HTTPRoute.
 func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, from networkingv1.HTTPIngressPath) rule {
 	r := rule{HTTPRouteRule: &gatewayv1.HTTPRouteRule{}, place: place, path: &from}
-	r.setIngressPath(text(from.PathType, "Prefix"), from.Path)
+	r.setIngressPath(stringOr(from.PathType, "Prefix"), from.Path)
 
 	for _, name := range splitList(ingress.Annotations[middlewareAnnotation]) {
 		ref := &gatewayv1.LocalObjectReference{

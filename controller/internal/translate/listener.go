@@ -37,7 +37,7 @@ var routeKinds = []string{"HTTPRoute", "GRPCRoute"}
 
 // newListener checks a listener's protocol and route kinds. siblings are the listeners with which it may conflict.
 func newListener(owner object.Ref, spec *gatewayv1.Listener, siblings []gatewayv1.Listener) *listener {
-	l := &listener{Listener: spec, owner: owner, host: text(spec.Hostname, "")}
+	l := &listener{Listener: spec, owner: owner, host: stringOr(spec.Hostname, "")}
 	if !speaksHTTP(spec) {
 		l.refused = problemf("UnsupportedProtocol", "protocol must be HTTP or HTTPS, not %s", l.Protocol)
 		return l
@@ -54,9 +54,9 @@ func newListener(owner object.Ref, spec *gatewayv1.Listener, siblings []gatewayv
 		l.kinds = routeKinds
 	}
 	for i, kind := range requested {
-		ofGatewayAPI := text(kind.Group, gatewayv1.GroupName) == gatewayv1.GroupName
+		ofGatewayAPI := stringOr(kind.Group, gatewayv1.GroupName) == gatewayv1.GroupName
 		if ofGatewayAPI && slices.Contains(routeKinds, string(kind.Kind)) {
-			l.kinds = appendNew(l.kinds, string(kind.Kind))
+			l.kinds = appendUnique(l.kinds, string(kind.Kind))
 		} else {
 			l.badKinds = problemf("InvalidRouteKinds", "allowedRoutes.kinds[%d] must be HTTPRoute or GRPCRoute", i)
 		}
@@ -105,7 +105,7 @@ func (g *gateway) admits(l *listener, route object.Ref) bool {
 	}
 
 	allowed := ptr.Deref(ptr.Deref(l.AllowedRoutes, gatewayv1.AllowedRoutes{}).Namespaces, gatewayv1.RouteNamespaces{})
-	ok, err := g.selectsNamespace(text(allowed.From, "Same"), allowed.Selector, l.owner.Namespace, route.Namespace)
+	ok, err := g.selectsNamespace(stringOr(allowed.From, "Same"), allowed.Selector, l.owner.Namespace, route.Namespace)
 	if err != nil {
 		g.statuses[l.owner].warn("%s admits no routes: allowedRoutes.namespaces.selector: %v", l.place(), err)
 	}

@@ -32,7 +32,7 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 
 	namespaces := ptr.Deref(g.Object.Spec.AllowedListeners, gatewayv1.AllowedListeners{}).Namespaces
 	allowed := ptr.Deref(namespaces, gatewayv1.ListenerNamespaces{})
-	ok, err := g.selectsNamespace(text(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, set.Namespace)
+	ok, err := g.selectsNamespace(stringOr(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, set.Namespace)
 	if err != nil {
 		g.status().warn("allowedListeners.namespaces.selector: %v", err)
 	}

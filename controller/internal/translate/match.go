@@ -66,13 +66,13 @@ func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 	for _, h := range spec.Headers {
 		if name := strings.ToLower(string(h.Name)); !slices.Contains(headers, name) {
 			headers = append(headers, name)
-			terms = append(terms, m.headerTerm(name, text(h.Type, "Exact"), h.Value))
+			terms = append(terms, m.headerTerm(name, stringOr(h.Type, "Exact"), h.Value))
 		}
 	}
 	for _, p := range spec.QueryParams {
 		if name := string(p.Name); !slices.Contains(params, name) {
 			params = append(params, name)
-			terms = append(terms, m.queryTerm(name, text(p.Type, "Exact"), p.Value))
+			terms = append(terms, m.queryTerm(name, stringOr(p.Type, "Exact"), p.Value))
 		}
 	}
 
@@ -87,8 +87,8 @@ func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 
 // setPath sets the patterns and begins the rank. It returns a condition if the patterns are not enough.
 func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
-	value := text(path.Value, "/")
-	switch kind := text(path.Type, "PathPrefix"); kind {
+	value := stringOr(path.Value, "/")
+	switch kind := stringOr(path.Type, "PathPrefix"); kind {
 	case "Exact":
 		m.rank = rankExact
 		m.patterns = []string{normalPath(value)}
@@ -183,9 +183,9 @@ func allOf(terms ...string) string {
 // rewriteFor returns the value of the rewrite field for the route with one pattern.
 func rewriteFor(pattern string, path *gatewayv1.HTTPPathModifier) string {
 	if path.Type == gatewayv1.FullPathHTTPPathModifier {
-		return cmp.Or(literalPath.Replace(text(path.ReplaceFullPath, "")), "/")
+		return cmp.Or(literalPath.Replace(stringOr(path.ReplaceFullPath, "")), "/")
 	}
-	prefix := literalPath.Replace(strings.TrimRight(text(path.ReplacePrefixMatch, ""), "/"))
+	prefix := literalPath.Replace(strings.TrimRight(stringOr(path.ReplacePrefixMatch, ""), "/"))
 	if strings.HasSuffix(pattern, "*") {
 		return prefix + "/{*}"
 	}

@@ -191,7 +191,7 @@ func (n *nginxIngress) adaptRule(r *rule) {
 	// A canary is refused, but must leave the requests to the Ingress that has the same paths.
 	r.invalid = nil
 	r.lastResort = n.Annotations[nginxPrefix+"canary"] == "true"
-	kind := text(p.PathType, "Prefix")
+	kind := stringOr(p.PathType, "Prefix")
 	switch {
 	case p.host.regex:
 		r.matches = []match{p.expressionMatch(p.Path)}

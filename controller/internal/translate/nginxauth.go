@@ -114,7 +114,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 func (h *nginxHost) pathFor(target *url.URL) (longest *nginxPath) {
 	for _, p := range h.paths {
 		prefix := strings.TrimSuffix(p.Path, "/")
-		isBelow := text(p.PathType, "") != "Exact" && strings.HasPrefix(target.Path, prefix+"/")
+		isBelow := stringOr(p.PathType, "") != "Exact" && strings.HasPrefix(target.Path, prefix+"/")
 		if prefix == "" || (!isBelow && target.Path != p.Path) {
 			continue
 		}

@@ -20,7 +20,7 @@ func (p *nginxPath) spellingSteps() (steps []fields) {
 	var paths []string
 	for _, other := range p.host.paths {
 		if p.isBelow(other) && other.interruptsWiderPath() {
-			paths = appendNew(paths, other.foldedPath())
+			paths = appendUnique(paths, other.foldedPath())
 		}
 	}
 	slices.Sort(paths)

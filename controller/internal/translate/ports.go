@@ -70,7 +70,7 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 				continue
 			}
 			ports[target], l.port = user, Port{user.Protocol, l.Port, target}
-			g.Ports = appendNew(g.Ports, l.port)
+			g.Ports = appendUnique(g.Ports, l.port)
 		}
 		slices.SortFunc(g.Ports, func(a, b Port) int { return int(a.Number - b.Number) })
 	}
@@ -88,13 +88,13 @@ func (p Ports) choose(user PortUser, wanted map[PortUser]bool, count int32) (por
 	if user.Protocol == "HTTPS" {
 		first = firstHTTPSPort
 	}
-	for _, suits := range []func(last PortUser) bool{
+	for _, isSuitable := range []func(last PortUser) bool{
 		func(last PortUser) bool { return last == user },
 		func(last PortUser) bool { return last == PortUser{} },
 		func(last PortUser) bool { return !wanted[last] },
 	} {
 		for port := first; port < first+count; port++ {
-			if suits(p[port]) {
+			if isSuitable(p[port]) {
 				return port, true
 			}
 		}

@@ -21,9 +21,9 @@ func (g *gateway) addWinners() {
 			}
 		}
 	}
-	for at, rivals := range cells {
-		if len(rivals) > 1 {
-			g.settle(at, rivals)
+	for at, competitors := range cells {
+		if len(competitors) > 1 {
+			g.resolveCell(at, competitors)
 		}
 	}
 	for _, c := range g.candidates {
@@ -31,14 +31,14 @@ func (g *gateway) addWinners() {
 	}
 }
 
-// settle finds the candidates of a cell that no request can reach, and those whose order matters.
-func (g *gateway) settle(at cell, rivals []*candidate) {
+// resolveCell finds the candidates of a cell that no request can reach, and those whose order matters.
+func (g *gateway) resolveCell(at cell, competitors []*candidate) {
 	// They are in the order of age and of rules already.
-	slices.SortStableFunc(rivals, func(a, b *candidate) int { return cmp.Compare(a.rank, b.rank) })
+	slices.SortStableFunc(competitors, func(a, b *candidate) int { return cmp.Compare(a.rank, b.rank) })
 	taken := map[string]portSet{} // by condition
 	var conditional []*candidate
 	var used, shared portSet
-	for _, c := range rivals {
+	for _, c := range competitors {
 		if c.ports&^(taken[""]|taken[c.when]) == 0 {
 			c.lost = append(c.lost, at)
 			continue

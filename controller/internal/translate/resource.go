@@ -81,7 +81,7 @@ func encode(value any) []byte {
 }
 
 // newResource builds a resource from its name and a JSON object with its other fields.
-func newResource(namespace string, key Key, source object.Ref, others []byte, tags ...string) *Resource {
+func newResource(namespace string, key Key, source object.Ref, otherFields []byte, tags ...string) *Resource {
 	key.Name = Shorten(key.Name, maxName)
 	if key.Kind == "namespace" {
 		namespace = ""
@@ -93,7 +93,7 @@ func newResource(namespace string, key Key, source object.Ref, others []byte, ta
 		Name      string   `json:"name"`
 		Namespace string   `json:"namespace,omitempty"`
 		Tags      []string `json:"tags,omitempty"`
-	}{key.Name, namespace, tags}), others)
+	}{key.Name, namespace, tags}), otherFields)
 	digest := sha256.Sum256(body)
 	return &Resource{Key: key, Body: body, Digest: digest, Cause: digest, Source: source}
 }

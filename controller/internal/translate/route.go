@@ -46,48 +46,48 @@ type rule struct {
 	matches []match
 }
 
-func (t *translation) httpRoutes() (all []*route) {
+func (t *translation) httpRoutes() (routes []*route) {
 	for _, o := range t.Objects.List("HTTPRoute") {
 		spec := &o.(*gatewayv1.HTTPRoute).Spec
 		rules := spec.Rules
 		if rules == nil {
 			rules = []gatewayv1.HTTPRouteRule{{}} // the CRD's default
 		}
-		all = append(all, newRoute("HTTPRoute", o, spec.ParentRefs, spec.Hostnames, rules))
+		routes = append(routes, newRoute("HTTPRoute", o, spec.ParentRefs, spec.Hostnames, rules))
 	}
-	return all
+	return routes
 }
 
 func newRoute(
 	kind string, o object.Object, parents []gatewayv1.ParentReference, hostnames []gatewayv1.Hostname,
 	rules []gatewayv1.HTTPRouteRule,
 ) *route {
-	only := site{hostnames: hostnames}
+	s := site{hostnames: hostnames}
 	for i := range rules {
-		only.rules = append(only.rules, rule{HTTPRouteRule: &rules[i], place: "rules[" + strconv.Itoa(i) + "]"})
+		s.rules = append(s.rules, rule{HTTPRouteRule: &rules[i], place: "rules[" + strconv.Itoa(i) + "]"})
 	}
 	return &route{
-		ref: object.RefOf(kind, o), object: o, parents: parents, sites: []site{only}, invalid: checkRouteAnnotations(o),
+		ref: object.RefOf(kind, o), object: o, parents: parents, sites: []site{s}, invalid: checkRouteAnnotations(o),
 	}
 }
 
 // parentOf returns the object that a reference in a namespace names, or the zero value for one of another API.
 func parentOf(namespace string, parent gatewayv1.ParentReference) object.Ref {
-	if text(parent.Group, gatewayv1.GroupName) != gatewayv1.GroupName {
+	if stringOr(parent.Group, gatewayv1.GroupName) != gatewayv1.GroupName {
 		return object.Ref{}
 	}
 	return object.Ref{
-		Kind: text(parent.Kind, "Gateway"), Namespace: text(parent.Namespace, namespace), Name: string(parent.Name),
+		Kind: stringOr(parent.Kind, "Gateway"), Namespace: stringOr(parent.Namespace, namespace), Name: string(parent.Name),
 	}
 }
 
-func (t *translation) gatewaysOf(r *route) (all []*gateway) {
+func (t *translation) gatewaysOf(r *route) (gateways []*gateway) {
 	for _, parent := range r.parents {
 		if g := t.parents[parentOf(r.ref.Namespace, parent)]; g != nil {
-			all = appendNew(all, g)
+			gateways = appendUnique(gateways, g)
 		}
 	}
-	return all
+	return gateways
 }
 
 func parentReference(gateway object.Ref) gatewayv1.ParentReference {
@@ -97,7 +97,7 @@ func parentReference(gateway object.Ref) gatewayv1.ParentReference {
 	}
 }
 
-func (t *translation) grpcRoutes() (all []*route) {
+func (t *translation) grpcRoutes() (routes []*route) {
 	for _, o := range t.Objects.List("GRPCRoute") {
 		spec := &o.(*gatewayv1.GRPCRoute).Spec
 		rules := make([]gatewayv1.HTTPRouteRule, len(spec.Rules))
@@ -113,9 +113,9 @@ func (t *translation) grpcRoutes() (all []*route) {
 				to.BackendRefs = append(to.BackendRefs, backend)
 			}
 		}
-		all = append(all, newRoute("GRPCRoute", o, spec.ParentRefs, spec.Hostnames, rules))
+		routes = append(routes, newRoute("GRPCRoute", o, spec.ParentRefs, spec.Hostnames, rules))
 	}
-	return all
+	return routes
 }
 
 func grpcFilters(from []gatewayv1.GRPCRouteFilter) (to []gatewayv1.HTTPRouteFilter) {
@@ -138,13 +138,13 @@ func grpcMatch(from gatewayv1.GRPCRouteMatch) (to gatewayv1.HTTPRouteMatch) {
 	if from.Method == nil {
 		return to
 	}
-	service := text(from.Method.Service, "")
-	method := text(from.Method.Method, "")
+	service := stringOr(from.Method.Service, "")
+	method := stringOr(from.Method.Method, "")
 	segment := func(expression string) string {
 		return "/(?:" + cmp.Or(strings.TrimSuffix(strings.TrimPrefix(expression, "^"), "$"), "[^/]+") + ")"
 	}
 	switch {
-	case text(from.Method.Type, "Exact") != "Exact":
+	case stringOr(from.Method.Type, "Exact") != "Exact":
 		to.Path = pathMatch(gatewayv1.PathMatchRegularExpression, segment(service)+segment(method))
 	case service == "":
 		to.Path = pathMatch(gatewayv1.PathMatchRegularExpression, segment("")+segment(regexp.QuoteMeta(method)))

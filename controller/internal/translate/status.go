@@ -66,17 +66,17 @@ func (s *Status) Problems() (messages []string) {
 	}
 	for _, c := range all {
 		if c.Message != "" {
-			messages = appendNew(messages, c.Message)
+			messages = appendUnique(messages, c.Message)
 		}
 	}
 	return messages
 }
 
 func (s *Status) warn(format string, args ...any) {
-	s.Warnings = appendNew(s.Warnings, fmt.Sprintf(format, args...))
+	s.Warnings = appendUnique(s.Warnings, fmt.Sprintf(format, args...))
 }
 
-func appendNew[T comparable](list []T, item T) []T {
+func appendUnique[T comparable](list []T, item T) []T {
 	if slices.Contains(list, item) {
 		return list
 	}

@@ -108,10 +108,10 @@ func Translate(in Input) Result {
 
 // acceptClasses returns for each GatewayClass whether it is the controller's.
 func (t *translation) acceptClasses() map[string]bool {
-	names := map[string]bool{}
+	isOurs := map[string]bool{}
 	for _, class := range oldestFirst[*gatewayv1.GatewayClass](t, "GatewayClass") {
-		names[class.Name] = string(class.Spec.ControllerName) == t.Controller
-		if !names[class.Name] {
+		isOurs[class.Name] = string(class.Spec.ControllerName) == t.Controller
+		if !isOurs[class.Name] {
 			continue
 		}
 		var invalid *problem
@@ -122,7 +122,7 @@ func (t *translation) acceptClasses() map[string]bool {
 		}
 		t.statusOf("GatewayClass", class).Conditions = []Condition{condition("Accepted", invalid)}
 	}
-	return names
+	return isOurs
 }
 
 // get returns an object, or nil.
@@ -131,12 +131,12 @@ func get[T object.Object](t *translation, ref object.Ref) T {
 	return o
 }
 
-func oldestFirst[T object.Object](t *translation, kind string) (all []T) {
+func oldestFirst[T object.Object](t *translation, kind string) (objects []T) {
 	for _, o := range t.Objects.List(kind) {
-		all = append(all, o.(T))
+		objects = append(objects, o.(T))
 	}
-	slices.SortFunc(all, func(a, b T) int { return compareAge(a, b) })
-	return all
+	slices.SortFunc(objects, func(a, b T) int { return compareAge(a, b) })
+	return objects
 }
 
 // compareAge is the order in which the Gateway API settles conflicts.
@@ -150,8 +150,8 @@ func compareAge(a, b object.Object) int {
 	return cmp.Compare(a.GetName(), b.GetName())
 }
 
-// text returns the value of an optional field. Manifests that have not passed an API server lack the defaults.
-func text[T ~string](field *T, fallback string) string {
+// stringOr returns the value of an optional field. Manifests that have not passed an API server lack the defaults.
+func stringOr[T ~string](field *T, fallback string) string {
 	if field == nil {
 		return fallback
 	}

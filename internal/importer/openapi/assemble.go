@@ -15,8 +15,8 @@ const (
 	unlimited = math.MaxInt
 )
 
-// deeper are the keywords whose subschemas apply to the members or items of a value.
-var deeper = []string{
+// descendingKeywords are the keywords whose subschemas apply to the members or items of a value.
+var descendingKeywords = []string{
 	"items", "prefixItems", "contains", "unevaluatedItems",
 	"properties", "patternProperties", "additionalProperties", "unevaluatedProperties", "propertyNames",
 }
@@ -27,14 +27,14 @@ type assembly struct {
 	// loose leaves out the keywords that would reject valid values if a subschema accepts too much.
 	loose bool
 
-	lossy   bool // a schema accepts too much
-	cut     bool // depth has left something out
-	size    int  // a lower bound, in bytes; copying stops once it exceeds maxOptions
-	pending [][]*definition
+	lossy     bool // a schema accepts too much
+	truncated bool // depth has left something out
+	size      int  // a lower bound, in bytes; copying stops once it exceeds maxOptions
+	pending   [][]*definition
 }
 
-// whole returns a schema that stands alone.
-func (a *assembly) whole(schema any) any {
+// standalone returns a schema that stands alone.
+func (a *assembly) standalone(schema any) any {
 	a.pending = nil
 	root := a.copy(schema, 0)
 	defs := object{}
@@ -52,7 +52,7 @@ func (a *assembly) whole(schema any) any {
 	return root
 }
 
-func (a *assembly) need(d *definition, level int) {
+func (a *assembly) enqueue(d *definition, level int) {
 	for len(a.pending) <= level {
 		a.pending = append(a.pending, nil)
 	}
@@ -67,7 +67,7 @@ func (a *assembly) copy(schema any, level int) any {
 		return schema != false
 	}
 	if level > a.depth {
-		a.cut = true
+		a.truncated = true
 		if slices.ContainsFunc(flatten(from), func(keywords object) bool { return keywords["readOnly"] == true }) {
 			return object{"readOnly": true}
 		}
@@ -76,7 +76,7 @@ func (a *assembly) copy(schema any, level int) any {
 	to := make(object, len(from))
 	for keyword, value := range from {
 		next := level
-		if slices.Contains(deeper, keyword) {
+		if slices.Contains(descendingKeywords, keyword) {
 			next++
 		}
 		list, _ := value.([]any)
@@ -93,11 +93,11 @@ func (a *assembly) copy(schema any, level int) any {
 		case keyword == "discriminator":
 			mapping, _ := value.(object)["mapping"].(object) //nolint:forcetypeassert // as it was converted
 			for d := range maps.Values(mapping) {
-				a.need(d.(*definition), level) //nolint:forcetypeassert // as it was converted
+				a.enqueue(d.(*definition), level) //nolint:forcetypeassert // as it was converted
 			}
 			to[keyword] = value
 		case keyword == "$ref":
-			a.need(value.(*definition), level) //nolint:forcetypeassert // as it was converted
+			a.enqueue(value.(*definition), level) //nolint:forcetypeassert // as it was converted
 			to[keyword] = value
 		case slices.Contains(withOne, keyword):
 			to[keyword] = a.copy(value, next)

@@ -55,7 +55,7 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 			schema = true
 		case s.schema.value == nil && (isJSON(media) || isForm(media)):
 			r.warn(lint.OpenAPIUnchecked, s.place, "has no schema, so the body is not checked")
-		case anyString(schema) && (!isJSON(media) || isBinary(schema)):
+		case acceptsAnyString(schema) && (!isJSON(media) || isBinary(schema)):
 			schema = true
 		case isRange:
 			r.warn(lint.OpenAPIUnchecked, s.place, "accepts any media type, but only JSON and forms are checked")
@@ -102,11 +102,11 @@ func (c *checks) extractBody() {
 		return
 	}
 	body := string(encode(c.schemas["body"]))
-	other := c.content["application/*+json"] != nil && string(encode(c.content["application/*+json"])) != body
+	jsonSuffixDiffers := c.content["application/*+json"] != nil && string(encode(c.content["application/*+json"])) != body
 	for media, schema := range c.content {
 		switch {
 		case string(encode(schema)) != body:
-		case media == "application/json", strings.HasSuffix(media, "+json") && !other:
+		case media == "application/json", strings.HasSuffix(media, "+json") && !jsonSuffixDiffers:
 			delete(c.content, media)
 		default:
 			c.content[media] = sameAsBody
@@ -136,7 +136,7 @@ func (r *reader) addEncoding(c *checks, s source, media string, schema any, enco
 			var style object
 			switch {
 			case isJSON(mediaType(encoding.ContentType)):
-				if allows(property, "array") && !nested(property) { // objects are JSON anyway
+				if allowsType(property, "array") && !isNestedArray(property) { // objects are JSON anyway
 					style = object{"style": "json"}
 				}
 			case media == urlEncoded || encoding.Style != "" || encoding.Explode != nil:

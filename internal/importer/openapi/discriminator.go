@@ -9,8 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// discriminator converts that keyword. For a schema that subtypes include with allOf, it adds them to the mapping.
-func (r *reader) discriminator(schema node, at *target, to object) {
+// convertDiscriminator converts that keyword. For a schema that subtypes include with allOf, it adds them to the
+// mapping.
+func (r *reader) convertDiscriminator(schema node, at *target, to object) {
 	property := propertyOf(schema)
 	if property == "" {
 		r.warn(lint.OpenAPIIgnored, schema.member("discriminator").place, "is ignored: it has no propertyName")
@@ -60,13 +61,13 @@ func valueOf(subtype node, name string) string {
 	)
 }
 
-// mapped is an entry of a discriminator's mapping.
-type mapped struct {
+// mappingEntry is an entry of a discriminator's mapping.
+type mappingEntry struct {
 	node       node
 	value, ref string
 }
 
-func (r *reader) mappingOf(schema node) (all []mapped) {
+func (r *reader) mappingOf(schema node) (entries []mappingEntry) {
 	mapping := schema.member("discriminator").member("mapping")
 	for _, value := range slices.Sorted(maps.Keys(mapping.object())) {
 		entry := mapping.member(value)
@@ -75,9 +76,9 @@ func (r *reader) mappingOf(schema node) (all []mapped) {
 			ref = r.named(ref)
 			entry.file = ""
 		}
-		all = append(all, mapped{entry, value, ref})
+		entries = append(entries, mappingEntry{entry, value, ref})
 	}
-	return all
+	return entries
 }
 
 // inheritDiscriminator rewrites a oneOf whose alternatives all extend schemas with the same discriminator, as springdoc
@@ -88,7 +89,7 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 	for _, alternative := range schema.member("oneOf").items() {
 		ref := alternative.member("$ref").text()
 		subtype, at, err := r.lookup(alternative.file, ref)
-		parent := r.discriminating(subtype)
+		parent := r.nearestWithDiscriminator(subtype)
 		isSubtype := ref != "" && err == nil && parent.value != nil
 		if !isSubtype || (property != "" && property != propertyOf(parent)) {
 			return
@@ -104,15 +105,15 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 			}
 		}
 	}
-	all, _ := to["allOf"].([]any)
-	to["allOf"], to["discriminator"] = append(all, object{"anyOf": to["oneOf"]}), object{
+	allOf, _ := to["allOf"].([]any)
+	to["allOf"], to["discriminator"] = append(allOf, object{"anyOf": to["oneOf"]}), object{
 		"propertyName": property, "mapping": mapping,
 	}
 	delete(to, "oneOf")
 }
 
-// discriminating returns the nearest schema with a discriminator among a schema and those that it includes.
-func (r *reader) discriminating(schema node) node {
+// nearestWithDiscriminator returns the nearest schema with a discriminator among a schema and those that it includes.
+func (r *reader) nearestWithDiscriminator(schema node) node {
 	seen := map[target]bool{}
 	for queue := []node{schema}; len(queue) > 0; queue = queue[1:] {
 		n := queue[0]

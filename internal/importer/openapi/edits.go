@@ -43,11 +43,11 @@ func withDigest[T any](tags []string, written []T) []string {
 
 // MergeService returns the service to store in place of an existing one, which may be nil. It keeps its URLs, unless
 // follows is set and the user has not edited them.
-func (f *Found) MergeService(old, imported *resource.Service, follows bool) *resource.Service {
+func (f *Found) MergeService(old, imported *resource.Service, prune bool) *resource.Service {
 	merged := *cmp.Or(old, imported)
 	if imported.URLs != nil && !slices.Equal(merged.URLs, imported.URLs) &&
 		recordedDigest(merged.Tags) == digestOf(merged.URLs) {
-		if follows {
+		if prune {
 			merged.URLs = imported.URLs
 		} else {
 			f.Warnings = append(f.Warnings, Warning{
@@ -117,39 +117,39 @@ func guardsOf(use json.RawMessage) (guards []step) {
 
 // updateGuards adds the imported guards to a route that has none, and replaces those of an earlier import that the user
 // has not edited. Only with follows does it leave a route without any.
-func (f *Found) updateGuards(place string, route *resource.Route, fresh []step, follows bool) {
+func (f *Found) updateGuards(place string, route *resource.Route, imported []step, prune bool) {
 	steps := stepsOf(route.Use)
 	recorded := recordedDigest(route.Tags)
-	changed := recorded != digestOf(fresh)
+	changed := recorded != digestOf(imported)
 	unedited := recorded == digestOf(guardsOf(route.Use))
-	at := 0
-	for at < len(steps) && (steps[at]["cors"] != nil || steps[at]["ip"] != nil) { // those come first
-		at++
+	position := 0
+	for position < len(steps) && (steps[position]["cors"] != nil || steps[position]["ip"] != nil) { // those come first
+		position++
 	}
 	guarded := slices.ContainsFunc(steps, isGuard)
-	if fresh != nil && fresh[0]["caddy"] != nil { // the user may have replaced the step that responds 501
+	if imported != nil && imported[0]["caddy"] != nil { // the user may have replaced the step that responds 501
 		guarded = guarded || indexOf(steps, "caddy", "module") >= 0
 	}
 	outdatedImport := changed && unedited && recorded != ""
 	switch {
 	case outdatedImport && (f.secured || indexOf(steps, authenticators...) < 0):
-		if fresh == nil && !follows {
+		if imported == nil && !prune {
 			f.Warnings = append(f.Warnings, Warning{
 				lint.ImportKeepsEdit, place, "keeps guards that the document no longer has; --prune removes them",
 				route.Key(),
 			})
 			return
 		}
-		at = slices.IndexFunc(steps, isGuard)
-		steps = slices.Insert(slices.DeleteFunc(steps, isGuard), at, fresh...)
-	case fresh == nil:
+		position = slices.IndexFunc(steps, isGuard)
+		steps = slices.Insert(slices.DeleteFunc(steps, isGuard), position, imported...)
+	case imported == nil:
 		return
 	case !guarded:
-		steps = slices.Insert(steps, at, fresh...)
-	case changed && slices.ContainsFunc(fresh, isDirective(closedByKong)) &&
+		steps = slices.Insert(steps, position, imported...)
+	case changed && slices.ContainsFunc(imported, isDirective(closedByKong)) &&
 		!slices.ContainsFunc(steps, isDirective(closedByKong)):
 		steps = slices.Insert(steps, 0, step{"caddy": encode(closedByKong)})
-	case slices.ContainsFunc(fresh, func(want step) bool {
+	case slices.ContainsFunc(imported, func(want step) bool {
 		return !slices.ContainsFunc(steps, func(s step) bool { return includes(s, want) })
 	}):
 		problem := "keeps the authentication of its existing route, which differs from the document"
@@ -157,7 +157,7 @@ func (f *Found) updateGuards(place string, route *resource.Route, fresh []step, 
 		f.Incomplete = f.Incomplete || (changed && recorded != "")
 		return
 	}
-	route.Use, route.Tags = encode(steps), withDigest(route.Tags, fresh)
+	route.Use, route.Tags = encode(steps), withDigest(route.Tags, imported)
 	if len(steps) == 0 {
 		route.Use = nil
 	}

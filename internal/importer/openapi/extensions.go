@@ -26,8 +26,8 @@ var (
 	}
 )
 
-// kongGuards reports the extensions of openapi2kong in some objects, and returns whether one may be a guard.
-func (r *reader) kongGuards(objects ...node) (found bool) {
+// reportKongExtensions reports the extensions of openapi2kong in some objects, and returns whether one may be a guard.
+func (r *reader) reportKongExtensions(objects ...node) (found bool) {
 	const advice = "; convert the description with deck file openapi2kong, and import the result"
 	for _, n := range objects {
 		for _, key := range slices.Sorted(maps.Keys(n.object())) {
@@ -94,7 +94,7 @@ func (r *reader) accessOf(op node, path ...node) (a access) {
 			}
 		}
 	}
-	a.closed = r.kongGuards(objects...)
+	a.closed = r.reportKongExtensions(objects...)
 	a.open = a.open && !a.closed
 	return a
 }

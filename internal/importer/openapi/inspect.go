@@ -6,11 +6,11 @@ import (
 )
 
 // flatten returns a converted schema and those that can apply to the same value.
-func flatten(schema any) (all []object) {
+func flatten(schema any) (schemas []object) {
 	seen := map[*definition]bool{}
 	for queue := []any{schema}; len(queue) > 0; queue = queue[1:] {
 		keywords, _ := queue[0].(object)
-		all = append(all, keywords)
+		schemas = append(schemas, keywords)
 		if d, ok := keywords["$ref"].(*definition); ok && !seen[d] {
 			queue = append(queue, d.schema)
 			seen[d] = true
@@ -20,11 +20,11 @@ func flatten(schema any) (all []object) {
 			queue = append(queue, list...)
 		}
 	}
-	return all
+	return schemas
 }
 
-// allows reports whether a converted schema names a type.
-func allows(schema any, typ string) bool {
+// allowsType reports whether a converted schema names a type.
+func allowsType(schema any, typ string) bool {
 	return slices.ContainsFunc(flatten(schema), func(keywords object) bool {
 		list, _ := keywords["type"].([]any)
 		implied := typ == "object" && keywords["type"] == nil && keywords["properties"] != nil
@@ -32,15 +32,15 @@ func allows(schema any, typ string) bool {
 	})
 }
 
-// nested reports whether a converted schema is that of an array of arrays or objects.
-func nested(schema any) bool {
+// isNestedArray reports whether a converted schema is that of an array of arrays or objects.
+func isNestedArray(schema any) bool {
 	return slices.ContainsFunc(flatten(schema), func(keywords object) bool {
-		return allows(keywords["items"], "object") || allows(keywords["items"], "array")
+		return allowsType(keywords["items"], "object") || allowsType(keywords["items"], "array")
 	})
 }
 
-// anyString reports whether a converted schema accepts every string.
-func anyString(schema any) bool {
+// acceptsAnyString reports whether a converted schema accepts every string.
+func acceptsAnyString(schema any) bool {
 	return schema != false && !slices.ContainsFunc(flatten(schema), func(keywords object) bool {
 		for keyword, value := range keywords {
 			switch {

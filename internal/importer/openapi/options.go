@@ -76,17 +76,17 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 		schema = r.convert(inner.schema, nil)
 		if isJSON(mediaType(media)) {
 			style = object{"style": "json"}
-		} else if !allows(schema, "string") {
+		} else if !allowsType(schema, "string") {
 			r.warn(lint.OpenAPIUnchecked, s.place, "is not checked: its media type is not JSON")
 			schema = true
 		}
 	} else {
 		schema, style = r.style(s, option, p.Style, p.Explode, schema)
 	}
-	if option == "path" && style == nil && anyString(schema) {
+	if option == "path" && style == nil && acceptsAnyString(schema) {
 		return
 	}
-	if p.AllowEmptyValue && option == "query" && (style != nil || !anyString(schema)) {
+	if p.AllowEmptyValue && option == "query" && (style != nil || !acceptsAnyString(schema)) {
 		style = merged(style, object{"allow_empty": true})
 	}
 	if p.AllowReserved && option == "query" {
@@ -112,7 +112,7 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	case option == "headers" && required &&
 		slices.Contains([]string{"connection", "content-length", "trailer", "transfer-encoding"}, name):
 		r.warn(lint.OpenAPIUnchecked, s.place, "is not required: the header depends on the HTTP version")
-	case required && schema == true && nested(r.convert(s.schema, nil)): // its fields can have any names
+	case required && schema == true && isNestedArray(r.convert(s.schema, nil)): // its fields can have any names
 	case required:
 		names, _ := part["required"].([]any)
 		part["required"] = append(names, name)
@@ -137,15 +137,15 @@ func (r *reader) style(s source, option, name string, explode *bool, schema any)
 		)
 		return true, nil
 	}
-	if s.collectionFormat != "" && allows(schema, "array") {
+	if s.collectionFormat != "" && allowsType(schema, "array") {
 		name = cmp.Or(collectionFormats[s.collectionFormat], standard)
 		explode = new(s.collectionFormat == "multi")
 	}
 	exploded := *cmp.Or(explode, new(name == "form"))
-	switch isObject := allows(schema, "object"); {
+	switch isObject := allowsType(schema, "object"); {
 	case name == "deepObject":
 		return schema, object{"style": name}
-	case nested(schema) && option != "body":
+	case isNestedArray(schema) && option != "body":
 		r.warn(
 			lint.OpenAPIUnchecked,
 			s.place,
@@ -153,7 +153,7 @@ func (r *reader) style(s source, option, name string, explode *bool, schema any)
 		)
 		return true, nil
 	case name == "label" || name == "matrix", isObject:
-	case !allows(schema, "array"), exploded && standard == "form":
+	case !allowsType(schema, "array"), exploded && standard == "form":
 		return schema, nil
 	}
 	style := object{"style": name}
@@ -179,7 +179,7 @@ func (r *reader) assemble(place string, c *checks, dialect bool) json.RawMessage
 				break
 			}
 			options = next
-			if !a.cut {
+			if !a.truncated {
 				break
 			}
 		}
@@ -230,7 +230,7 @@ func (c *checks) encode(a *assembly) *encoded {
 			if each.from[key] == sameAsBody {
 				continue
 			}
-			whole := a.whole(each.from[key])
+			whole := a.standalone(each.from[key])
 			if a.size > maxOptions {
 				return nil
 			}

@@ -164,7 +164,7 @@ func (r *reader) convert(n node, at *target) any {
 		case slices.Contains(withMap, keyword) && value.object() != nil:
 			to[keyword] = r.convertMap(value, keyword, to)
 		case keyword == "discriminator":
-			r.discriminator(n, at, to)
+			r.convertDiscriminator(n, at, to)
 		default:
 			if problem := r.assertion(keyword, from, to); problem != "" {
 				r.warn(lint.OpenAPIUnchecked, value.place, "is not checked: "+problem)
