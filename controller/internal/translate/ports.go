@@ -65,11 +65,15 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 				)
 				continue
 			}
-			if len(g.Ports) == maxPorts && !slices.Contains(g.Ports, Port{user.Protocol, l.Port, target}) {
+
+			port := Port{Protocol: user.Protocol, Number: l.Port, Target: target}
+			if len(g.Ports) == maxPorts && !slices.Contains(g.Ports, port) {
 				l.refused = problemf("PortUnavailable", "a Gateway can have %d ports: use one that it has", maxPorts)
 				continue
 			}
-			ports[target], l.port = user, Port{user.Protocol, l.Port, target}
+
+			ports[target] = user
+			l.port = port
 			g.Ports = appendUnique(g.Ports, l.port)
 		}
 		slices.SortFunc(g.Ports, func(a, b Port) int { return int(a.Number - b.Number) })
@@ -78,7 +82,7 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 }
 
 func (g *gateway) portUser(l *listener) PortUser {
-	return PortUser{g.Namespace, string(l.Protocol), l.Port}
+	return PortUser{Namespace: g.Namespace, Protocol: string(l.Protocol), Number: l.Port}
 }
 
 // choose returns the port that a user has, or else a free one. It prefers one that has never been used, because the
@@ -106,7 +110,8 @@ func (g *gateway) portSetOf(port Port) portSet { return 1 << slices.Index(g.Port
 
 // portCondition returns the condition that a request has arrived on one of some ports, or "" if these are all.
 func (g *gateway) portCondition(set portSet) string {
-	if set == portSet(1)<<len(g.Ports)-1 {
+	allPorts := portSet(1)<<len(g.Ports) - 1
+	if set == allPorts {
 		return ""
 	}
 	var targets []string

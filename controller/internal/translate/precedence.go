@@ -93,7 +93,7 @@ func (g *gateway) addDGateRoute(c *candidate, hosts, patterns []string) {
 		body = joinObjects(body, encode(fields{"rewrite": rewriteFor(patterns[0], c.action.rewrite)}))
 	}
 	tags := append(revisionTags(c.action.revision), reasonTags(c.fault)...)
-	resource := newResource(g.Namespace, Key{"route", name}, c.route.ref, body, tags...)
+	resource := newResource(g.Namespace, Key{Kind: "route", Name: name}, c.route.ref, body, tags...)
 	resource.Cause = c.cause
 	resource.Filler = c.action.filler
 	g.add(c.action.needs...)

@@ -138,7 +138,9 @@ func (g *gateway) add(resources ...*Resource) {
 		if g.added[r.Key] {
 			continue
 		}
-		g.added[r.Key], g.Resources = true, append(g.Resources, r)
+
+		g.added[r.Key] = true
+		g.Resources = append(g.Resources, r)
 		if r.backend.list != "" {
 			g.Backends[r.backend.list] = r.backend
 		}

@@ -95,7 +95,7 @@ func (t *translation) statusOf(kind string, o object.Object) *Status {
 type problem struct{ reason, message string }
 
 func problemf(reason, format string, args ...any) *problem {
-	return &problem{reason, fmt.Sprintf(format, args...)}
+	return &problem{reason: reason, message: fmt.Sprintf(format, args...)}
 }
 
 func unsupported(format string, args ...any) *problem {
@@ -107,7 +107,7 @@ func (p *problem) at(place string) *problem {
 	if p == nil {
 		return nil
 	}
-	return &problem{p.reason, place + ": " + p.message}
+	return &problem{reason: p.reason, message: place + ": " + p.message}
 }
 
 // as replaces the reason, because each kind of condition has its own set.
@@ -115,13 +115,13 @@ func (p *problem) as(reason string) *problem {
 	if p == nil {
 		return nil
 	}
-	return &problem{reason, p.message}
+	return &problem{reason: reason, message: p.message}
 }
 
 // condition returns a condition that is true unless there is a problem. It reports the first one.
 func condition(kind string, problems ...*problem) Condition {
 	if p := cmp.Or(problems...); p != nil {
-		return Condition{kind, false, p.reason, p.message}
+		return Condition{Type: kind, True: false, Reason: p.reason, Message: p.message}
 	}
 	return Condition{Type: kind, True: true, Reason: kind}
 }

@@ -78,7 +78,8 @@ func Translate(in Input) Result {
 	var gateways []*gateway
 	for _, o := range oldestFirst[*gatewayv1.Gateway](t, "Gateway") {
 		g := t.newGateway(o)
-		if ours, exists := classes[string(o.Spec.GatewayClassName)]; ours || (!exists && g.outlivesClass()) {
+		isOurs, exists := classes[string(o.Spec.GatewayClassName)]
+		if isOurs || (!exists && g.outlivesClass()) {
 			gateways = append(gateways, g)
 			t.parents[g.Ref] = g
 		}

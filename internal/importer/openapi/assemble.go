@@ -81,14 +81,14 @@ func (a *assembly) copy(schema any, level int) any {
 		}
 		list, _ := value.([]any)
 		a.size += len(keyword) + len(list)
+
+		needsExactSubschemas := slices.Contains(
+			[]string{"not", "if", "then", "else", "maxContains", "unevaluatedItems", "unevaluatedProperties"}, keyword,
+		)
 		switch {
 		case keyword == lossy:
 			a.lossy = true
-		case a.loose &&
-			slices.Contains(
-				[]string{"not", "if", "then", "else", "maxContains", "unevaluatedItems", "unevaluatedProperties"},
-				keyword,
-			):
+		case a.loose && needsExactSubschemas: // left out
 		case keyword == "discriminator" && level == a.depth: // it may depend on the schema of its property
 		case keyword == "discriminator":
 			mapping, _ := value.(object)["mapping"].(object) //nolint:forcetypeassert // as it was converted

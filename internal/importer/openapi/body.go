@@ -48,7 +48,8 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 		}
 		media := mediaType(key)
 		schema := r.convert(s.schema, nil)
-		switch isRange := strings.HasSuffix(media, "/*"); {
+		isRange := strings.HasSuffix(media, "/*")
+		switch {
 		case media == "":
 			r.warn(lint.OpenAPIUnchecked, s.place, "is not a media type, so other media types pass unchecked")
 			media = "*/*"
@@ -65,9 +66,10 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 			r.warn(lint.OpenAPIUnchecked, s.place, "is not checked, because only JSON and forms are")
 			schema = true
 		}
-		// they differ in parameters
+
+		// Two entries have the same media type if they differ only in their parameters.
 		if other, ok := c.content[media]; ok && string(encode(other)) != string(encode(schema)) {
-			schema = (object{"anyOf": []any{other, schema}})
+			schema = object{"anyOf": []any{other, schema}}
 			if !isJSON(media) && !isForm(media) {
 				schema = true
 			}
@@ -181,7 +183,8 @@ func (r *reader) addSwaggerForm(c *checks, content openapi3.Content, form *opena
 		}
 	}
 	if len(c.content) == 0 { // consumes is often set only for the JSON of other operations
-		c.content[urlEncoded], c.content[multipartForm] = schema, schema
+		c.content[urlEncoded] = schema
+		c.content[multipartForm] = schema
 	}
 	return len(form.Required) > 0
 }

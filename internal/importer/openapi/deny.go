@@ -46,17 +46,17 @@ func (f *Found) DenyByDefault(guarded func(service string) bool) {
 		switch {
 		case route.Public || HasGuard(route) || (guarded != nil && guarded(route.Service)):
 		case f.open[route]:
-			route.Public, route.Tags = true, append(slices.Clip(route.Tags), publicTag)
+			route.Public = true
+			route.Tags = append(slices.Clip(route.Tags), publicTag)
 		case guarded != nil:
 			route.Use = encode(slices.Insert(steps, 0, step{
 				"caddy": encode(closedByDefault), "guard": encode(true),
 			}))
 			f.Incomplete = true
 			f.Warnings = append(f.Warnings, Warning{
-				lint.DeniedByDefault, "paths." + route.Paths[0],
-				"responds 501, because the namespace has denyByDefault; " +
+				Rule: lint.DeniedByDefault, Place: "paths." + route.Paths[0], Resource: route.Key(),
+				Problem: "responds 501, because the namespace has denyByDefault; " +
 					"pass --security to enforce the description's requirements and make operations without any public, or put a guard on the service and import again",
-				route.Key(),
 			})
 		}
 	}

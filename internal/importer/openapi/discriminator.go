@@ -76,7 +76,7 @@ func (r *reader) mappingOf(schema node) (entries []mappingEntry) {
 			ref = r.named(ref)
 			entry.file = ""
 		}
-		entries = append(entries, mappingEntry{entry, value, ref})
+		entries = append(entries, mappingEntry{node: entry, value: value, ref: ref})
 	}
 	return entries
 }
@@ -96,7 +96,8 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 		}
 		d := r.define(alternative, ref, false)
 		property = propertyOf(parent)
-		if value := valueOf(subtype, d.name[strings.LastIndexByte(d.name, '/')+1:]); mapping[value] == nil {
+		subtypeName := d.name[strings.LastIndexByte(d.name, '/')+1:]
+		if value := valueOf(subtype, subtypeName); mapping[value] == nil {
 			mapping[value] = d
 		}
 		for _, entry := range r.mappingOf(parent) {
@@ -106,9 +107,8 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 		}
 	}
 	allOf, _ := to["allOf"].([]any)
-	to["allOf"], to["discriminator"] = append(allOf, object{"anyOf": to["oneOf"]}), object{
-		"propertyName": property, "mapping": mapping,
-	}
+	to["allOf"] = append(allOf, object{"anyOf": to["oneOf"]})
+	to["discriminator"] = object{"propertyName": property, "mapping": mapping}
 	delete(to, "oneOf")
 }
 

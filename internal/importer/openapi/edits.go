@@ -45,15 +45,14 @@ func withDigest[T any](tags []string, written []T) []string {
 // follows is set and the user has not edited them.
 func (f *Found) MergeService(old, imported *resource.Service, prune bool) *resource.Service {
 	merged := *cmp.Or(old, imported)
-	if imported.URLs != nil && !slices.Equal(merged.URLs, imported.URLs) &&
-		recordedDigest(merged.Tags) == digestOf(merged.URLs) {
+	urlsChanged := imported.URLs != nil && !slices.Equal(merged.URLs, imported.URLs)
+	if urlsChanged && recordedDigest(merged.Tags) == digestOf(merged.URLs) {
 		if prune {
 			merged.URLs = imported.URLs
 		} else {
 			f.Warnings = append(f.Warnings, Warning{
-				lint.ImportKeepsEdit, "servers",
-				"has changed, but the service " + merged.Name + " keeps its URL; --prune replaces it",
-				merged.Key(),
+				Rule: lint.ImportKeepsEdit, Place: "servers", Resource: merged.Key(),
+				Problem: "has changed, but the service " + merged.Name + " keeps its URL; --prune replaces it",
 			})
 		}
 	}
@@ -84,7 +83,9 @@ func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key
 				indexOf(stepsOf(route.Use), slices.Concat(authenticators, []string{"caddy", "module"})...) >= 0
 		}
 	}
-	if flagForgotten := wasSecured && !f.secured; !flagForgotten {
+
+	flagForgotten := wasSecured && !f.secured
+	if !flagForgotten {
 		return nil
 	}
 	for _, route := range f.Routes {
@@ -135,8 +136,8 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 	case outdatedImport && (f.secured || indexOf(steps, authenticators...) < 0):
 		if imported == nil && !prune {
 			f.Warnings = append(f.Warnings, Warning{
-				lint.ImportKeepsEdit, place, "keeps guards that the document no longer has; --prune removes them",
-				route.Key(),
+				Rule: lint.ImportKeepsEdit, Place: place, Resource: route.Key(),
+				Problem: "keeps guards that the document no longer has; --prune removes them",
 			})
 			return
 		}
@@ -153,11 +154,15 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 		return !slices.ContainsFunc(steps, func(s step) bool { return includes(s, want) })
 	}):
 		problem := "keeps the authentication of its existing route, which differs from the document"
-		f.Warnings = append(f.Warnings, Warning{lint.ImportKeepsEdit, place, problem, route.Key()})
+		f.Warnings = append(f.Warnings, Warning{
+			Rule: lint.ImportKeepsEdit, Place: place, Problem: problem, Resource: route.Key(),
+		})
 		f.Incomplete = f.Incomplete || (changed && recorded != "")
 		return
 	}
-	route.Use, route.Tags = encode(steps), withDigest(route.Tags, imported)
+
+	route.Use = encode(steps)
+	route.Tags = withDigest(route.Tags, imported)
 	if len(steps) == 0 {
 		route.Use = nil
 	}
