@@ -1,4 +1,4 @@
-// Command dgate-cli manages the resources of a DGate gateway. It does no more than to call package cli.
+// Command dgate-cli manages the resources of a DGate gateway. It only calls package cli.
 package main
 
 import (

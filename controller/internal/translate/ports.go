@@ -44,6 +44,7 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 	ports := Ports{}
 	wanted := map[PortUser]bool{}
 	maps.Copy(ports, t.Ports)
+
 	for _, g := range gateways {
 		for _, l := range g.listeners {
 			if l.refused == nil {
@@ -51,11 +52,13 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 			}
 		}
 	}
+
 	for _, g := range gateways {
 		for _, l := range g.listeners {
 			if l.refused != nil {
 				continue
 			}
+
 			user := g.portUser(l)
 			target, ok := ports.choose(user, wanted, int32(t.SparePorts))
 			if !ok {
@@ -85,13 +88,14 @@ func (g *gateway) portUser(l *listener) PortUser {
 	return PortUser{Namespace: g.Namespace, Protocol: string(l.Protocol), Number: l.Port}
 }
 
-// choose returns the port that a user has, or else a free one. It prefers one that has never been used, because the
-// clients of a deleted Gateway can keep their connections open.
+// choose returns the port that a user has, or else a free one among the first count. It prefers one that has never been
+// used, because the clients of a deleted Gateway can keep their connections open.
 func (p Ports) choose(user PortUser, wanted map[PortUser]bool, count int32) (port int32, ok bool) {
 	first := int32(firstHTTPPort)
 	if user.Protocol == "HTTPS" {
 		first = firstHTTPSPort
 	}
+
 	for _, isSuitable := range []func(last PortUser) bool{
 		func(last PortUser) bool { return last == user },
 		func(last PortUser) bool { return last == PortUser{} },
@@ -114,6 +118,7 @@ func (g *gateway) portCondition(set portSet) string {
 	if set == allPorts {
 		return ""
 	}
+
 	var targets []string
 	protocols := map[string]portSet{}
 	for i, port := range g.Ports {
@@ -122,6 +127,7 @@ func (g *gateway) portCondition(set portSet) string {
 			targets = append(targets, fmt.Sprint(port.Target))
 		}
 	}
+
 	// The usual Gateway has one port for each protocol. This spelling is easier to read than the spare ports.
 	switch set {
 	case protocols["HTTP"]:

@@ -21,24 +21,29 @@ func (g *gateway) addWinners() {
 			}
 		}
 	}
+
 	for at, competitors := range cells {
 		if len(competitors) > 1 {
 			g.resolveCell(at, competitors)
 		}
 	}
+
 	for _, c := range g.candidates {
 		g.addRoutes(c)
 	}
 }
 
-// resolveCell finds the candidates of a cell that no request can reach, and those whose order matters.
+// resolveCell marks the candidates of a cell that no request can reach as lost, and those whose order matters as
+// contested.
 func (g *gateway) resolveCell(at cell, competitors []*candidate) {
-	// They are in the order of age and of rules already.
+	// A stable sort keeps them in the order of age and of rules within a rank.
 	slices.SortStableFunc(competitors, func(a, b *candidate) int { return cmp.Compare(a.rank, b.rank) })
-	taken := map[string]portSet{} // by condition
+
+	taken := map[string]portSet{} // by condition, the ports that earlier candidates serve
 	var conditional []*candidate
-	var used, shared portSet
+	var used, shared portSet // the ports of at least one, and of several, conditional candidates
 	for _, c := range competitors {
+		// On all its ports, an earlier candidate has the same condition or none.
 		if c.ports&^(taken[""]|taken[c.when]) == 0 {
 			c.lost = append(c.lost, at)
 			continue
@@ -50,6 +55,7 @@ func (g *gateway) resolveCell(at cell, competitors []*candidate) {
 			used |= c.ports
 		}
 	}
+
 	for _, c := range conditional {
 		c.contested = c.contested || c.ports&shared != 0
 	}
@@ -61,6 +67,7 @@ func (g *gateway) addRoutes(c *candidate) {
 		g.addDGateRoute(c, c.hosts, c.patterns)
 		return
 	}
+
 	for _, pattern := range c.patterns {
 		hosts := slices.DeleteFunc(slices.Clone(c.hosts), func(host string) bool {
 			return slices.Contains(c.lost, cell{host, pattern})
@@ -69,6 +76,7 @@ func (g *gateway) addRoutes(c *candidate) {
 			g.addDGateRoute(c, hosts, []string{pattern})
 		}
 	}
+
 	if len(c.lost) == len(c.hosts)*len(c.patterns) && c.rank < rankWidened {
 		g.statusOf(c.route.ref.Kind, c.route.object).warn(
 			"a rule for %s%s gets no requests on %s, because an older route or an earlier rule has the same match",
@@ -77,30 +85,36 @@ func (g *gateway) addRoutes(c *candidate) {
 	}
 }
 
+// addDGateRoute adds the DGate route for some hosts and patterns of a candidate, with the resources that it needs.
 func (g *gateway) addDGateRoute(c *candidate, hosts, patterns []string) {
 	if hosts[0] == "" {
 		hosts = nil
 	}
+
 	claim := encode(struct {
 		Hosts []string `json:"hosts,omitempty"`
 		Paths []string `json:"paths"`
 		When  string   `json:"when,omitempty"`
 	}{hosts, patterns, allOf(g.portCondition(c.ports), c.when)})
+
 	// The name depends on what the route matches, so editing its action keeps its statistics.
 	name := c.name() + "-" + digestOf(string(claim)).short()
 	body := joinObjects(claim, c.body)
 	if c.action.rewrite != nil {
 		body = joinObjects(body, encode(fields{"rewrite": rewriteFor(patterns[0], c.action.rewrite)}))
 	}
+
 	tags := append(revisionTags(c.action.revision), reasonTags(c.fault)...)
 	resource := newResource(g.Namespace, Key{Kind: "route", Name: name}, c.route.ref, body, tags...)
 	resource.Cause = c.cause
 	resource.Filler = c.action.filler
+
 	g.add(c.action.needs...)
 	g.add(resource)
 }
 
-// name begins the name of a candidate's routes. If it is contested, names sort by rank, age, object and rule.
+// name returns the beginning of the names of a candidate's routes. If it is contested, names sort by rank, age, object
+// and rule.
 func (c *candidate) name() string {
 	name := c.route.ref.Namespace + "." + c.route.ref.Name
 	if c.rank == rankNoRoute {

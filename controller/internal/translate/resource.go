@@ -46,6 +46,7 @@ type Resource struct {
 // Digest is a SHA-256 hash.
 type Digest [sha256.Size]byte
 
+// digestOf hashes a list of strings. A zero byte ends each, so that their boundaries count.
 func digestOf(parts ...string) Digest {
 	data := make([]byte, 0, 512)
 	for _, part := range parts {
@@ -56,7 +57,7 @@ func digestOf(parts ...string) Digest {
 
 func (d Digest) short() string { return hex.EncodeToString(d[:4]) }
 
-// long is for names that nobody may be able to collide with.
+// long is for names for which an attacker must not be able to find a collision.
 func (d Digest) long() string { return hex.EncodeToString(d[:16]) }
 
 // Shorten returns a name of at most limit bytes. Different names stay different.
@@ -89,6 +90,7 @@ func newResource(namespace string, key Key, source object.Ref, otherFields []byt
 	if source.Kind != "" {
 		tags = append([]string{Shorten("kubernetes:"+source.Kind+"/"+source.Key(), maxName)}, tags...)
 	}
+
 	body := joinObjects(encode(struct {
 		Name      string   `json:"name"`
 		Namespace string   `json:"namespace,omitempty"`
@@ -98,7 +100,7 @@ func newResource(namespace string, key Key, source object.Ref, otherFields []byt
 	return &Resource{Key: key, Body: body, Digest: digest, Cause: digest, Source: source}
 }
 
-// joinObjects returns a JSON object with the members of two. The first must have members, and is overwritten.
+// joinObjects returns a JSON object with the members of a and b. a must have members, and its memory is reused.
 func joinObjects(a, b []byte) []byte {
 	if len(b) == len("{}") {
 		return a
@@ -111,6 +113,7 @@ func EmptyNamespace(namespace string) *Resource {
 	return newResource("", Key{"namespace", namespace}, object.Ref{}, []byte("{}"))
 }
 
+// resource builds a resource in the Gateway's namespace, without adding it.
 func (g *gateway) resource(kind, name string, source object.Ref, body any, tags ...string) *Resource {
 	return newResource(g.Namespace, Key{kind, name}, source, encode(body), tags...)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 )
 
-// route is an HTTPRoute, or a GRPCRoute or Ingress in its terms.
+// route is an HTTPRoute, or a GRPCRoute or Ingress converted to the terms of one.
 type route struct {
 	ref     object.Ref
 	object  object.Object
@@ -21,12 +21,12 @@ type route struct {
 	sites []site
 	// invalid applies to all rules.
 	invalid *problem
-	// unserved is what an Ingress without rules asks for in vain.
+	// unserved is the problem of an Ingress that has no rule on which to report it.
 	unserved *problem
 	tls      []networkingv1.IngressTLS
 }
 
-// site is rules for the same hosts.
+// site is a list of rules for the same hosts.
 type site struct {
 	hostnames []gatewayv1.Hostname
 	when      string // a further condition on the host
@@ -128,21 +128,24 @@ func grpcFilters(from []gatewayv1.GRPCRouteFilter) (to []gatewayv1.HTTPRouteFilt
 	return to
 }
 
-// grpcMatch relies on the path of a gRPC request being /<service>/<method>.
+// grpcMatch converts a match of a GRPCRoute. It relies on the path of a gRPC request being /<service>/<method>.
 func grpcMatch(from gatewayv1.GRPCRouteMatch) (to gatewayv1.HTTPRouteMatch) {
 	for _, h := range from.Headers {
 		to.Headers = append(to.Headers, gatewayv1.HTTPHeaderMatch{
 			Type: (*gatewayv1.HeaderMatchType)(h.Type), Name: gatewayv1.HTTPHeaderName(h.Name), Value: h.Value,
 		})
 	}
+
 	if from.Method == nil {
 		return to
 	}
+
 	service := stringOr(from.Method.Service, "")
 	method := stringOr(from.Method.Method, "")
 	segment := func(expression string) string {
 		return "/(?:" + cmp.Or(strings.TrimSuffix(strings.TrimPrefix(expression, "^"), "$"), "[^/]+") + ")"
 	}
+
 	switch {
 	case stringOr(from.Method.Type, "Exact") != "Exact":
 		to.Path = pathMatch(gatewayv1.PathMatchRegularExpression, segment(service)+segment(method))

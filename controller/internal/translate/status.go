@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 )
 
-// Status is the verdict on one generation of an object. A true condition Programmed means only that nothing in the
-// objects prevents it: the caller must still see that the nodes serve the resources.
+// Status is the result of translating one generation of an object. A true condition Programmed means only that nothing
+// in the objects prevents it: the caller must still check that the nodes serve the resources.
 type Status struct {
 	UID        types.UID
 	Generation int64
@@ -83,6 +83,7 @@ func appendUnique[T comparable](list []T, item T) []T {
 	return append(list, item)
 }
 
+// statusOf returns the status of an object, and creates it on first use.
 func (t *translation) statusOf(kind string, o object.Object) *Status {
 	ref := object.RefOf(kind, o)
 	if t.statuses[ref] == nil {

@@ -8,6 +8,13 @@
 // Whatever is invalid fails closed: a rule keeps its matches and responds with 500, because a wider and perhaps public
 // route would get its requests otherwise. Only DGate can validate steps and modules, so the caller passes DGate's
 // rejections back in [Input.Rejected] and translates again.
+//
+// translate.go has the entry point, resource.go the resulting resources, and status.go the statuses and problems.
+// gateway.go, listener*.go, ports.go, certificate.go and parameters.go translate a Gateway. route.go and ingress.go
+// read routes, with annotations.go and addresses.go for annotations. attach.go attaches routes to listeners, and
+// candidate.go and anycase.go make their candidates. filters.go, middleware.go, externalauth.go and identity.go produce
+// steps. backend.go and backendtls.go produce services, and grants.go checks references across namespaces. nginx*.go
+// and basicauth.go implement the mode for ingress-nginx.
 package translate
 
 import (
@@ -61,6 +68,7 @@ type Gateway struct {
 	Unaddressable bool
 }
 
+// translation is the state of one call of [Translate] that all Gateways share.
 type translation struct {
 	Input
 	statuses map[object.Ref]*Status
@@ -74,6 +82,7 @@ func Translate(in Input) Result {
 	t := &translation{Input: in, statuses: map[object.Ref]*Status{}, parents: map[object.Ref]*gateway{}}
 	t.indexGrants()
 	t.indexPolicies()
+
 	classes := t.acceptClasses()
 	var gateways []*gateway
 	for _, o := range oldestFirst[*gatewayv1.Gateway](t, "Gateway") {
@@ -84,11 +93,13 @@ func Translate(in Input) Result {
 			t.parents[g.Ref] = g
 		}
 	}
+
 	t.attachListenerSets()
 	result := Result{Statuses: t.statuses, Ports: t.assignPorts(gateways)}
 	for _, g := range gateways {
 		g.prepare()
 	}
+
 	routes := slices.Concat(t.httpRoutes(), t.grpcRoutes(), t.ingresses())
 	slices.SortFunc(routes, func(a, b *route) int {
 		if order := compareAge(a.object, b.object); order != 0 {
@@ -101,13 +112,15 @@ func Translate(in Input) Result {
 			g.addRoute(r)
 		}
 	}
+
 	for _, g := range gateways {
 		result.Gateways = append(result.Gateways, g.finish())
 	}
 	return result
 }
 
-// acceptClasses returns for each GatewayClass whether it is the controller's.
+// acceptClasses writes the statuses of the controller's GatewayClasses. It returns for each class whether it is the
+// controller's.
 func (t *translation) acceptClasses() map[string]bool {
 	isOurs := map[string]bool{}
 	for _, class := range oldestFirst[*gatewayv1.GatewayClass](t, "GatewayClass") {
@@ -115,6 +128,7 @@ func (t *translation) acceptClasses() map[string]bool {
 		if !isOurs[class.Name] {
 			continue
 		}
+
 		var invalid *problem
 		if class.Spec.ParametersRef != nil {
 			invalid = problemf(
@@ -132,6 +146,7 @@ func get[T object.Object](t *translation, ref object.Ref) T {
 	return o
 }
 
+// oldestFirst returns the objects of a kind in the order of [compareAge].
 func oldestFirst[T object.Object](t *translation, kind string) (objects []T) {
 	for _, o := range t.Objects.List(kind) {
 		objects = append(objects, o.(T))
@@ -151,7 +166,8 @@ func compareAge(a, b object.Object) int {
 	return cmp.Compare(a.GetName(), b.GetName())
 }
 
-// stringOr returns the value of an optional field. Manifests that have not passed an API server lack the defaults.
+// stringOr returns the value of an optional field, or fallback if it is nil. Manifests that have not passed an API
+// server lack the defaults.
 func stringOr[T ~string](field *T, fallback string) string {
 	if field == nil {
 		return fallback

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// maxOptions bounds the options of validate, in bytes. The rest of a list use is left for other steps.
+	// maxOptions bounds the options of the validate step, in bytes. The rest of the size of a use list is left for
+	// other steps.
 	maxOptions = resource.MaxUseSize - 4<<10
 	// unlimited is the depth of an assembly that leaves nothing out.
 	unlimited = math.MaxInt
@@ -27,17 +28,18 @@ type assembly struct {
 	// loose leaves out the keywords that would reject valid values if a subschema accepts too much.
 	loose bool
 
-	lossy     bool // a schema accepts too much
-	truncated bool // depth has left something out
-	size      int  // a lower bound, in bytes; copying stops once it exceeds maxOptions
-	pending   [][]*definition
+	lossy     bool            // a schema accepts too much
+	truncated bool            // depth has left something out
+	size      int             // a lower bound, in bytes; copying stops once it exceeds maxOptions
+	pending   [][]*definition // by level, the definitions that the copied schemas refer to
 }
 
-// standalone returns a schema that stands alone.
+// standalone returns a copy of a schema that has all the definitions it needs in $defs.
 func (a *assembly) standalone(schema any) any {
 	a.pending = nil
 	root := a.copy(schema, 0)
 	defs := object{}
+
 	// By level, so that each definition is copied where it is nearest to the root.
 	for level := 0; level < len(a.pending); level++ {
 		for i := 0; i < len(a.pending[level]); i++ {
@@ -46,12 +48,14 @@ func (a *assembly) standalone(schema any) any {
 			}
 		}
 	}
+
 	if keywords, ok := root.(object); ok && len(defs) > 0 {
 		keywords["$defs"] = defs
 	}
 	return root
 }
 
+// enqueue records that a schema at some level of nesting refers to a definition.
 func (a *assembly) enqueue(d *definition, level int) {
 	for len(a.pending) <= level {
 		a.pending = append(a.pending, nil)
@@ -60,12 +64,15 @@ func (a *assembly) enqueue(d *definition, level int) {
 	a.size += len(d.name)
 }
 
+// copy copies a converted schema that applies at some level of nesting. Below a.depth, or once the size is exceeded, it
+// returns a schema that accepts everything.
 func (a *assembly) copy(schema any, level int) any {
 	from, ok := schema.(object)
 	a.size += 2
 	if !ok || a.size > maxOptions {
 		return schema != false
 	}
+
 	if level > a.depth {
 		a.truncated = true
 		if slices.ContainsFunc(flatten(from), func(keywords object) bool { return keywords["readOnly"] == true }) {
@@ -73,12 +80,14 @@ func (a *assembly) copy(schema any, level int) any {
 		}
 		return true
 	}
+
 	to := make(object, len(from))
 	for keyword, value := range from {
 		next := level
 		if slices.Contains(descendingKeywords, keyword) {
 			next++
 		}
+
 		list, _ := value.([]any)
 		a.size += len(keyword) + len(list)
 
@@ -89,7 +98,7 @@ func (a *assembly) copy(schema any, level int) any {
 		case keyword == lossy:
 			a.lossy = true
 		case a.loose && needsExactSubschemas: // left out
-		case keyword == "discriminator" && level == a.depth: // it may depend on the schema of its property
+		case keyword == "discriminator" && level == a.depth: // left out: it may depend on its property's schema
 		case keyword == "discriminator":
 			mapping, _ := value.(object)["mapping"].(object) //nolint:forcetypeassert // as it was converted
 			for d := range maps.Values(mapping) {
@@ -119,6 +128,7 @@ func (a *assembly) copy(schema any, level int) any {
 			to[keyword] = value
 		}
 	}
+
 	if a.loose && to["oneOf"] != nil {
 		to["anyOf"] = to["oneOf"]
 		delete(to, "oneOf")

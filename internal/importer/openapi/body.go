@@ -37,6 +37,7 @@ func isJSON(media string) bool {
 
 func isForm(media string) bool { return media == urlEncoded || media == multipartForm }
 
+// addBody adds the checks for a request body, with a schema for each of its media types.
 func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 	required := body.Required
 	for _, key := range slices.Sorted(maps.Keys(body.Content)) {
@@ -46,6 +47,7 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 			required = r.addSwaggerForm(c, body.Content, content.Schema.Value)
 			break
 		}
+
 		media := mediaType(key)
 		schema := r.convert(s.schema, nil)
 		isRange := strings.HasSuffix(media, "/*")
@@ -76,6 +78,7 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 		}
 		c.content[media] = schema
 	}
+
 	if !required && len(c.content) > 0 {
 		c.others["optional_body"] = true
 	}
@@ -87,6 +90,7 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 			"accepts uploads of at most "+maxUpload+" unless its route has another max_body",
 		)
 	}
+
 	c.extractBody()
 }
 
@@ -100,9 +104,11 @@ func (c *checks) extractBody() {
 			c.schemas["body"] = schema
 		}
 	}
+
 	if c.schemas["body"] == nil {
 		return
 	}
+
 	body := string(encode(c.schemas["body"]))
 	jsonSuffixDiffers := c.content["application/*+json"] != nil && string(encode(c.content["application/*+json"])) != body
 	for media, schema := range c.content {
@@ -116,6 +122,7 @@ func (c *checks) extractBody() {
 	}
 }
 
+// isBinary reports whether a converted schema describes a file, or a list of files.
 func isBinary(schema any) bool {
 	return slices.ContainsFunc(flatten(schema), func(keywords object) bool {
 		return keywords["format"] == "binary" ||
@@ -135,6 +142,7 @@ func (r *reader) addEncoding(c *checks, s source, media string, schema any, enco
 			if encoding == nil {
 				encoding = new(openapi3.Encoding)
 			}
+
 			var style object
 			switch {
 			case isJSON(mediaType(encoding.ContentType)):
@@ -146,6 +154,7 @@ func (r *reader) addEncoding(c *checks, s source, media string, schema any, enco
 					source{place: s.place + ".encoding." + name}, "body", encoding.Style, encoding.Explode, property,
 				)
 			}
+
 			if encoding.AllowReserved && media == urlEncoded {
 				style = merged(style, object{"allow_reserved": true})
 			}
@@ -156,7 +165,8 @@ func (r *reader) addEncoding(c *checks, s source, media string, schema any, enco
 	}
 }
 
-// addSwaggerForm adds the form that the library has made of formData parameters, and reports whether it is required.
+// addSwaggerForm adds the form that kin-openapi has made of Swagger's formData parameters, and reports whether it is
+// required.
 func (r *reader) addSwaggerForm(c *checks, content openapi3.Content, form *openapi3.Schema) (required bool) {
 	properties := object{}
 	for _, name := range slices.Sorted(maps.Keys(form.Properties)) {
@@ -173,10 +183,12 @@ func (r *reader) addSwaggerForm(c *checks, content openapi3.Content, form *opena
 			c.styles["body."+name] = style
 		}
 	}
+
 	schema := object{"type": "object", "properties": properties}
 	if len(form.Required) > 0 {
 		schema["required"] = form.Required
 	}
+
 	for key := range content {
 		if media := mediaType(key); isForm(media) {
 			c.content[media] = schema

@@ -11,13 +11,14 @@ import (
 const (
 	// closedByScheme is the first step of a route whose security requirements have no policy.
 	closedByScheme = `error "the security scheme was not imported" 501`
-	// closedByDefault is that of a route which denyByDefault would reject. Left out, a wider route could get its
-	// requests.
+	// closedByDefault is the first step of a route that denyByDefault would reject. If the route were left out instead,
+	// a wider one could get its requests.
 	closedByDefault = `error "the route has no guard and is not public" 501`
 	// publicTag marks a route that an import has made public.
 	publicTag = "import-public"
 )
 
+// isDirective returns a predicate for the caddy step with this text.
 func isDirective(text string) func(step) bool {
 	return func(s step) bool { return bytes.Equal(s["caddy"], encode(text)) }
 }
@@ -43,6 +44,7 @@ func (f *Found) DenyByDefault(guarded func(service string) bool) {
 				route.Use = encode(steps)
 			}
 		}
+
 		switch {
 		case route.Public || HasGuard(route) || (guarded != nil && guarded(route.Service)):
 		case f.open[route]:

@@ -9,14 +9,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// convertDiscriminator converts that keyword. For a schema that subtypes include with allOf, it adds them to the
-// mapping.
+// convertDiscriminator converts the discriminator of a schema into to. If subtypes include the schema with allOf, it
+// adds them to the mapping. at is where the schema is defined, or nil.
 func (r *reader) convertDiscriminator(schema node, at *target, to object) {
 	property := propertyOf(schema)
 	if property == "" {
 		r.warn(lint.OpenAPIIgnored, schema.member("discriminator").place, "is ignored: it has no propertyName")
 		return
 	}
+
 	mapping := object{}
 	for _, entry := range r.mappingOf(schema) {
 		d := r.define(entry.node, entry.ref, false)
@@ -26,6 +27,7 @@ func (r *reader) convertDiscriminator(schema node, at *target, to object) {
 		}
 		mapping[entry.value] = d
 	}
+
 	if at != nil && schema.member("oneOf").value == nil && schema.member("anyOf").value == nil {
 		seen := map[string]bool{}
 		for queue := slices.Clone(r.schemas.subtypes[*at]); len(queue) > 0; queue = queue[1:] {
@@ -41,6 +43,7 @@ func (r *reader) convertDiscriminator(schema node, at *target, to object) {
 			}
 		}
 	}
+
 	converted := object{"propertyName": property}
 	if len(mapping) > 0 {
 		converted["mapping"] = mapping
@@ -67,6 +70,8 @@ type mappingEntry struct {
 	value, ref string
 }
 
+// mappingOf returns the mapping of a schema's discriminator. An entry may be a reference or the name of a schema, which
+// is turned into a reference.
 func (r *reader) mappingOf(schema node) (entries []mappingEntry) {
 	mapping := schema.member("discriminator").member("mapping")
 	for _, value := range slices.Sorted(maps.Keys(mapping.object())) {
@@ -94,6 +99,7 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 		if !isSubtype || (property != "" && property != propertyOf(parent)) {
 			return
 		}
+
 		d := r.define(alternative, ref, false)
 		property = propertyOf(parent)
 		subtypeName := d.name[strings.LastIndexByte(d.name, '/')+1:]
@@ -106,6 +112,7 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 			}
 		}
 	}
+
 	allOf, _ := to["allOf"].([]any)
 	to["allOf"] = append(allOf, object{"anyOf": to["oneOf"]})
 	to["discriminator"] = object{"propertyName": property, "mapping": mapping}

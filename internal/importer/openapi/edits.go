@@ -14,9 +14,10 @@ import (
 )
 
 // digestTag begins a tag with the hash of what an import has written: the authentication of a route, or the URLs of a
-// service. It tells the user's edits from changes of the description.
+// service. It distinguishes the user's edits from changes of the description.
 const digestTag = "import-digest:"
 
+// digestOf returns the digest tag for what an import writes, or "" if that is nothing.
 func digestOf[T any](written []T) string {
 	if len(written) == 0 {
 		return ""
@@ -32,6 +33,7 @@ func recordedDigest(tags []string) string {
 	return ""
 }
 
+// withDigest returns tags with the digest of written in place of the previous one. It does not modify tags.
 func withDigest[T any](tags []string, written []T) []string {
 	old := recordedDigest(tags)
 	next := digestOf(written)
@@ -41,8 +43,8 @@ func withDigest[T any](tags []string, written []T) []string {
 	return slices.DeleteFunc(append(slices.Clone(tags), next), func(tag string) bool { return tag == old || tag == "" })
 }
 
-// MergeService returns the service to store in place of an existing one, which may be nil. It keeps its URLs, unless
-// follows is set and the user has not edited them.
+// MergeService returns the service to store in place of an existing one, which may be nil. It keeps the existing URLs,
+// unless prune is set and the user has not edited them.
 func (f *Found) MergeService(old, imported *resource.Service, prune bool) *resource.Service {
 	merged := *cmp.Or(old, imported)
 	urlsChanged := imported.URLs != nil && !slices.Equal(merged.URLs, imported.URLs)
@@ -56,6 +58,7 @@ func (f *Found) MergeService(old, imported *resource.Service, prune bool) *resou
 			})
 		}
 	}
+
 	if slices.Equal(merged.URLs, imported.URLs) {
 		merged.Tags = withDigest(merged.Tags, merged.URLs)
 	}
@@ -88,6 +91,7 @@ func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key
 	if !flagForgotten {
 		return nil
 	}
+
 	for _, route := range f.Routes {
 		// A stored route that has a digest but no guards has lost them by the user's own edit.
 		lacking := !stored[route.Name] || (f.listed[route] && recordedDigest(route.Tags) == "")
@@ -101,6 +105,7 @@ func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key
 	return nil
 }
 
+// isGuard reports whether a step is of a kind that an import writes for access: authentication, or a response with 501.
 func isGuard(s step) bool {
 	return indexOf([]step{s}, authenticators...) == 0 || isDirective(closedByScheme)(s) || isDirective(closedByKong)(s)
 }
@@ -117,20 +122,23 @@ func guardsOf(use json.RawMessage) (guards []step) {
 }
 
 // updateGuards adds the imported guards to a route that has none, and replaces those of an earlier import that the user
-// has not edited. Only with follows does it leave a route without any.
+// has not edited. Only with prune does it leave a route without any.
 func (f *Found) updateGuards(place string, route *resource.Route, imported []step, prune bool) {
 	steps := stepsOf(route.Use)
 	recorded := recordedDigest(route.Tags)
 	changed := recorded != digestOf(imported)
 	unedited := recorded == digestOf(guardsOf(route.Use))
+
 	position := 0
-	for position < len(steps) && (steps[position]["cors"] != nil || steps[position]["ip"] != nil) { // those come first
+	for position < len(steps) && (steps[position]["cors"] != nil || steps[position]["ip"] != nil) { // these steps precede guards
 		position++
 	}
+
 	guarded := slices.ContainsFunc(steps, isGuard)
 	if imported != nil && imported[0]["caddy"] != nil { // the user may have replaced the step that responds 501
 		guarded = guarded || indexOf(steps, "caddy", "module") >= 0
 	}
+
 	outdatedImport := changed && unedited && recorded != ""
 	switch {
 	case outdatedImport && (f.secured || indexOf(steps, authenticators...) < 0):

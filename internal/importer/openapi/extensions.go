@@ -19,14 +19,15 @@ var (
 		"plugin-http-log",
 		"plugin-tcp-log", "plugin-udp-log", "plugin-syslog",
 	}
-	// kongSettings are the fields of that kind in the defaults for services and routes.
+	// kongSettings are the harmless fields of the defaults for services and routes.
 	kongSettings = []string{
 		"retries", "connect_timeout", "read_timeout", "write_timeout", "preserve_host", "strip_path", "regex_priority",
 		"request_buffering", "response_buffering", "tags",
 	}
 )
 
-// reportKongExtensions reports the extensions of openapi2kong in some objects, and returns whether one may be a guard.
+// reportKongExtensions warns about the extensions of openapi2kong in some objects, and reports whether one may be a
+// guard.
 func (r *reader) reportKongExtensions(objects ...node) (found bool) {
 	const advice = "; convert the description with deck file openapi2kong, and import the result"
 	for _, n := range objects {
@@ -35,11 +36,13 @@ func (r *reader) reportKongExtensions(objects ...node) (found bool) {
 			if !ok || slices.Contains(kongLabels, name) {
 				continue
 			}
+
 			extension := n.member(key)
 			onlySettings := strings.HasSuffix(name, "-defaults")
 			for field := range extension.object() {
 				onlySettings = onlySettings && slices.Contains(kongSettings, field)
 			}
+
 			switch {
 			case strings.HasPrefix(name, "plugin-") && extension.member("enabled").value == false:
 			case onlySettings || slices.Contains(kongHarmless, name):
@@ -72,16 +75,19 @@ func (r *reader) accessOf(op node, path ...node) (a access) {
 	if requirements.value == nil {
 		requirements = root.member("security")
 	}
+
 	list, isList := requirements.value.([]any)
 	declaredOpen := isList && len(list) == 0 // security: []
 	a.open = declaredOpen || (requirements.value == nil && r.options.Security)
 	a.listed = len(list) > 0
+
 	objects := append([]node{root, op}, path...)
 	for _, requirement := range requirements.items() {
 		a.open = a.open || (requirement.object() != nil && len(requirement.object()) == 0)
 		for _, name := range slices.Sorted(maps.Keys(requirement.object())) {
 			scheme := schemes.member(name)
-			for range maxReferences { // unlike follow, it accepts a broken reference, which matters only with Security
+			// Unlike follow, this tolerates a broken reference, which matters only with Options.Security.
+			for range maxReferences {
 				objects = append(objects, scheme)
 				ref := scheme.member("$ref").text()
 				if ref == "" {
@@ -94,6 +100,7 @@ func (r *reader) accessOf(op node, path ...node) (a access) {
 			}
 		}
 	}
+
 	a.closed = r.reportKongExtensions(objects...)
 	a.open = a.open && !a.closed
 	return a
