@@ -14,9 +14,9 @@ func TestTakes(t *testing.T) {
 	taken := 0
 	for i := range 10_000 {
 		client := fmt.Sprintf("10.0.%d.%d", i/250, i%250)
-		if small.takes(client) {
+		if small.selectsClient(client) {
 			taken++
-			if !large.takes(client) {
+			if !large.selectsClient(client) {
 				t.Fatalf("%s is only in the smaller share", client)
 			}
 		}
@@ -26,7 +26,7 @@ func TestTakes(t *testing.T) {
 	}
 
 	for share, want := range map[float64]bool{0: false, 1: true} {
-		if r := (Record{Mode: Canary, Share: share}); r.takes("10.0.0.1") != want {
+		if r := (Record{Mode: Canary, Share: share}); r.selectsClient("10.0.0.1") != want {
 			t.Errorf("a share of %v takes a client: %t", share, !want)
 		}
 	}

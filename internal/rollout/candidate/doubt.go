@@ -91,16 +91,16 @@ func (j *Judge) comparisons(yield func(*judgedRoute, int) bool) {
 // isBaselineDown reports whether an outage leaves the baseline of a route too few responses for a signal. The canary is
 // then judged only by its failures, since neither a 404 nor a slow response is worse than none.
 func (j *Judge) isBaselineDown(r *judgedRoute, signal int) bool {
-	if signal == failures {
+	if signal == sigFailures {
 		return false
 	}
-	if signal == redirects {
+	if signal == sigRedirects {
 		// Many routes exist to redirect, so the rate of the others cannot stand in for a missing baseline.
 		return r.Canary.Redirected > 0 && r.Live.sample(signal).n+r.bySignal[signal].earlier.n == 0
 	}
 
 	usual := r.Live.Served
-	if signal == rejections || usual.Requests == 0 {
+	if signal == sigRejections || usual.Requests == 0 {
 		usual.add(j.earlier[r.direct()].Served)
 	}
 	responses := usual.Requests - usual.Failures

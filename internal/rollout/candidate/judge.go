@@ -70,7 +70,7 @@ type Judge struct {
 	nodes    int            // the number of nodes in the last observation
 	second   int            // counts the observations
 	tested   uint64         // requests of the canary that record has not skipped
-	limits   [signals]limits
+	limits   [numSignals]limits
 	timeline Timeline
 
 	allowsNoise  bool // whether doubt needs evidence
@@ -89,7 +89,7 @@ type Judge struct {
 // judgedRoute is what the judge knows about a route, or about the total.
 type judgedRoute struct {
 	RouteCounts // the latest counts
-	bySignal    [signals]comparison
+	bySignal    [numSignals]comparison
 }
 
 func (j *Judge) setEarlier(routes map[Route]Earlier) {
@@ -143,21 +143,21 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 
 // setMargins copies the limits of a canary from its record. A margin of 1 turns a signal off.
 func (j *Judge) setMargins(rec *Record) {
-	j.limits[failures].margin = rec.MaxErrors
-	j.limits[rejections].margin = 1
+	j.limits[sigFailures].margin = rec.MaxErrors
+	j.limits[sigRejections].margin = 1
 	if rec.Max4xx != nil {
-		j.limits[rejections].margin = *rec.Max4xx
+		j.limits[sigRejections].margin = *rec.Max4xx
 	}
-	j.limits[redirects].margin = 1
+	j.limits[sigRedirects].margin = 1
 	if rec.Rules >= Rules2 {
-		j.limits[redirects].margin = j.limits[rejections].margin
+		j.limits[sigRedirects].margin = j.limits[sigRejections].margin
 	}
 
 	j.allowsNoise = rec.Unattended && !rec.Conclusive
 	j.weighsRoutes = j.allowsNoise && rec.Rules >= Rules2
 	j.needsSuccess = rec.MaxLatency > 0 && (rec.Max4xx == nil || *rec.Max4xx < 1)
 
-	for signal := aboveMedian; signal <= aboveP95; signal++ {
+	for signal := sigAboveMedian; signal <= sigAboveP95; signal++ {
 		l := &j.limits[signal]
 		l.margin = 1
 		l.harmlessRate = percentiles[signal].above
@@ -202,7 +202,7 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 	}
 
 	for signal, l := range j.limits {
-		forLaterLimit := signal == failures || (signal == rejections && r.Live.Rejected+r.Canary.Rejected > 0)
+		forLaterLimit := signal == sigFailures || (signal == sigRejections && r.Live.Rejected+r.Canary.Rejected > 0)
 		if total := j.routes[0]; l.margin < 1 || forLaterLimit {
 			p := pair{sampleOf(live.Judged[signal]), sampleOf(canaryGroup.Judged[signal])}
 			r.bySignal[signal].add(p, j.second, l.margin, r != total && total.bySignal[signal].inOutage())
@@ -214,7 +214,7 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 }
 
 // maxUsual caps the rates that stand in for a baseline. They may be those of an outage, or of an earlier canary.
-var maxUsual = [...]float64{failures: 0.1, rejections: 0.5, aboveMedian: 0.5, aboveP95: 0.05, redirects: 1}
+var maxUsual = [...]float64{sigFailures: 0.1, sigRejections: 0.5, sigAboveMedian: 0.5, sigAboveP95: 0.05, sigRedirects: 1}
 
 // routeFor returns the state of a route. If it is new, its traffic from before the canary is added to it and to the
 // total.
@@ -231,10 +231,10 @@ func (j *Judge) routeFor(route Route) *judgedRoute {
 	j.byRoute[route] = r
 	j.routes = append(j.routes, r)
 
-	bad := [signals]uint64{failures: earlier.Failures, rejections: earlier.Rejected, redirects: earlier.Redirected}
+	bad := [numSignals]uint64{sigFailures: earlier.Failures, sigRejections: earlier.Rejected, sigRedirects: earlier.Redirected}
 	for signal, failed := range bad {
 		n := float64(earlier.Requests)
-		if signal == rejections || signal == redirects {
+		if signal == sigRejections || signal == sigRedirects {
 			n -= float64(earlier.Failures)
 		}
 		s := sample{n: n, failed: min(float64(failed), n*maxUsual[signal])}
@@ -299,11 +299,11 @@ func (r *judgedRoute) describe(signal int) string {
 	canaryBad := r.Canary.Failures
 	liveBad := r.Live.Failures
 	switch signal {
-	case rejections:
+	case sigRejections:
 		verb = "got a 4xx status"
 		canaryBad = r.Canary.Rejected
 		liveBad = r.Live.Rejected
-	case redirects:
+	case sigRedirects:
 		verb = redirectedVerb
 		canaryBad = r.Canary.Redirected
 		liveBad = r.Live.Redirected

@@ -80,8 +80,8 @@ var percentiles = [...]struct {
 	above  float64 // the share of the requests that take longer
 	enough float64 // how many requests it takes to estimate
 }{
-	aboveMedian: {"median", 0.5, 10},
-	aboveP95:    {"95th percentile", 0.05, 100},
+	sigAboveMedian: {"median", 0.5, 10},
+	sigAboveP95:    {"95th percentile", 0.05, 100},
 }
 
 // threshold returns the latency above which a request of the baseline h counts for a signal, or 0 if that is not known
@@ -92,7 +92,7 @@ func (h *histogram) threshold(signal int, earlier Earlier) time.Duration {
 		return h.atRank(h.n*(1-p.above) + 3*math.Sqrt(h.n*p.above*(1-p.above)))
 	case float64(earlier.Requests) < p.enough:
 		return 0
-	case signal == aboveMedian:
+	case signal == sigAboveMedian:
 		return earlier.P50
 	}
 	return earlier.P95

@@ -51,7 +51,7 @@ func (j *Judge) chanceOf(r *judgedRoute, signal int) float64 {
 
 	// The redirects of one route say nothing about those of another.
 	rate := p[baseline].rate()
-	if signal != redirects {
+	if signal != sigRedirects {
 		rate = max(rate, j.limits[signal].usualRate)
 	}
 	return binomialTail(p[canary], rate)

@@ -72,7 +72,7 @@ func (j *Judge) plainRates(r *judgedRoute, signal int) pair {
 	}
 
 	rate := usual.rate()
-	if signal != redirects { // the redirects of one route say nothing about another
+	if signal != sigRedirects { // the redirects of one route say nothing about another
 		rate = max(rate, j.limits[signal].usualRate)
 	}
 	return pair{fill(usual, rate), r.Canary.sample(signal)}
@@ -84,5 +84,5 @@ func neverSucceeds(p pair, signal int) bool {
 	if p[canary].rate() < 1 || p[baseline].rate() >= 0.5 {
 		return false
 	}
-	return signal == failures || (!isLatency(signal) && p[canary].n > 1)
+	return signal == sigFailures || (!isLatency(signal) && p[canary].n > 1)
 }

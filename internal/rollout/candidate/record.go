@@ -183,12 +183,12 @@ func (r *Record) assign(request *Open, client string, random func() float64) {
 		request.InCanary = random() < r.Share
 		return
 	}
-	request.InCanary = r.takes(client)
+	request.InCanary = r.selectsClient(client)
 	request.Client = client
 }
 
-// takes tells whether a client address is one of the share. All nodes say the same.
-func (r *Record) takes(client string) bool {
+// selectsClient tells whether a client address is one of the share. All nodes say the same.
+func (r *Record) selectsClient(client string) bool {
 	if r.Mode != Canary {
 		return false
 	}

@@ -132,7 +132,7 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 	r.Exercised = nil
 	r.InUse = nil
 	r.Unanswered = ByGroup{}
-	reasons := r.reasons(rec, untested)
+	reasons := r.inconclusiveReasons(rec, untested)
 	r.Doubts = append([]string{}, reasons...)
 	if r.Counts.Changed > r.ChangedUpstream {
 		r.Verdict = Changed
@@ -150,11 +150,11 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 	}
 }
 
-// reasons lists why a rehearsal without findings does not show that nothing would change.
-func (r *Report) reasons(rec *Record, untested string) (all []string) {
-	open := r.Skipped + r.Unverified
+// inconclusiveReasons lists why a rehearsal without findings does not show that nothing would change.
+func (r *Report) inconclusiveReasons(rec *Record, untested string) (all []string) {
+	undecided := r.Skipped + r.Unverified
 	for _, n := range r.Undecided {
-		open += n
+		undecided += n
 	}
 	switch r.State {
 	case Running:
@@ -162,8 +162,8 @@ func (r *Report) reasons(rec *Record, untested string) (all []string) {
 	case Aborted, Broken:
 		all = append(all, "the rehearsal is out of date or was ended early")
 	}
-	if float64(open) > rec.MaxUndecided*float64(r.Touched) {
-		all = append(all, fmt.Sprintf("%d of %d affected requests were not decided", open, r.Touched))
+	if float64(undecided) > rec.MaxUndecided*float64(r.Touched) {
+		all = append(all, fmt.Sprintf("%d of %d affected requests were not decided", undecided, r.Touched))
 	}
 	if untested != "" {
 		all = append(all, untested)

@@ -16,17 +16,17 @@ const (
 	clientBuckets = 64
 )
 
-// The signals that a canary is judged by. Nodes exchange arrays in this order, so a new one must come last.
+// The numSignals that a canary is judged by. Nodes exchange arrays in this order, so a new one must come last.
 const (
-	failures = iota
-	rejections
-	aboveMedian // this and the next are about latency; see percentiles
-	aboveP95
-	redirects
-	signals
+	sigFailures = iota
+	sigRejections
+	sigAboveMedian // this and the next are about latency; see percentiles
+	sigAboveP95
+	sigRedirects
+	numSignals
 )
 
-func isLatency(signal int) bool { return signal == aboveMedian || signal == aboveP95 }
+func isLatency(signal int) bool { return signal == sigAboveMedian || signal == sigAboveP95 }
 
 // Route names a route. The zero value stands for all affected requests.
 type Route struct {
@@ -50,10 +50,10 @@ type Group struct {
 	Unanswered uint64 `json:"unanswered,omitempty"`
 	Overdue    uint64 `json:"overdue,omitempty"`
 	// Judged has, for each signal, the requests without those of the worst clients. Only nodes exchange it.
-	Judged [signals]Served `json:"judged,omitzero"`
+	Judged [numSignals]Served `json:"judged,omitzero"`
 	// Slow counts, for each signal of latency, the requests that are not known to be within the limit. Only
 	// nodes exchange it.
-	Slow [signals]Served `json:"slow,omitzero"`
+	Slow [numSignals]Served `json:"slow,omitzero"`
 }
 
 func (g *Group) add(o Group) {
@@ -71,11 +71,11 @@ func (g *Group) add(o Group) {
 // sample returns the requests of all clients. Latency is counted only for those that are judged.
 func (g Group) sample(signal int) sample {
 	switch signal {
-	case failures:
+	case sigFailures:
 		return sampleOf(g.Served)
-	case rejections:
+	case sigRejections:
 		return sampleOf(Served{g.Requests - g.Failures, g.Rejected})
-	case redirects:
+	case sigRedirects:
 		return sampleOf(Served{g.Requests - g.Failures, g.Redirected})
 	}
 	return sampleOf(g.Judged[signal])
@@ -145,11 +145,11 @@ func (t *Tally) SetEarlier(routes map[Route]Earlier) {
 
 type routeTally struct {
 	Groups
-	usual    histogram // the latency of the baseline's successful requests
-	uncached histogram // the latency that the baseline's cache hits would have had as misses
-	requests [clientBuckets]uint64
+	baselineLatency histogram // the latency of the baseline's successful requests
+	uncached        histogram // the latency that the baseline's cache hits would have had as misses
+	requests        [clientBuckets]uint64
 	// recent counts the failures of each client, by group and signal. All are halved when one reaches maxRecent.
-	recent [2][signals][clientBuckets]uint8
+	recent [2][numSignals][clientBuckets]uint8
 }
 
 const maxRecent = 8
@@ -167,33 +167,33 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 	succeeded := !failed && status < http.StatusBadRequest
 	rejected := !failed && !succeeded && !request.Expected
 	failed = failed && !request.Expected
-	seen := [signals]Served{failures: oneRequest(failed)}
+	outcomes := [numSignals]Served{sigFailures: oneRequest(failed)}
 	if !failed { // a failure hides whether the request would have got a 4xx
-		seen[rejections] = oneRequest(rejected)
-		seen[redirects] = oneRequest(request.Redirected && !request.Expected)
+		outcomes[sigRejections] = oneRequest(rejected)
+		outcomes[sigRedirects] = oneRequest(request.Redirected && !request.Expected)
 	}
-	all := &t.routes
-	all.mu.Lock()
-	defer all.mu.Unlock()
+	rt := &t.routes
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
 	if !request.CacheHit { // only the baseline's cache is warm
-		all.latency[group].observe(took)
+		rt.latency[group].observe(took)
 	}
-	route := all.of(request.Route)
+	route := rt.tallyOf(request.Route)
 	if succeeded && !request.CacheHit { // errors are often quick, and their repair is no slowdown
-		usual := &cmp.Or(route, &all.total).usual
-		seen[aboveMedian], seen[aboveP95] = all.slow(request, usual, aboveMedian), all.slow(request, usual, aboveP95)
-		all.countSlow(request, took, route)
+		usual := &cmp.Or(route, &rt.total).baselineLatency
+		outcomes[sigAboveMedian], outcomes[sigAboveP95] = rt.latencySample(request, usual, sigAboveMedian), rt.latencySample(request, usual, sigAboveP95)
+		rt.countSlow(request, took, route)
 		if group == baseline {
 			usual.observe(took)
 		}
 	}
 	if succeeded && group == baseline && request.Saved > 0 {
-		cmp.Or(route, &all.total).uncached.observe(took + request.Saved)
-		all.countSlow(request, took+request.Saved, route)
+		cmp.Or(route, &rt.total).uncached.observe(took + request.Saved)
+		rt.countSlow(request, took+request.Saved, route)
 	}
-	all.total.count(group, client, seen, &all.total)
+	rt.total.count(group, client, outcomes, &rt.total)
 	if route != nil {
-		route.count(group, client, seen, &all.total)
+		route.count(group, client, outcomes, &rt.total)
 	}
 }
 
@@ -204,13 +204,14 @@ func oneRequest(failed bool) Served {
 	return Served{Requests: 1}
 }
 
-// slow returns what a request adds to a signal of latency: nothing if there is no limit, or nothing to compare with.
-func (all *routeTallies) slow(request *Open, usual *histogram, signal int) Served {
+// latencySample returns what a request adds to a signal of latency: nothing if there is no limit, or nothing to compare
+// with.
+func (rt *routeTallies) latencySample(request *Open, usual *histogram, signal int) Served {
 	if request.maxLatency == 0 {
 		return Served{}
 	}
-	earlier := all.earlier[request.Route.direct()]
-	if request.HasCache || earlier.Rate() > maxUsual[failures] { // its latency includes cache hits and failures
+	earlier := rt.earlier[request.Route.direct()]
+	if request.HasCache || earlier.Rate() > maxUsual[sigFailures] { // its latency includes cache hits and failures
 		earlier = Earlier{}
 	}
 	limit := usual.threshold(signal, earlier)
@@ -224,46 +225,46 @@ func (all *routeTallies) slow(request *Open, usual *histogram, signal int) Serve
 }
 
 // countSlow adds a request to [Group.Slow], with the same threshold for both groups. route may be nil.
-func (all *routeTallies) countSlow(request *Open, took time.Duration, route *routeTally) {
+func (rt *routeTallies) countSlow(request *Open, took time.Duration, route *routeTally) {
 	if request.maxLatency == 0 {
 		return
 	}
-	own := cmp.Or(route, &all.total)
-	usual := &own.usual
+	own := cmp.Or(route, &rt.total)
+	usual := &own.baselineLatency
 	uncached := &own.uncached
-	for signal := aboveMedian; signal <= aboveP95; signal++ {
-		limit := usual.lowerBound(signal, all.earlier[request.Route.direct()])
+	for signal := sigAboveMedian; signal <= sigAboveP95; signal++ {
+		limit := usual.lowerBound(signal, rt.earlier[request.Route.direct()])
 		if p := percentiles[signal]; usual.n < p.enough { // a warm cache may leave the baseline without any miss
 			limit = max(limit, uncached.atRank(uncached.n*(1-p.above)))
 		}
 		one := oneRequest(took > limit+request.maxLatency)
-		all.total.of(request.InCanary).Slow[signal].add(one)
+		rt.total.of(request.InCanary).Slow[signal].add(one)
 		if route != nil {
 			route.of(request.InCanary).Slow[signal].add(one)
 		}
 	}
 }
 
-// of returns the tally of a route, or nil if it is not counted separately.
-func (all *routeTallies) of(route Route) *routeTally {
-	r := all.byRoute[route]
-	if r == nil && route != (Route{}) && len(all.byRoute) < maxRoutes {
+// tallyOf returns the tally of a route, or nil if it is not counted separately.
+func (rt *routeTallies) tallyOf(route Route) *routeTally {
+	r := rt.byRoute[route]
+	if r == nil && route != (Route{}) && len(rt.byRoute) < maxRoutes {
 		r = new(routeTally)
-		if all.byRoute == nil {
-			all.byRoute = map[Route]*routeTally{}
+		if rt.byRoute == nil {
+			rt.byRoute = map[Route]*routeTally{}
 		}
-		all.byRoute[route] = r
+		rt.byRoute[route] = r
 	}
 	return r
 }
 
-func (r *routeTally) count(group, client int, seen [signals]Served, total *routeTally) {
+func (r *routeTally) count(group, client int, outcomes [numSignals]Served, total *routeTally) {
 	g := r.of(group == canary)
-	g.Served.add(seen[failures])
-	g.Rejected += seen[rejections].Failures
-	g.Redirected += seen[redirects].Failures
+	g.Served.add(outcomes[sigFailures])
+	g.Rejected += outcomes[sigRejections].Failures
+	g.Redirected += outcomes[sigRedirects].Failures
 	r.requests[client]++
-	for signal, one := range seen {
+	for signal, one := range outcomes {
 		clients := &r.recent[group][signal]
 		ignored := r.ignores(clients, client, total)
 		if one.Failures > 0 {
@@ -286,13 +287,13 @@ func (r *routeTally) ignores(recent *[clientBuckets]uint8, client int, total *ro
 	if recent[client] == 0 {
 		return false
 	}
-	var worst, onRoute, inTotal uint64
+	var worstClients, onRoute, inTotal uint64
 	for i, n := range recent {
 		if n < recent[client] {
 			continue
 		}
-		worst++
-		if worst > 2 {
+		worstClients++
+		if worstClients > 2 {
 			return false
 		}
 		onRoute = onRoute + r.requests[i]
@@ -301,24 +302,24 @@ func (r *routeTally) ignores(recent *[clientBuckets]uint8, client int, total *ro
 	return 3*inTotal < total.Live.Requests+total.Canary.Requests && 10*onRoute < 9*(r.Live.Requests+r.Canary.Requests)
 }
 
-func (all *routeTallies) latencies() (l Latencies) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	l.Live.Buckets = slices.Clone(all.latency[baseline].buckets)
-	l.Canary.Buckets = slices.Clone(all.latency[canary].buckets)
+func (rt *routeTallies) latencies() (l Latencies) {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	l.Live.Buckets = slices.Clone(rt.latency[baseline].buckets)
+	l.Canary.Buckets = slices.Clone(rt.latency[canary].buckets)
 	return l
 }
 
 // counts returns the total, followed by the routes. waiting has their requests in progress.
-func (all *routeTallies) counts(waiting map[Route]Groups) []RouteCounts {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	list := append(make([]RouteCounts, 0, 1+len(all.byRoute)), RouteCounts{Groups: all.total.Groups})
+func (rt *routeTallies) counts(waiting map[Route]Groups) []RouteCounts {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	list := append(make([]RouteCounts, 0, 1+len(rt.byRoute)), RouteCounts{Groups: rt.total.Groups})
 	for route, groups := range waiting {
 		list[0].add(groups)
-		all.of(route) // none of its requests may have ended
+		rt.tallyOf(route) // none of its requests may have ended
 	}
-	for route, r := range all.byRoute {
+	for route, r := range rt.byRoute {
 		one := RouteCounts{route, r.Groups}
 		one.add(waiting[route])
 		list = append(list, one)
@@ -337,13 +338,13 @@ func sumRoutes(all []Counts) []RouteCounts {
 					Served:     c.Live,
 					Rejected:   c.Rejected.Live,
 					Unanswered: c.Unanswered.Live,
-					Judged:     [signals]Served{c.Live},
+					Judged:     [numSignals]Served{c.Live},
 				},
 				Canary: Group{
 					Served:     c.Canary,
 					Rejected:   c.Rejected.Canary,
 					Unanswered: c.Unanswered.Canary,
-					Judged:     [signals]Served{c.Canary},
+					Judged:     [numSignals]Served{c.Canary},
 				},
 			}})
 		}

@@ -173,7 +173,7 @@ func (t *Tally) Undecided(why string) {
 
 // Differs counts a request that would be answered in another way.
 func (t *Tally) Differs(d Difference, e Example) {
-	e.URL, e.Detail = shortened(e.URL), shortened(e.Detail)
+	e.URL, e.Detail = truncate(e.URL), truncate(e.Detail)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.decided++
@@ -198,8 +198,8 @@ func (t *Tally) Differs(d Difference, e Example) {
 	f.add(e)
 }
 
-// shortened is the beginning of a text: all nodes tell each other their examples.
-func shortened(text string) string {
+// truncate is the beginning of a text: all nodes tell each other their examples.
+func truncate(text string) string {
 	if len(text) <= maxText {
 		return text
 	}
@@ -216,11 +216,11 @@ func (t *Tally) Counts() Counts {
 		Latency:   t.routes.latencies(),
 	}
 	c.Routes = t.routes.counts(t.unanswered())
-	live := c.Routes[0].Live
-	tried := c.Routes[0].Canary
-	c.Live, c.Canary = live.Served, tried.Served
-	c.Rejected = ByGroup{live.Rejected, tried.Rejected}
-	c.Unanswered = ByGroup{live.Unanswered, tried.Unanswered}
+	liveTotal := c.Routes[0].Live
+	canaryTotal := c.Routes[0].Canary
+	c.Live, c.Canary = liveTotal.Served, canaryTotal.Served
+	c.Rejected = ByGroup{liveTotal.Rejected, canaryTotal.Rejected}
+	c.Unanswered = ByGroup{liveTotal.Unanswered, canaryTotal.Unanswered}
 	if reason := t.stopped.Load(); reason != nil {
 		c.Stopped = *reason
 	}
@@ -252,7 +252,7 @@ func Sum(all ...Counts) Counts {
 	sum := Counts{Undecided: map[string]uint64{}, Findings: []Finding{}, Routes: sumRoutes(all)}
 	sum.Latency = sumLatencies(all)
 	sum.Calls = map[string]Calls{}
-	at := map[Difference]int{}
+	indexOf := map[Difference]int{}
 	for _, c := range all {
 		sum.Requests += c.Requests
 		sum.Touched += c.Touched
@@ -278,9 +278,9 @@ func Sum(all ...Counts) Counts {
 		}
 		for _, f := range c.Findings {
 			f.Impact = cmp.Or(f.Impact, ImpactResponse)
-			i, known := at[f.Difference]
+			i, known := indexOf[f.Difference]
 			if !known {
-				at[f.Difference] = len(sum.Findings)
+				indexOf[f.Difference] = len(sum.Findings)
 				f.Examples = slices.Clone(f.Examples) // the caller may edit the sum
 				sum.Findings = append(sum.Findings, f)
 				continue

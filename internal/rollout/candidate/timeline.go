@@ -45,7 +45,7 @@ func (t *Timeline) last() *Point { return &t.Points[len(t.Points)-1] }
 
 // public returns the counts without those that only nodes exchange.
 func (g Groups) public() Groups {
-	g.Live.Judged, g.Canary.Judged = [signals]Served{}, [signals]Served{}
-	g.Canary.Slow = [signals]Served{}
+	g.Live.Judged, g.Canary.Judged = [numSignals]Served{}, [numSignals]Served{}
+	g.Canary.Slow = [numSignals]Served{}
 	return g
 }

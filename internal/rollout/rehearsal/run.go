@@ -20,19 +20,19 @@ type Run struct {
 	// Expired reports whether the run must miss a key in dgate/storage. It may be nil.
 	Expired func(key any) bool
 
-	limiter *ratelimit.Limiter
-	locals  sync.Map
-	asked   map[question]int // how often; guarded by Start.limits.mu
+	limiter     *ratelimit.Limiter
+	locals      sync.Map
+	claimCounts map[claimID]int // how often; guarded by Start.limits.mu
 
-	mu      sync.Mutex
-	effects []Effect
-	hits    []any
-	why     string // it cannot be decided
+	mu              sync.Mutex
+	effects         []Effect
+	hits            []any
+	undecidedReason string // it cannot be decided
 }
 
 // NewRun makes a run that counts with limiter where the live request has no decision.
 func NewRun(limiter *ratelimit.Limiter, start *Start) *Run {
-	return &Run{Start: start, limiter: limiter, asked: map[question]int{}}
+	return &Run{Start: start, limiter: limiter, claimCounts: map[claimID]int{}}
 }
 
 // runKey has the [Run] of a replay, or the [Start] of a live request, so that a rate limit needs one lookup.
@@ -51,14 +51,14 @@ func Of(ctx context.Context) *Run {
 func (r *Run) Undecided(why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.why = cmp.Or(r.why, why)
+	r.undecidedReason = cmp.Or(r.undecidedReason, why)
 }
 
 // Why is what [Run.Undecided] has noted, or "".
 func (r *Run) Why() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.why
+	return r.undecidedReason
 }
 
 // stream is a sequence of random bytes that several goroutines may read.
