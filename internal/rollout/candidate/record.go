@@ -140,7 +140,8 @@ func (r *Record) KeepLimits(running *Record) {
 		r.Expected = running.Expected
 	}
 	r.Max4xx = cmp.Or(r.Max4xx, running.Max4xx)
-	r.By, r.MaxLatency = cmp.Or(r.By, running.By), cmp.Or(r.MaxLatency, running.MaxLatency)
+	r.By = cmp.Or(r.By, running.By)
+	r.MaxLatency = cmp.Or(r.MaxLatency, running.MaxLatency)
 	r.Strict = r.Strict || running.Strict
 	r.StrictAll = r.StrictAll || running.StrictAll
 	r.Ignore = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Ignore, running.Ignore))))

@@ -96,10 +96,27 @@ type Report struct {
 // NewReport returns the report of a candidate without any counts.
 func NewReport(rec *Record, now time.Time) *Report {
 	r := &Report{
-		ID: rec.ID, Namespace: rec.Namespace, Mode: rec.Mode, State: Running, Reason: rec.Aborted, Author: rec.Author,
-		Began: rec.Began, By: rec.By, MaxLatency: rec.MaxLatency, Conclusive: rec.Conclusive, Project: rec.Project,
-		Share: rec.Share, MaxErrors: rec.MaxErrors, Max4xx: rec.Max4xx, Schedule: rec.Schedule, Changes: rec.Changes,
-		Nodes: []string{}, Missing: []string{}, Counts: Sum(), Unattended: rec.Unattended, Rules: rec.Rules,
+		ID:         rec.ID,
+		Namespace:  rec.Namespace,
+		Mode:       rec.Mode,
+		State:      Running,
+		Reason:     rec.Aborted,
+		Author:     rec.Author,
+		Began:      rec.Began,
+		By:         rec.By,
+		MaxLatency: rec.MaxLatency,
+		Conclusive: rec.Conclusive,
+		Project:    rec.Project,
+		Share:      rec.Share,
+		MaxErrors:  rec.MaxErrors,
+		Max4xx:     rec.Max4xx,
+		Schedule:   rec.Schedule,
+		Changes:    rec.Changes,
+		Nodes:      []string{},
+		Missing:    []string{},
+		Counts:     Sum(),
+		Unattended: rec.Unattended,
+		Rules:      rec.Rules,
 	}
 	if !rec.Ends.IsZero() {
 		r.Ends = &rec.Ends
@@ -137,16 +154,18 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 	if r.Counts.Changed > r.ChangedUpstream {
 		r.Verdict = Changed
 		r.Impact = ImpactResponse
-	} else {
-		r.Reasons = reasons
-		if r.Counts.Changed > 0 {
-			r.Verdict = Changed
-			r.Impact = ImpactUpstream
-		} else if len(r.Reasons) > 0 {
-			r.Verdict = Inconclusive
-		} else {
-			r.Verdict = Unchanged
-		}
+		return
+	}
+
+	r.Reasons = reasons
+	switch {
+	case r.Counts.Changed > 0:
+		r.Verdict = Changed
+		r.Impact = ImpactUpstream
+	case len(r.Reasons) > 0:
+		r.Verdict = Inconclusive
+	default:
+		r.Verdict = Unchanged
 	}
 }
 

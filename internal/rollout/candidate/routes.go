@@ -58,9 +58,9 @@ type Group struct {
 
 func (g *Group) add(o Group) {
 	g.Served.add(o.Served)
-	g.Rejected = g.Rejected + o.Rejected
-	g.Unanswered = g.Unanswered + o.Unanswered
-	g.Overdue = g.Overdue + o.Overdue
+	g.Rejected += o.Rejected
+	g.Unanswered += o.Unanswered
+	g.Overdue += o.Overdue
 	g.Redirected += o.Redirected
 	for i := range g.Judged {
 		g.Judged[i].add(o.Judged[i])
@@ -74,9 +74,9 @@ func (g Group) sample(signal int) sample {
 	case sigFailures:
 		return sampleOf(g.Served)
 	case sigRejections:
-		return sampleOf(Served{g.Requests - g.Failures, g.Rejected})
+		return sampleOf(Served{Requests: g.Requests - g.Failures, Failures: g.Rejected})
 	case sigRedirects:
-		return sampleOf(Served{g.Requests - g.Failures, g.Redirected})
+		return sampleOf(Served{Requests: g.Requests - g.Failures, Failures: g.Redirected})
 	}
 	return sampleOf(g.Judged[signal])
 }
@@ -86,7 +86,7 @@ func (g Group) since(earlier Group) (_ Group, ok bool) {
 	ok = g.Rejected >= earlier.Rejected && g.Redirected >= earlier.Redirected
 	minus := func(a, b Served) Served {
 		ok = ok && a.Failures >= b.Failures && a.Requests-a.Failures >= b.Requests-b.Failures
-		return Served{a.Requests - b.Requests, a.Failures - b.Failures}
+		return Served{Requests: a.Requests - b.Requests, Failures: a.Failures - b.Failures}
 	}
 	d := Group{
 		Served:     minus(g.Served, earlier.Served),
@@ -105,7 +105,10 @@ type Groups struct {
 	Canary Group `json:"canary"`
 }
 
-func (g *Groups) add(o Groups) { g.Live.add(o.Live); g.Canary.add(o.Canary) }
+func (g *Groups) add(o Groups) {
+	g.Live.add(o.Live)
+	g.Canary.add(o.Canary)
+}
 
 func (g *Groups) of(inCanary bool) *Group {
 	if inCanary {
@@ -181,7 +184,8 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 	route := rt.tallyOf(request.Route)
 	if succeeded && !request.CacheHit { // errors are often quick, and their repair is no slowdown
 		usual := &cmp.Or(route, &rt.total).baselineLatency
-		outcomes[sigAboveMedian], outcomes[sigAboveP95] = rt.latencySample(request, usual, sigAboveMedian), rt.latencySample(request, usual, sigAboveP95)
+		outcomes[sigAboveMedian] = rt.latencySample(request, usual, sigAboveMedian)
+		outcomes[sigAboveP95] = rt.latencySample(request, usual, sigAboveP95)
 		rt.countSlow(request, took, route)
 		if group == baseline {
 			usual.observe(took)
@@ -296,9 +300,11 @@ func (r *routeTally) ignores(recent *[clientBuckets]uint8, client int, total *ro
 		if worstClients > 2 {
 			return false
 		}
-		onRoute = onRoute + r.requests[i]
-		inTotal = inTotal + total.requests[i]
+		onRoute += r.requests[i]
+		inTotal += total.requests[i]
 	}
+
+	// The worst clients must send less than a third of all requests, and less than 90% of the route's.
 	return 3*inTotal < total.Live.Requests+total.Canary.Requests && 10*onRoute < 9*(r.Live.Requests+r.Canary.Requests)
 }
 
@@ -320,7 +326,7 @@ func (rt *routeTallies) counts(waiting map[Route]Groups) []RouteCounts {
 		rt.tallyOf(route) // none of its requests may have ended
 	}
 	for route, r := range rt.byRoute {
-		one := RouteCounts{route, r.Groups}
+		one := RouteCounts{Route: route, Groups: r.Groups}
 		one.add(waiting[route])
 		list = append(list, one)
 	}

@@ -19,7 +19,10 @@ type Served struct {
 // Rate is how many of them have failed, from 0 to 1.
 func (s Served) Rate() float64 { return float64(s.Failures) / float64(max(s.Requests, 1)) }
 
-func (s *Served) add(o Served) { s.Requests += o.Requests; s.Failures += o.Failures }
+func (s *Served) add(o Served) {
+	s.Requests += o.Requests
+	s.Failures += o.Failures
+}
 
 // Counts is what was seen of a candidate, by one node or by all.
 type Counts struct {
@@ -71,7 +74,10 @@ type ByGroup struct {
 	Canary uint64 `json:"canary"`
 }
 
-func (g *ByGroup) add(o ByGroup) { g.Live += o.Live; g.Canary += o.Canary }
+func (g *ByGroup) add(o ByGroup) {
+	g.Live += o.Live
+	g.Canary += o.Canary
+}
 
 // Tally counts on one node. Its methods may be called from any goroutine.
 type Tally struct {
@@ -120,11 +126,17 @@ func NewTally() *Tally {
 	}
 }
 
-// Untouched counts a request that both tables serve with the same.
-func (t *Tally) Untouched() { t.requests.Add(1); t.untouched.Add(1) }
+// Untouched counts a request that the candidate does not affect.
+func (t *Tally) Untouched() {
+	t.requests.Add(1)
+	t.untouched.Add(1)
+}
 
-// Touched counts another one.
-func (t *Tally) Touched() { t.requests.Add(1); t.touched.Add(1) }
+// Touched counts a request that the candidate affects.
+func (t *Tally) Touched() {
+	t.requests.Add(1)
+	t.touched.Add(1)
+}
 
 // Skipped counts a request that there was no time to decide.
 func (t *Tally) Skipped() { t.skipped.Add(1) }
@@ -173,7 +185,8 @@ func (t *Tally) Undecided(why string) {
 
 // Differs counts a request that would be answered in another way.
 func (t *Tally) Differs(d Difference, e Example) {
-	e.URL, e.Detail = truncate(e.URL), truncate(e.Detail)
+	e.URL = truncate(e.URL)
+	e.Detail = truncate(e.Detail)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.decided++
@@ -218,9 +231,10 @@ func (t *Tally) Counts() Counts {
 	c.Routes = t.routes.counts(t.unanswered())
 	liveTotal := c.Routes[0].Live
 	canaryTotal := c.Routes[0].Canary
-	c.Live, c.Canary = liveTotal.Served, canaryTotal.Served
-	c.Rejected = ByGroup{liveTotal.Rejected, canaryTotal.Rejected}
-	c.Unanswered = ByGroup{liveTotal.Unanswered, canaryTotal.Unanswered}
+	c.Live = liveTotal.Served
+	c.Canary = canaryTotal.Served
+	c.Rejected = ByGroup{Live: liveTotal.Rejected, Canary: canaryTotal.Rejected}
+	c.Unanswered = ByGroup{Live: liveTotal.Unanswered, Canary: canaryTotal.Unanswered}
 	if reason := t.stopped.Load(); reason != nil {
 		c.Stopped = *reason
 	}
@@ -236,7 +250,9 @@ func (t *Tally) Counts() Counts {
 		})
 	}
 	c.Calls = maps.Clone(t.calls)
-	c.Decided, c.Changed, c.Undecided = t.decided+t.untouched.Load(), t.changed, maps.Clone(t.undecided)
+	c.Decided = t.decided + t.untouched.Load()
+	c.Changed = t.changed
+	c.Undecided = maps.Clone(t.undecided)
 	c.ChangedUpstream = t.changedUpstream
 	c.Unverified = t.unverified
 	for _, f := range t.findings {

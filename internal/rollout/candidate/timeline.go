@@ -20,7 +20,8 @@ type Point struct {
 
 func (t *Timeline) add(g Groups, share float64, now time.Time) {
 	if t.Points == nil {
-		t.Step, t.Points = 2*time.Second, []Point{{Time: now.UTC().Truncate(time.Second)}}
+		t.Step = 2 * time.Second
+		t.Points = []Point{{Time: now.UTC().Truncate(time.Second)}}
 	}
 	for last := t.last(); now.Sub(last.Time) >= t.Step; last = t.last() {
 		if len(t.Points) < maxPoints {
@@ -34,7 +35,7 @@ func (t *Timeline) add(g Groups, share float64, now time.Time) {
 			merged.Share = next.Share
 			t.Points[i] = merged
 		}
-		t.Step = 2 * t.Step
+		t.Step *= 2
 		t.Points = t.Points[:maxPoints/2]
 	}
 	t.last().add(g.public())
@@ -45,7 +46,8 @@ func (t *Timeline) last() *Point { return &t.Points[len(t.Points)-1] }
 
 // public returns the counts without those that only nodes exchange.
 func (g Groups) public() Groups {
-	g.Live.Judged, g.Canary.Judged = [numSignals]Served{}, [numSignals]Served{}
+	g.Live.Judged = [numSignals]Served{}
+	g.Canary.Judged = [numSignals]Served{}
 	g.Canary.Slow = [numSignals]Served{}
 	return g
 }

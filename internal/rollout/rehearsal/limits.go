@@ -15,7 +15,9 @@ type claimID struct {
 	mode ratelimit.Mode
 }
 
-func claimIDOf(c *ratelimit.Claim) claimID { return claimID{c.Key, c.Rule, c.Cost, c.Mode} }
+func claimIDOf(c *ratelimit.Claim) claimID {
+	return claimID{key: c.Key, rule: c.Rule, cost: c.Cost, mode: c.Mode}
+}
 
 // decisions are those of the rate limits about one request. A decision depends on the moment, so each is made once, by
 // the live request if possible, and all replays with the same claim get it.
