@@ -1,5 +1,14 @@
-// Package candidate describes a change that is tested on live requests before it is made: its stored record, what
-// nodes count and find, and the report that sums that up.
+// Package candidate describes a change that is tested on live requests before it is made: its stored record, what nodes
+// count and find, and the report that sums that up.
+//
+// The files are:
+//
+//   - record.go and expected.go: the stored candidate
+//   - tally.go, routes.go, open.go, latency.go and awaited.go: what each node counts
+//   - difference.go, coverage.go and untested.go: the findings of a rehearsal
+//   - judge.go, comparison.go, doubt.go, noise.go and manyroutes.go: the decision about a canary
+//   - errorrate.go and bursts.go: the statistical tests behind that decision
+//   - report.go and timeline.go: the report
 package candidate
 
 import (
@@ -14,9 +23,9 @@ import (
 
 // The modes of a candidate.
 const (
-	// Rehearsal decides requests by the candidate after they have been answered, without any effect.
+	// Rehearsal replays requests with the candidate after they have been served, without any effect.
 	Rehearsal = "rehearsal"
-	// Canary serves a share of the traffic by the candidate.
+	// Canary serves a share of the traffic with the candidate.
 	Canary = "canary"
 )
 
@@ -38,12 +47,13 @@ const Rules2 = 2
 
 // Record is a candidate as it is stored. A namespace has one at a time.
 type Record struct {
-	// ID tells it from those before and after it.
+	// ID distinguishes it from earlier and later candidates.
 	ID string `json:"id"`
 	// Follows is the ID of the candidate whose changes it takes over. It is not stored.
 	Follows string `json:"-"`
 	// Namespace is the only one whose requests it can affect. It is empty if it can affect all.
 	Namespace string `json:"namespace,omitempty"`
+
 	// Mode is one of [Rehearsal] and [Canary].
 	Mode string `json:"mode"`
 	// Share is how much of the traffic a canary serves, from 0 to 1.
@@ -54,7 +64,8 @@ type Record struct {
 	Seed string `json:"seed,omitempty"`
 	// Schedule is set for a canary that advances and is promoted by itself.
 	Schedule *Schedule `json:"schedule,omitempty"`
-	// MaxErrors is how many more of its requests may fail than of the others, from 0 to 1.
+
+	// MaxErrors is by how much a canary's error rate may exceed the baseline's, from 0 to 1.
 	MaxErrors float64 `json:"maxErrors,omitempty"`
 	// DefaultMaxErrors is set if the request omitted MaxErrors. It is not stored.
 	DefaultMaxErrors bool `json:"-"`
@@ -62,6 +73,7 @@ type Record struct {
 	Max4xx *float64 `json:"max4xx,omitempty"`
 	// MaxLatency is by how much its median and 95th percentile may exceed the baseline's. If 0, they are not judged.
 	MaxLatency time.Duration `json:"maxLatency,omitempty"`
+
 	// Conclusive keeps a canary from promoting itself while a rate is above its limit, or cannot be judged.
 	Conclusive bool `json:"conclusive,omitempty"`
 	// Unattended is set by the command deploy. A rehearsal then reports its [Coverage]. A canary is not promoted above
@@ -73,13 +85,14 @@ type Record struct {
 	Awaited []string `json:"awaited,omitempty"`
 	// Expected are the responses that do not count against a canary.
 	Expected []Expectation `json:"expected,omitempty"`
+
 	// Project is the project of all resources that it changes, or "".
 	Project string `json:"project,omitempty"`
 	// AcceptUntested names the changes that a conclusive rehearsal need not exercise; see [Change.Is].
 	AcceptUntested []string `json:"acceptUntested,omitempty"`
 	// MaxUndecided is the share of the affected requests that a conclusive rehearsal may leave undecided, from 0 to 1.
 	MaxUndecided float64 `json:"maxUndecided,omitempty"`
-	// Author has made it, if that is known.
+	// Author is who has made it, if that is known.
 	Author string `json:"author,omitempty"`
 	// Deployment is set if its changes come from resource files.
 	Deployment bool `json:"deployment,omitempty"`
@@ -89,15 +102,17 @@ type Record struct {
 	StrictAll bool `json:"strictAll,omitempty"`
 	// Ignore lists the warnings that Strict accepts, as the flag --ignore does.
 	Ignore []string `json:"ignore,omitempty"`
-	// Began is when.
+
+	// Began is when it was started.
 	Began time.Time `json:"began"`
-	// Ends is when nodes stop to try it; the zero time is never.
+	// Ends is when nodes stop testing it. The zero time means never.
 	Ends time.Time `json:"ends,omitzero"`
-	// Aborted is why it has ended before, "" if it has not.
+	// Aborted is the reason why it has ended early, or "" if it has not.
 	Aborted string `json:"aborted,omitempty"`
 	// Outdated is set if it was aborted because its resources have changed.
 	Outdated bool `json:"outdated,omitempty"`
-	// Changes are what it would do, for people.
+
+	// Changes describe for people what it would do.
 	Changes []Change `json:"changes"`
 	// Command has the operations, as package state encodes them. Secrets are encrypted in it.
 	Command []byte `json:"command"`
@@ -130,15 +145,18 @@ func (r *Record) KeepLimits(running *Record) {
 	if r.DefaultMaxErrors {
 		r.MaxErrors = running.MaxErrors
 	}
+
 	r.Conclusive = r.Conclusive || running.Conclusive
 	r.Unattended = r.Unattended || running.Unattended
 	r.Rules = max(r.Rules, running.Rules)
+
 	if r.Awaited == nil {
 		r.Awaited = running.Awaited
 	}
 	if r.Expected == nil {
 		r.Expected = running.Expected
 	}
+
 	r.Max4xx = cmp.Or(r.Max4xx, running.Max4xx)
 	r.By = cmp.Or(r.By, running.By)
 	r.MaxLatency = cmp.Or(r.MaxLatency, running.MaxLatency)
@@ -165,7 +183,7 @@ type Change struct {
 	Action string `json:"action"`
 }
 
-// Over tells whether nobody is to try it any more.
+// Over reports whether the candidate has been aborted or has reached its end.
 func (r *Record) Over(now time.Time) bool {
 	return r.Aborted != "" || (!r.Ends.IsZero() && !now.Before(r.Ends))
 }
@@ -188,13 +206,15 @@ func (r *Record) assign(request *Open, client string, random func() float64) {
 	request.Client = client
 }
 
-// selectsClient tells whether a client address is one of the share. All nodes say the same.
+// selectsClient reports whether a client address belongs to the canary's share. All nodes get the same result.
 func (r *Record) selectsClient(client string) bool {
 	if r.Mode != Canary {
 		return false
 	}
+
 	seed := cmp.Or(r.Seed, r.ID)
 	sum := sha256.Sum256([]byte(seed + " " + client))
+	// The top 53 bits of the hash give a uniform number from 0 to 1.
 	return float64(binary.BigEndian.Uint64(sum[:])>>11)/(1<<53) < r.Share
 }
 

@@ -8,13 +8,13 @@ import (
 
 // The states of a candidate.
 const (
-	// Running is being tried.
+	// Running is being tested.
 	Running = "running"
-	// Over has come to its end.
+	// Over has reached its end.
 	Over = "over"
-	// Aborted has ended before, for the reason that the report has.
+	// Aborted has ended early, for the reason in [Report.Reason].
 	Aborted = "aborted"
-	// Broken does not fit to what is there any more.
+	// Broken no longer applies to the stored resources.
 	Broken = "broken"
 	// Promoted is the state of a canary whose changes were made. It is known only from the history.
 	Promoted = "promoted"
@@ -38,7 +38,7 @@ const (
 	Inconclusive = "inconclusive"
 )
 
-// Report is how a candidate does on all nodes.
+// Report describes how a candidate is doing on all nodes.
 type Report struct {
 	ID string `json:"id"`
 	// Namespace is empty for a candidate of all namespaces.
@@ -54,6 +54,7 @@ type Report struct {
 	Share     float64    `json:"share,omitempty"`
 	MaxErrors float64    `json:"maxErrors,omitempty"`
 	Max4xx    *float64   `json:"max4xx,omitempty"`
+
 	// By, MaxLatency, Conclusive, Unattended, Rules and Project are those of the [Record].
 	By         string        `json:"by,omitempty"`
 	MaxLatency time.Duration `json:"maxLatency,omitempty"`
@@ -61,6 +62,7 @@ type Report struct {
 	Unattended bool          `json:"unattended,omitempty"`
 	Rules      int           `json:"rules,omitempty"`
 	Project    string        `json:"project,omitempty"`
+
 	// Doubts say what a rehearsal has not tested, whatever its verdict, or which limit a canary is not known to keep.
 	// For a rehearsal, it is nil only if the server is too old to tell.
 	Doubts []string `json:"doubts,omitzero"`
@@ -69,6 +71,7 @@ type Report struct {
 	// Warning describes a rate of a running canary that is above its limit, but not yet significantly.
 	Warning  string   `json:"warning,omitempty"`
 	Timeline Timeline `json:"timeline,omitzero"`
+
 	// Schedule is that of a canary that advances by itself. Waiting says why it does not, although it is due.
 	Schedule *Schedule `json:"schedule,omitempty"`
 	Waiting  string    `json:"waiting,omitempty"`
@@ -77,6 +80,7 @@ type Report struct {
 	// Index is the transaction that has promoted a canary.
 	Index   uint64   `json:"index,omitempty"`
 	Changes []Change `json:"changes"`
+
 	// Verdict is that of a rehearsal, so far. Reasons explain [Inconclusive], which an aborted canary can be too.
 	Verdict string   `json:"verdict,omitempty"`
 	Reasons []string `json:"reasons,omitempty"`
@@ -87,7 +91,8 @@ type Report struct {
 	Pending bool `json:"pending,omitempty"`
 	// Untested are the changes that no decided request of a rehearsal has exercised.
 	Untested []Change `json:"untested,omitempty"`
-	// Nodes have told what they have seen; Missing have not, or not until the end.
+
+	// Nodes are those that have reported their counts. Missing are those that have not, or not until the end.
 	Nodes   []string `json:"nodes"`
 	Missing []string `json:"missing"`
 	Counts
@@ -118,6 +123,7 @@ func NewReport(rec *Record, now time.Time) *Report {
 		Unattended: rec.Unattended,
 		Rules:      rec.Rules,
 	}
+
 	if !rec.Ends.IsZero() {
 		r.Ends = &rec.Ends
 	}
@@ -145,12 +151,14 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 		r.Awaiting = rec.awaiting(r.Calls)
 		return
 	}
+
 	untested := r.findUntested(rec.AcceptUntested)
 	r.Exercised = nil
 	r.InUse = nil
 	r.Unanswered = ByGroup{}
 	reasons := r.inconclusiveReasons(rec, untested)
 	r.Doubts = append([]string{}, reasons...)
+
 	if r.Counts.Changed > r.ChangedUpstream {
 		r.Verdict = Changed
 		r.Impact = ImpactResponse
@@ -175,6 +183,7 @@ func (r *Report) inconclusiveReasons(rec *Record, untested string) (all []string
 	for _, n := range r.Undecided {
 		undecided += n
 	}
+
 	switch r.State {
 	case Running:
 		all = append(all, "the rehearsal has not finished")
@@ -203,6 +212,7 @@ func (r *Report) Summary() string {
 		text += ", by " + r.Author
 	}
 	text += ": " + r.State
+
 	switch {
 	case r.Reason != "":
 		return text + ": " + r.Reason

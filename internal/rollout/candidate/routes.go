@@ -68,7 +68,8 @@ func (g *Group) add(o Group) {
 	}
 }
 
-// sample returns the requests of all clients. Latency is counted only for those that are judged.
+// sample returns the sample of a signal, with the requests of all clients. For latency, only the requests that are
+// judged are counted.
 func (g Group) sample(signal int) sample {
 	switch signal {
 	case sigFailures:
@@ -88,6 +89,7 @@ func (g Group) since(earlier Group) (_ Group, ok bool) {
 		ok = ok && a.Failures >= b.Failures && a.Requests-a.Failures >= b.Requests-b.Failures
 		return Served{Requests: a.Requests - b.Requests, Failures: a.Failures - b.Failures}
 	}
+
 	d := Group{
 		Served:     minus(g.Served, earlier.Served),
 		Rejected:   g.Rejected - earlier.Rejected,
@@ -138,7 +140,7 @@ type Earlier struct {
 	Latency
 }
 
-// SetEarlier provides the earlier requests of routes. It precedes [Judge.Observe].
+// SetEarlier provides the earlier requests of routes. It must be called before [Judge.Observe].
 func (t *Tally) SetEarlier(routes map[Route]Earlier) {
 	t.Judge.setEarlier(routes)
 	t.routes.mu.Lock()
@@ -146,11 +148,12 @@ func (t *Tally) SetEarlier(routes map[Route]Earlier) {
 	t.routes.earlier = routes
 }
 
+// routeTally counts the requests of one route, or of all.
 type routeTally struct {
 	Groups
-	baselineLatency histogram // the latency of the baseline's successful requests
-	uncached        histogram // the latency that the baseline's cache hits would have had as misses
-	requests        [clientBuckets]uint64
+	baselineLatency histogram             // the latency of the baseline's successful requests
+	uncached        histogram             // the latency that the baseline's cache hits would have had as misses
+	requests        [clientBuckets]uint64 // by the bucket of the client
 	// recent counts the failures of each client, by group and signal. All are halved when one reaches maxRecent.
 	recent [2][numSignals][clientBuckets]uint8
 }
@@ -162,11 +165,13 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(request.Client))
 	client := int(hash.Sum32() % clientBuckets)
+
 	took := time.Duration(request.latency.Load())
 	group := baseline
 	if request.InCanary {
 		group = canary
 	}
+
 	succeeded := !failed && status < http.StatusBadRequest
 	rejected := !failed && !succeeded && !request.Expected
 	failed = failed && !request.Expected
@@ -175,12 +180,14 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 		outcomes[sigRejections] = oneRequest(rejected)
 		outcomes[sigRedirects] = oneRequest(request.Redirected && !request.Expected)
 	}
+
 	rt := &t.routes
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
 	if !request.CacheHit { // only the baseline's cache is warm
 		rt.latency[group].observe(took)
 	}
+
 	route := rt.tallyOf(request.Route)
 	if succeeded && !request.CacheHit { // errors are often quick, and their repair is no slowdown
 		usual := &cmp.Or(route, &rt.total).baselineLatency
@@ -191,10 +198,12 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 			usual.observe(took)
 		}
 	}
+
 	if succeeded && group == baseline && request.Saved > 0 {
 		cmp.Or(route, &rt.total).uncached.observe(took + request.Saved)
 		rt.countSlow(request, took+request.Saved, route)
 	}
+
 	rt.total.count(group, client, outcomes, &rt.total)
 	if route != nil {
 		route.count(group, client, outcomes, &rt.total)
@@ -208,16 +217,18 @@ func oneRequest(failed bool) Served {
 	return Served{Requests: 1}
 }
 
-// latencySample returns what a request adds to a signal of latency: nothing if there is no limit, or nothing to compare
-// with.
+// latencySample returns what a request adds to a signal of latency. That is nothing if there is no limit, or no
+// baseline to compare with.
 func (rt *routeTallies) latencySample(request *Open, usual *histogram, signal int) Served {
 	if request.maxLatency == 0 {
 		return Served{}
 	}
+
 	earlier := rt.earlier[request.Route.direct()]
 	if request.HasCache || earlier.Rate() > maxUsual[sigFailures] { // its latency includes cache hits and failures
 		earlier = Earlier{}
 	}
+
 	limit := usual.threshold(signal, earlier)
 	if limit == 0 {
 		return Served{}
@@ -233,6 +244,7 @@ func (rt *routeTallies) countSlow(request *Open, took time.Duration, route *rout
 	if request.maxLatency == 0 {
 		return
 	}
+
 	own := cmp.Or(route, &rt.total)
 	usual := &own.baselineLatency
 	uncached := &own.uncached
@@ -249,7 +261,8 @@ func (rt *routeTallies) countSlow(request *Open, took time.Duration, route *rout
 	}
 }
 
-// tallyOf returns the tally of a route, or nil if it is not counted separately.
+// tallyOf returns the tally of a route, which it creates if necessary. It returns nil if the route is not counted
+// separately.
 func (rt *routeTallies) tallyOf(route Route) *routeTally {
 	r := rt.byRoute[route]
 	if r == nil && route != (Route{}) && len(rt.byRoute) < maxRoutes {
@@ -262,6 +275,7 @@ func (rt *routeTallies) tallyOf(route Route) *routeTally {
 	return r
 }
 
+// count adds the outcomes of one request. client is the bucket of its client.
 func (r *routeTally) count(group, client int, outcomes [numSignals]Served, total *routeTally) {
 	g := r.of(group == canary)
 	g.Served.add(outcomes[sigFailures])
@@ -291,6 +305,7 @@ func (r *routeTally) ignores(recent *[clientBuckets]uint8, client int, total *ro
 	if recent[client] == 0 {
 		return false
 	}
+
 	var worstClients, onRoute, inTotal uint64
 	for i, n := range recent {
 		if n < recent[client] {
@@ -320,11 +335,13 @@ func (rt *routeTallies) latencies() (l Latencies) {
 func (rt *routeTallies) counts(waiting map[Route]Groups) []RouteCounts {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
+
 	list := append(make([]RouteCounts, 0, 1+len(rt.byRoute)), RouteCounts{Groups: rt.total.Groups})
 	for route, groups := range waiting {
 		list[0].add(groups)
-		rt.tallyOf(route) // none of its requests may have ended
+		rt.tallyOf(route) // adds the route, in case none of its requests has ended yet
 	}
+
 	for route, r := range rt.byRoute {
 		one := RouteCounts{Route: route, Groups: r.Groups}
 		one.add(waiting[route])
@@ -366,6 +383,7 @@ func mergeRoutes(list []RouteCounts) []RouteCounts {
 			cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name), rank[a.Indirect]-rank[b.Indirect],
 		)
 	})
+
 	sums := list[:0]
 	for _, r := range list {
 		if n := len(sums); n > 0 && sums[n-1].Route == r.Route {

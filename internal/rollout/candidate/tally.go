@@ -9,14 +9,14 @@ import (
 	"sync/atomic"
 )
 
-// Served counts requests that clients have got an answer to.
+// Served counts the requests that have got a response.
 type Served struct {
 	Requests uint64 `json:"requests"`
-	// Failures are statuses of 500 and more, failed hooks, and responses that the client did not wait for.
+	// Failures are statuses of 500 and above, failed hooks, and responses that the client did not wait for.
 	Failures uint64 `json:"failures"`
 }
 
-// Rate is how many of them have failed, from 0 to 1.
+// Rate returns the share of the requests that have failed, from 0 to 1.
 func (s Served) Rate() float64 { return float64(s.Failures) / float64(max(s.Requests, 1)) }
 
 func (s *Served) add(o Served) {
@@ -26,27 +26,28 @@ func (s *Served) add(o Served) {
 
 // Counts is what was seen of a candidate, by one node or by all.
 type Counts struct {
-	// Requests are all that came.
+	// Requests counts all requests.
 	Requests uint64 `json:"requests"`
-	// Touched are those that the candidate serves with something else than the table in use.
+	// Touched are those that the candidate affects: it serves them with other resources than the live table does.
 	Touched uint64 `json:"touched"`
-	// Decided are those that a rehearsal has decided by both tables, or that both serve with the same.
+	// Decided are those that a rehearsal has replayed with both tables, or that the candidate does not affect.
 	Decided uint64 `json:"decided"`
-	// Changed would be answered in another way.
+	// Changed are those that would be handled differently.
 	Changed uint64 `json:"changed"`
 	// ChangedUpstream are those of them with [ImpactUpstream]. Unverified are those of these whose response is unknown.
 	ChangedUpstream uint64 `json:"changedUpstream,omitempty"`
 	Unverified      uint64 `json:"unverified,omitempty"`
-	// Skipped were too many to be decided.
+	// Skipped are those that were not replayed because there were too many.
 	Skipped uint64 `json:"skipped"`
 	// Undecided are those that cannot be decided without an effect, by the reason.
 	Undecided map[string]uint64 `json:"undecided"`
 	// Findings are what would change, the most frequent first.
 	Findings []Finding `json:"findings"`
-	// Live and Canary compare the touched requests that the table in use has served with those of a canary.
+
+	// Live and Canary count the touched requests that the live table and a canary have served.
 	Live   Served `json:"live"`
 	Canary Served `json:"canary"`
-	// Rejected are the responses of both with a status of 4xx, which are no failures.
+	// Rejected are the responses of both groups with a status of 4xx. They do not count as failures.
 	Rejected ByGroup `json:"rejected,omitzero"`
 	// Unanswered are the requests of both that are waiting for their response.
 	Unanswered ByGroup `json:"unanswered,omitzero"`
@@ -56,6 +57,7 @@ type Counts struct {
 	Routes []RouteCounts `json:"routes,omitempty"`
 	// Stopped is why a node has stopped a canary on its own.
 	Stopped string `json:"stopped,omitempty"`
+
 	// Exercised are the positions in [Record.Changes] of the changes that decided requests have used.
 	Exercised []int `json:"exercised,omitempty"`
 	// InUse are the positions of the changes whose resources were in use before a rehearsal. Only nodes exchange it.
@@ -68,7 +70,7 @@ type Counts struct {
 	Restarted bool `json:"restarted,omitempty"`
 }
 
-// ByGroup counts for the table in use and for a canary.
+// ByGroup has one count for the baseline and one for the canary.
 type ByGroup struct {
 	Live   uint64 `json:"live"`
 	Canary uint64 `json:"canary"`
@@ -79,13 +81,13 @@ func (g *ByGroup) add(o ByGroup) {
 	g.Canary += o.Canary
 }
 
-// Tally counts on one node. Its methods may be called from any goroutine.
+// Tally counts the requests of a candidate on one node. It is safe for concurrent use.
 type Tally struct {
 	// Judge decides on this node about a canary.
 	Judge Judge
 
 	requests, untouched, touched, skipped atomic.Uint64
-	pending                               atomic.Int64
+	pending                               atomic.Int64 // between Close and End
 	routes                                routeTallies
 	stopped                               atomic.Pointer[string]
 	restarted                             atomic.Bool
@@ -111,7 +113,7 @@ type Tally struct {
 	changedUpstream, unverified uint64
 }
 
-// NewTally makes one.
+// NewTally returns an empty tally.
 func NewTally() *Tally {
 	return &Tally{
 		undecided: map[string]uint64{},
@@ -166,7 +168,7 @@ func (t *Tally) SetInUse(positions []int) {
 	t.inUse = positions
 }
 
-// Same counts a request that would be answered in the same way.
+// Same counts a request that the candidate would handle in the same way.
 func (t *Tally) Same() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -183,7 +185,7 @@ func (t *Tally) Undecided(why string) {
 	t.undecided[why]++
 }
 
-// Differs counts a request that would be answered in another way.
+// Differs counts a request that the candidate would handle differently, and keeps it as an example of the difference.
 func (t *Tally) Differs(d Difference, e Example) {
 	e.URL = truncate(e.URL)
 	e.Detail = truncate(e.Detail)
@@ -194,11 +196,12 @@ func (t *Tally) Differs(d Difference, e Example) {
 	limit := maxFindings
 	if d.Impact == ImpactUpstream {
 		t.changedUpstream++
-		limit /= 2 // leave room for those that matter more
+		limit /= 2 // leave room for the findings that affect responses
 	}
 	if d.Unknown != "" {
 		t.unverified++
 	}
+
 	f := t.findings[d]
 	if f == nil {
 		if len(t.findings) >= limit {
@@ -211,7 +214,7 @@ func (t *Tally) Differs(d Difference, e Example) {
 	f.add(e)
 }
 
-// truncate is the beginning of a text: all nodes tell each other their examples.
+// truncate shortens a text to maxText bytes, because all nodes send each other their examples.
 func truncate(text string) string {
 	if len(text) <= maxText {
 		return text
@@ -219,7 +222,7 @@ func truncate(text string) string {
 	return strings.ToValidUTF8(text[:maxText], "") + "…"
 }
 
-// Counts is what there is so far.
+// Counts returns a copy of what has been counted so far.
 func (t *Tally) Counts() Counts {
 	c := Counts{
 		Requests:  t.requests.Load(),
@@ -228,6 +231,7 @@ func (t *Tally) Counts() Counts {
 		Restarted: t.restarted.Load(),
 		Latency:   t.routes.latencies(),
 	}
+
 	c.Routes = t.routes.counts(t.unanswered())
 	liveTotal := c.Routes[0].Live
 	canaryTotal := c.Routes[0].Canary
@@ -238,6 +242,7 @@ func (t *Tally) Counts() Counts {
 	if reason := t.stopped.Load(); reason != nil {
 		c.Stopped = *reason
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.Exercised = slices.Collect(maps.Keys(t.exercised))
@@ -249,12 +254,14 @@ func (t *Tally) Counts() Counts {
 			Routes:   t.routeRequests,
 		})
 	}
+
 	c.Calls = maps.Clone(t.calls)
 	c.Decided = t.decided + t.untouched.Load()
 	c.Changed = t.changed
 	c.Undecided = maps.Clone(t.undecided)
 	c.ChangedUpstream = t.changedUpstream
 	c.Unverified = t.unverified
+
 	for _, f := range t.findings {
 		one := *f
 		one.Examples = slices.Clone(f.Examples)
@@ -268,7 +275,8 @@ func Sum(all ...Counts) Counts {
 	sum := Counts{Undecided: map[string]uint64{}, Findings: []Finding{}, Routes: sumRoutes(all)}
 	sum.Latency = sumLatencies(all)
 	sum.Calls = map[string]Calls{}
-	indexOf := map[Difference]int{}
+
+	indexOf := map[Difference]int{} // in sum.Findings
 	for _, c := range all {
 		sum.Requests += c.Requests
 		sum.Touched += c.Touched
@@ -286,12 +294,14 @@ func Sum(all ...Counts) Counts {
 		sum.Exercised = append(sum.Exercised, c.Exercised...)
 		sum.InUse = append(sum.InUse, c.InUse...)
 		sum.Coverage = sum.Coverage.plus(c.Coverage)
+
 		for name, calls := range c.Calls {
 			sum.Calls[name] = sum.Calls[name].plus(calls)
 		}
 		for why, n := range c.Undecided {
 			sum.Undecided[why] += n
 		}
+
 		for _, f := range c.Findings {
 			f.Impact = cmp.Or(f.Impact, ImpactResponse)
 			i, known := indexOf[f.Difference]
@@ -306,6 +316,7 @@ func Sum(all ...Counts) Counts {
 			same.add(f.Examples...)
 		}
 	}
+
 	slices.SortFunc(sum.Findings, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Text, b.Text))
 	})

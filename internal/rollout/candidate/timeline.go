@@ -18,16 +18,20 @@ type Point struct {
 	Groups
 }
 
+// add adds requests to the point for now, and creates the points up to it.
 func (t *Timeline) add(g Groups, share float64, now time.Time) {
 	if t.Points == nil {
 		t.Step = 2 * time.Second
 		t.Points = []Point{{Time: now.UTC().Truncate(time.Second)}}
 	}
+
 	for last := t.last(); now.Sub(last.Time) >= t.Step; last = t.last() {
 		if len(t.Points) < maxPoints {
 			t.Points = append(t.Points, Point{Time: last.Time.Add(t.Step), Share: last.Share})
 			continue
 		}
+
+		// The timeline is full, so merge each two points into one.
 		for i := range maxPoints / 2 {
 			merged := t.Points[2*i]
 			next := t.Points[2*i+1]
@@ -38,6 +42,7 @@ func (t *Timeline) add(g Groups, share float64, now time.Time) {
 		t.Step *= 2
 		t.Points = t.Points[:maxPoints/2]
 	}
+
 	t.last().add(g.public())
 	t.last().Share = share
 }

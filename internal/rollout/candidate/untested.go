@@ -25,12 +25,14 @@ func (c Change) Is(name string) bool {
 	return name == c.Name() || name == c.path("collection", "name", "id")
 }
 
-// findUntested sets r.Untested, and returns why they make a rehearsal inconclusive, or "".
+// findUntested sets r.Untested, and returns why those changes make a rehearsal inconclusive, or "". accepted names the
+// changes that need not be tested.
 func (r *Report) findUntested(accepted []string) string {
 	exercised := setOf(r.Exercised)
 	inUse := setOf(r.InUse)
 	var needed []string
 	allAccepted := len(accepted) > 0
+
 	for i, c := range r.Changes {
 		if exercised[i] {
 			continue
@@ -44,12 +46,14 @@ func (r *Report) findUntested(accepted []string) string {
 			needed = append(needed, c.Name())
 		}
 	}
+
 	if len(r.Untested) == len(r.Changes) && !allAccepted {
 		return "no decided request exercised the changes"
 	}
 	if len(needed) == 0 {
 		return ""
 	}
+
 	const shown = 10
 	if more := len(needed) - shown; more > 0 {
 		needed = append(needed[:shown], fmt.Sprintf("and %d more", more))

@@ -26,6 +26,7 @@ func (r *Run) Cached(key any) []byte {
 	if value == nil || (r.Expired != nil && r.Expired(key)) {
 		return nil
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.hits) < maxHits && !slices.Contains(r.hits, key) {

@@ -18,7 +18,7 @@ type Start struct {
 	// Secrets collects, as its keys, the secret values that replays read, so that reports can hide them. It may be nil.
 	Secrets *sync.Map
 
-	values sync.Map
+	values sync.Map // see [Start.Saw]
 	limits decisions
 }
 
@@ -49,7 +49,7 @@ func (r *Run) Did(e Effect) {
 	r.effects = append(r.effects, e)
 }
 
-// Effects returns those that were recorded.
+// Effects returns a copy of the recorded effects.
 func (r *Run) Effects() []Effect {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -58,6 +58,6 @@ func (r *Run) Effects() []Effect {
 
 // Local returns the run's value of type T, which is zero at first. Host modules keep the run's own writes there.
 func Local[T any](r *Run) *T {
-	value, _ := r.locals.LoadOrStore((*T)(nil), new(T))
+	value, _ := r.locals.LoadOrStore((*T)(nil), new(T)) // a nil *T is a distinct key for each type
 	return value.(*T)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
-// claimID identifies a claim.
+// claimID has the fields by which two claims are considered the same.
 type claimID struct {
 	key  ratelimit.Key
 	rule ratelimit.Rule
@@ -19,15 +19,15 @@ func claimIDOf(c *ratelimit.Claim) claimID {
 	return claimID{key: c.Key, rule: c.Rule, cost: c.Cost, mode: c.Mode}
 }
 
-// decisions are those of the rate limits about one request. A decision depends on the moment, so each is made once, by
-// the live request if possible, and all replays with the same claim get it.
+// decisions records the decisions of rate limits about one request. A decision depends on the moment, so each is made
+// once, by the live request if possible, and all replays with the same claim get it.
 type decisions struct {
 	mu       sync.Mutex
-	made     map[claimID][]ratelimit.Decision
-	rejected map[ratelimit.Key]ratelimit.Decision // by the live counters
+	made     map[claimID][]ratelimit.Decision     // in order, because a request may repeat a claim
+	rejected map[ratelimit.Key]ratelimit.Decision // the rejections by the live counters
 }
 
-// add requires mu.
+// add records a decision. The caller must hold mu.
 func (ds *decisions) add(id claimID, d ratelimit.Decision) {
 	if ds.made == nil {
 		ds.made = map[claimID][]ratelimit.Decision{}
@@ -42,7 +42,8 @@ func Take(ctx context.Context, l *ratelimit.Limiter, key ratelimit.Key, rule rat
 	return Decide(ctx, l, &ratelimit.Claim{Key: key, Rule: rule, Cost: 1})
 }
 
-// Decide is l.Decide for a request that a client waits for. A replay does not use l.
+// Decide calls l.Decide for a live request, and records the decision if the request may be replayed. A replay does not
+// use l.
 func Decide(ctx context.Context, l *ratelimit.Limiter, claim *ratelimit.Claim) ratelimit.Decision {
 	switch owner := ctx.Value(runKey{}).(type) {
 	case *Run:
@@ -60,21 +61,27 @@ func Decide(ctx context.Context, l *ratelimit.Limiter, claim *ratelimit.Claim) r
 	return l.Decide(claim)
 }
 
+// decide decides a claim of a replay. It repeats the recorded decision if there is one, and otherwise makes and records
+// one.
 func (r *Run) decide(claim *ratelimit.Claim) ratelimit.Decision {
 	if claim.Mode == ratelimit.Count || claim.Mode == ratelimit.Below {
 		// The decisions alone would not show that a change resets a quota, or shares one that is used up.
 		r.Did(Effect{Kind: "the counter of a rate limit", Value: claim.Key})
 	}
+
 	id := claimIDOf(claim)
 	shared := &r.Start.limits
 	shared.mu.Lock()
 	defer shared.mu.Unlock()
+
 	r.claimCounts[id]++
 	if r.claimCounts[id] <= len(shared.made[id]) {
 		return shared.made[id][r.claimCounts[id]-1]
 	}
+
 	d, rejected := shared.rejected[claim.Key]
-	if !rejected || d.Used < int64(claim.Rule.Limit()) { // or else the live count exhausts the changed limit too
+	// A live rejection stands if the live count exhausts the changed limit too.
+	if !rejected || d.Used < int64(claim.Rule.Limit()) {
 		d = r.limiter.Decide(claim)
 	}
 	shared.add(id, d)

@@ -1,5 +1,5 @@
-// Package rehearsal marks the context of requests that are decided without any effect: nobody is asked for
-// anything, and nothing is stored or counted for others. What cannot do without says so to the [Run].
+// Package rehearsal marks the context of requests that are replayed without any effect: no other server is called, and
+// nothing is stored or counted for other requests. Code that cannot work without an effect calls [Run.Undecided].
 package rehearsal
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
-// Run is one decision about one request.
+// Run is one replay of one request.
 type Run struct {
 	// Start is the state that the run reads.
 	Start *Start
@@ -22,12 +22,12 @@ type Run struct {
 
 	limiter     *ratelimit.Limiter
 	locals      sync.Map
-	claimCounts map[claimID]int // how often; guarded by Start.limits.mu
+	claimCounts map[claimID]int // how often each claim was made; guarded by Start.limits.mu
 
 	mu              sync.Mutex
 	effects         []Effect
 	hits            []any
-	undecidedReason string // it cannot be decided
+	undecidedReason string // why the request cannot be decided, or ""
 }
 
 // NewRun makes a run that counts with limiter where the live request has no decision.
@@ -38,10 +38,10 @@ func NewRun(limiter *ratelimit.Limiter, start *Start) *Run {
 // runKey has the [Run] of a replay, or the [Start] of a live request, so that a rate limit needs one lookup.
 type runKey struct{}
 
-// With has a request be a part of the run.
+// With returns a context that makes a request part of the run.
 func (r *Run) With(ctx context.Context) context.Context { return context.WithValue(ctx, runKey{}, r) }
 
-// Of is the run that a request belongs to. It is nil for one that a client waits for.
+// Of returns the run that a request belongs to, or nil for a live request.
 func Of(ctx context.Context) *Run {
 	r, _ := ctx.Value(runKey{}).(*Run)
 	return r
@@ -54,7 +54,7 @@ func (r *Run) Undecided(why string) {
 	r.undecidedReason = cmp.Or(r.undecidedReason, why)
 }
 
-// Why is what [Run.Undecided] has noted, or "".
+// Why returns the reason that [Run.Undecided] has recorded, or "".
 func (r *Run) Why() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
