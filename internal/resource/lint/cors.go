@@ -29,17 +29,17 @@ func (c CORS) Findings() (f Findings) {
 	}
 	const useDefault = "uses the default %s, because the list is empty: add entries, or remove it"
 	f.addIf(isEmptyList(c.Methods), EmptyOption, "methods", useDefault, "methods")
-	f.corsNames("methods", c.Methods)
+	f.checkCORSNames("methods", c.Methods)
 	f.addIf(isEmptyList(c.Headers), EmptyOption, "headers", useDefault, "headers")
-	f.corsNames("headers", c.Headers)
-	f.corsNames("expose_headers", c.ExposeHeaders)
+	f.checkCORSNames("headers", c.Headers)
+	f.checkCORSNames("expose_headers", c.ExposeHeaders)
 	f.addIf(c.Credentials && slices.Contains(c.ExposeHeaders, "*"), corsWildcard, "expose_headers",
 		"exposes no headers with *, because browsers take it literally with credentials: list the names")
 	return f
 }
 
-// corsNames checks a list of methods or headers. It splits the entries at commas, as browsers do.
-func (fs *Findings) corsNames(option string, list []string) {
+// checkCORSNames checks a list of methods or headers. It splits the entries at commas, as browsers do.
+func (fs *Findings) checkCORSNames(option string, list []string) {
 	for name := range strings.FieldsFuncSeq(strings.Join(list, ","), func(c rune) bool { return c == ',' }) {
 		name = strings.TrimSpace(name)
 		meansAll := slices.Contains([]string{"all", "any", "true", "false"}, strings.ToLower(name))

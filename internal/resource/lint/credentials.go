@@ -44,17 +44,17 @@ var alreadyExpired = define("already-expired",
 // Guessable reports a validated key, token or secret whose value is an unexpanded variable. obj may be nil.
 func Guessable(obj resource.Object) Findings {
 	field := "value"
-	found := false
+	guessable := false
 	switch obj := obj.(type) {
 	case *resource.APIKey:
-		found = obj.Guessable
+		guessable = obj.Guessable
 	case *resource.Token:
-		found = obj.Guessable
+		guessable = obj.Guessable
 	case *resource.Secret:
 		field = "data"
-		found = resource.Unexpanded(obj.Data)
+		guessable = resource.Unexpanded(obj.Data)
 	}
-	if !found {
+	if !guessable {
 		return nil
 	}
 	var f Findings

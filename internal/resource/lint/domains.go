@@ -42,17 +42,17 @@ func Domain(d *resource.Domain, takenBy func(host string) string) Findings {
 		if err != nil {
 			continue // validation reports it
 		}
-		field := item("patterns", i)
-		exact := p.Form == resource.HostExact
+		field := itemPath("patterns", i)
+		isExact := p.Form == resource.HostExact
 		switch {
 		case p.Warning() != "":
 			f.Add(HostSyntax, field, "pattern %s %s", text, p.Warning())
-		case exact && leaf != nil && leaf.VerifyHostname(p.Text) == nil:
+		case isExact && leaf != nil && leaf.VerifyHostname(p.Text) == nil:
 			other := takenBy(p.Text)
 			f.addIf(other != "", HostInOtherNamespace, field,
 				"its certificate is not served for %s, because requests for it are routed in the namespace %s", text,
 				other)
-		case exact && d.TLS != resource.TLSOff && strings.Contains(p.Text, "_"):
+		case isExact && d.TLS != resource.TLSOff && strings.Contains(p.Text, "_"):
 			f.Add(NoCertificate, field, "no certificate is obtained for %s, because of the underscore", text)
 		case p.Form == resource.HostSuffix && d.TLS == resource.TLSEach && p.Text[0] != '.':
 			f.Add(NoCertificate, field,
@@ -66,14 +66,14 @@ func Domain(d *resource.Domain, takenBy func(host string) string) Findings {
 // Certificate reports a certificate that is not valid now, or will soon expire. Each message continues a sentence about
 // the certificate.
 func Certificate(cert *x509.Certificate, now time.Time) (f Findings) {
-	end := cert.NotAfter.UTC().Format(time.RFC3339)
+	expiry := cert.NotAfter.UTC().Format(time.RFC3339)
 	switch {
 	case now.After(cert.NotAfter):
-		f.Add(CertificateDates, "cert", "expired at %s", end)
+		f.Add(CertificateDates, "cert", "expired at %s", expiry)
 	case now.Before(cert.NotBefore):
 		f.Add(CertificateDates, "cert", "is not valid before %s", cert.NotBefore.UTC().Format(time.RFC3339))
 	case resource.EndsSoon(cert, now):
-		f.Add(CertificateDates, "cert", "expires in %d days, at %s", int(cert.NotAfter.Sub(now)/(24*time.Hour)), end)
+		f.Add(CertificateDates, "cert", "expires in %d days, at %s", int(cert.NotAfter.Sub(now)/(24*time.Hour)), expiry)
 	}
 	return f
 }

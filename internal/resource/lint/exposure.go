@@ -1,6 +1,6 @@
 package lint
 
-const neverAdvice = "If the warning names a module that rejects no request, such as one for request IDs, " +
+const guardNeverAdvice = "If the warning names a module that rejects no request, such as one for request IDs, " +
 	"give its step `guard: never`."
 
 // These rules are about requests that pass with fewer guards, or that denyByDefault closes. Finding them takes the
@@ -9,12 +9,12 @@ var (
 	GuardRemoved = define(
 		"guard-removed",
 		"Requests that had to pass a guard no longer do, because the guard was removed or another route now takes them.",
-		"Keep the guard. To open a route on purpose, set `public: true` in the same change. "+neverAdvice,
+		"Keep the guard. To open a route on purpose, set `public: true` in the same change. "+guardNeverAdvice,
 	)
 	GuardWeakened = define("guard-weakened",
 		"A guard stays, but may admit more clients, because its options, its condition or the steps before it have "+
 			"changed. The same goes for a route's condition on the client.",
-		"Review the change. If it is intended, ignore this warning for that route, in this one deployment. "+neverAdvice)
+		"Review the change. If it is intended, ignore this warning for that route, in this one deployment. "+guardNeverAdvice)
 	OpaqueCondition = define("opaque-condition",
 		"A condition reads a placeholder such as `{vars.x}`, which may stand for anything. So a change to a route's "+
 			"condition, or to what a guard's condition could depend on, may admit more clients.",

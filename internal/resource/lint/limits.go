@@ -35,8 +35,8 @@ var (
 // barePlaceholder matches a placeholder without its braces.
 var barePlaceholder = regexp.MustCompile(`^(client_ip$|(http|header|query|cookie|vars)\.)`)
 
-// ephemeral lists the placeholders that change with each request or connection.
-var ephemeral = []string{"http.request.remote", "http.request.remote.port", "http.request.uuid"}
+// ephemeralPlaceholders lists the placeholders that change with each request or connection.
+var ephemeralPlaceholders = []string{"http.request.remote", "http.request.remote.port", "http.request.uuid"}
 
 // RateLimit has the options of the policy rate-limit or concurrency.
 type RateLimit struct {
@@ -59,41 +59,41 @@ type Place struct {
 
 // Findings returns the advice.
 func (l RateLimit) Findings() (f Findings) {
-	const constant = "counts all clients together, because by is a constant: "
+	const constantMessage = "counts all clients together, because by is a constant: "
 	switch {
 	case l.By == "", l.By == "all", strings.Contains(l.By, "{") && strings.Contains(l.By, "}"):
 	case barePlaceholder.MatchString(l.By):
-		f.Add(constantLimitKey, "by", constant+"write {%s}", l.By)
+		f.Add(constantLimitKey, "by", constantMessage+"write {%s}", l.By)
 	default:
 		f.Add(constantLimitKey, "by",
-			constant+`write "{client_ip}" to count by address, remove by to count by user, or write all`)
+			constantMessage+`write "{client_ip}" to count by address, remove by to count by user, or write all`)
 	}
 	by := policyinfo.ReadsOf(l.By)
-	const unset = "ignores %s in by, because no request sets it: check its spelling"
-	sharing := ", with a name to share the counters"
+	const unsetMessage = "ignores %s in by, because no request sets it: check its spelling"
+	sharingAdvice := ", with a name to share the counters"
 	if l.Nameless {
-		sharing = ""
+		sharingAdvice = ""
 	}
 	for _, name := range by.Params {
-		f.addIf(l.Place.Site, unknownPlaceholder, "by", unset, "{path."+name+"}")
+		f.addIf(l.Place.Site, unknownPlaceholder, "by", unsetMessage, "{path."+name+"}")
 		f.addIf(
 			!l.Place.Site && l.Place.Routed == nil,
 			missingParameter,
 			"by", // see Route for the steps of a route
 			"ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes%s",
-			name, sharing,
+			name, sharingAdvice,
 		)
 	}
 	for _, name := range l.Unset { // a site can define placeholders that do not begin with http.
-		f.addIf(strings.HasPrefix(name, "http."), unknownPlaceholder, "by", unset, policyinfo.Written(name))
+		f.addIf(strings.HasPrefix(name, "http."), unknownPlaceholder, "by", unsetMessage, policyinfo.Written(name))
 		f.addIf(name == "ip" || name == "user", unknownPlaceholder, "by",
 			"ignores {%s} in by unless the site defines it: write {client_ip} or {http.auth.user.id}", name)
 	}
 	f = append(f, droppedHeaders(droppedHeader, "by", by.Headers...)...)
 	reads := func(name string) bool { return slices.Contains(by.Placeholders, name) }
-	if i := slices.IndexFunc(ephemeral, reads); i >= 0 {
+	if i := slices.IndexFunc(ephemeralPlaceholders, reads); i >= 0 {
 		f.Add(unstableLimitKey, "by",
-			"does not limit clients, because {%s} changes with each connection: write {client_ip}", ephemeral[i])
+			"does not limit clients, because {%s} changes with each connection: write {client_ip}", ephemeralPlaceholders[i])
 	}
 	f.addIf(l.Calendar && reads("http.auth.user.id") && reads("http.auth.user.plan"), unstableLimitKey, "by",
 		"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans")
@@ -111,27 +111,27 @@ func Plan(c *resource.Consumer, listed []string) (f Findings) {
 	if slices.Contains(listed, c.Plan) {
 		return nil
 	}
-	near := resource.Nearest(c.Plan, listed)
-	f.addIf(near != "" && misspelled(c.Plan, near), misspelledPlan, "plan",
-		"no rate limit lists the plan %s, so it gets the default limit; did you mean %s?", c.Plan, near)
+	nearest := resource.Nearest(c.Plan, listed)
+	f.addIf(nearest != "" && isMisspelling(c.Plan, nearest), misspelledPlan, "plan",
+		"no rate limit lists the plan %s, so it gets the default limit; did you mean %s?", c.Plan, nearest)
 	return f.Of(c.Key())
 }
 
-// misspelled reports whether two similar names differ only in case, in the order of letters, or by one extra letter.
+// isMisspelling reports whether two similar names differ only in case, in the order of letters, or by one extra letter.
 // Names such as tier1 and tier10, or team and test, are different plans.
-func misspelled(a, b string) bool {
-	x := bytes.ToLower([]byte(a))
-	y := bytes.ToLower([]byte(b))
-	slices.Sort(x)
-	slices.Sort(y)
-	if len(x) < len(y) {
-		x, y = y, x
+func isMisspelling(a, b string) bool {
+	longer := bytes.ToLower([]byte(a))
+	shorter := bytes.ToLower([]byte(b))
+	slices.Sort(longer)
+	slices.Sort(shorter)
+	if len(longer) < len(shorter) {
+		longer, shorter = shorter, longer
 	}
 	i := 0
-	for i < len(y) && x[i] == y[i] {
+	for i < len(shorter) && longer[i] == shorter[i] {
 		i++
 	}
-	areWords := len(y) > 2 && !strings.ContainsAny(a+b, "0123456789")
-	nearlySameLetters := i == len(x) || bytes.Equal(x[i+1:], y[i:])
+	areWords := len(shorter) > 2 && !strings.ContainsAny(a+b, "0123456789")
+	nearlySameLetters := i == len(longer) || bytes.Equal(longer[i+1:], shorter[i:])
 	return strings.EqualFold(a, b) || (areWords && nearlySameLetters)
 }

@@ -144,12 +144,12 @@ func (fs Findings) Messages() (messages []string) {
 }
 
 // FromMessages returns findings of one rule, for messages from a source that knows no rules.
-func FromMessages(rule Rule, messages []string) (found Findings) {
+func FromMessages(rule Rule, messages []string) (findings Findings) {
 	for _, message := range messages {
-		found = append(found, Finding{Rule: rule, Message: message})
+		findings = append(findings, Finding{Rule: rule, Message: message})
 	}
-	return found
+	return findings
 }
 
-// item returns the path of an item of a list, such as paths[0].
-func item(list string, i int) string { return fmt.Sprintf("%s[%d]", list, i) }
+// itemPath returns the path of an item of a list, such as paths[0].
+func itemPath(list string, i int) string { return fmt.Sprintf("%s[%d]", list, i) }

@@ -49,21 +49,21 @@ func LLMModels(names []string) (f Findings) {
 func LLMRoute(route *resource.Route, steps []resource.Step, service func(name string) *resource.Service) Findings {
 	var f Findings
 	isLLM := func(step resource.Step) bool { return step.Policy == "llm" }
-	proxies := false
+	proxiesWithLLM := false
 	for _, step := range steps {
 		// An inherited step with a condition may be meant for other routes.
 		if isLLM(step) && (step.When == "" || slices.ContainsFunc(route.Steps(), isLLM)) {
-			proxies = route.Service != ""
-			f.failover(route, step, service)
+			proxiesWithLLM = route.Service != ""
+			f.checkFailover(route, step, service)
 		}
 	}
-	other := slices.IndexFunc(route.Paths, func(path string) bool { return !knownEndpoint(path) })
-	if proxies && other >= 0 && !knownEndpoint(route.Rewrite) {
+	unknownPath := slices.IndexFunc(route.Paths, func(path string) bool { return !isKnownEndpoint(path) })
+	if proxiesWithLLM && unknownPath >= 0 && !isKnownEndpoint(route.Rewrite) {
 		f.Add(
 			llmUnknownEndpoint,
-			item("paths", other),
+			itemPath("paths", unknownPath),
 			"%s lets through endpoints that llm does not know, such as files, where clients share what the provider stores: list the paths, such as /v1/chat/completions and /v1/models",
-			route.Paths[other],
+			route.Paths[unknownPath],
 		)
 	}
 	f.addIf(skipsBudget(steps), unchargedBudget, "use",
@@ -74,45 +74,45 @@ func LLMRoute(route *resource.Route, steps []resource.Step, service func(name st
 
 // skipsBudget reports whether a request may pass a limit of tokens, but none of the steps that count them.
 func skipsBudget(steps []resource.Step) bool {
-	var budgets, counters []string // their conditions
+	var budgetConditions, counterConditions []string // their conditions
 	for _, step := range steps {
 		switch traits := policyinfo.TraitsOf(step.Policy, step.Options); {
 		case traits.NeedsUsage:
-			budgets = append(budgets, step.When)
+			budgetConditions = append(budgetConditions, step.When)
 		case traits.ReportsUsage && step.When == "":
 			return false
 		case traits.ReportsUsage:
-			counters = append(counters, step.When)
+			counterConditions = append(counterConditions, step.When)
 		}
 	}
 	// Without any step that counts, the route is invalid.
-	return counters != nil && slices.ContainsFunc(budgets, func(c string) bool { return !slices.Contains(counters, c) })
+	return counterConditions != nil && slices.ContainsFunc(budgetConditions, func(c string) bool { return !slices.Contains(counterConditions, c) })
 }
 
-func knownEndpoint(pattern string) bool {
+func isKnownEndpoint(pattern string) bool {
 	return llmapi.KindOf(http.MethodPost, pattern) != llmapi.Other ||
 		llmapi.KindOf(http.MethodGet, pattern) != llmapi.Other
 }
 
-// failover reports the services without retryOn that have another entry after them.
-func (fs *Findings) failover(route *resource.Route, step resource.Step, service func(string) *resource.Service) {
+// checkFailover reports the services without retryOn that have another entry after them.
+func (fs *Findings) checkFailover(route *resource.Route, step resource.Step, service func(string) *resource.Service) {
 	var options struct {
 		Models map[string][]struct{ Service string }
 	}
 	_ = json.Unmarshal(step.Options, &options) // the policy reports invalid options
-	lacking := map[string]bool{}
+	withoutRetryOn := map[string]bool{}
 	for _, entries := range options.Models {
 		for _, entry := range entries[:max(len(entries)-1, 0)] {
 			if s := service(cmp.Or(entry.Service, route.Service)); s != nil && len(s.RetryOn) == 0 {
-				lacking[s.Name] = true
+				withoutRetryOn[s.Name] = true
 			}
 		}
 	}
 	fs.addIf(
-		len(lacking) > 0,
+		len(withoutRetryOn) > 0,
 		llmNoFailover,
 		"use",
 		"llm does not try the next entry of models after an error response of service %s: set retryOn there, such as [429, 503]",
-		strings.Join(slices.Sorted(maps.Keys(lacking)), " or "),
+		strings.Join(slices.Sorted(maps.Keys(withoutRetryOn)), " or "),
 	)
 }

@@ -73,42 +73,42 @@ type Hooks struct {
 }
 
 // RouteHooks reports the hooks of a route that are missing or will not run.
-func RouteHooks(route *resource.Route, h Hooks) (f Findings) {
+func RouteHooks(route *resource.Route, hooks Hooks) (f Findings) {
 	add := func(rule Rule, field, format string, args ...any) {
 		f = append(f, rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...))
 	}
-	changed := h.RouteChanged || h.EntryChanged
-	replacesService := h.RequestHandler && !h.InFront
+	changed := hooks.RouteChanged || hooks.EntryChanged
+	replacesService := hooks.RequestHandler && !hooks.InFront
 	onlyModules := !route.Proxies() && len(route.Use) == 0
 	switch {
-	case changed && !h.Any:
-		add(noHooks, "modules", ": module %s has none of the hooks %s", h.Entry, strings.Join(h.All, ", "))
-	case changed && onlyModules && !h.RequestHandler:
+	case changed && !hooks.Any:
+		add(noHooks, "modules", ": module %s has none of the hooks %s", hooks.Entry, strings.Join(hooks.All, ", "))
+	case changed && onlyModules && !hooks.RequestHandler:
 		add(
 			noTarget, "modules", " has no service, and module %s has no requestHandler, so its requests get 501",
-			h.Entry,
+			hooks.Entry,
 		)
-	case h.RouteChanged && route.Proxies() && replacesService:
-		add(hookNotCalled, "service", " has a service, so requestHandler of module %s will not be called", h.Entry)
+	case hooks.RouteChanged && route.Proxies() && replacesService:
+		add(hookNotCalled, "service", " has a service, so requestHandler of module %s will not be called", hooks.Entry)
 	}
-	if h.RouteChanged && h.RequestModifier && h.Cached {
+	if hooks.RouteChanged && hooks.RequestModifier && hooks.Cached {
 		add(
 			cacheBypassed,
 			"modules",
 			": cache stores nothing, because requestModifier of module %s runs after it and may reject other clients: list the module in use, before the cache",
-			h.Entry,
+			hooks.Entry,
 		)
 	}
-	if h.InFront && h.Cached {
-		add(workerNotCached, "modules", ": cache stores nothing, because Worker %s may reject other clients", h.Entry)
+	if hooks.InFront && hooks.Cached {
+		add(workerNotCached, "modules", ": cache stores nothing, because Worker %s may reject other clients", hooks.Entry)
 	}
-	for _, name := range h.Unused {
+	for _, name := range hooks.Unused {
 		add(
 			hookNotCalled,
 			"modules",
 			`: the hooks of module %s do not run: only the first entry of modules runs, and %s does not import it; add {"module": "%s"} to use to run it first`,
 			name,
-			h.Entry,
+			hooks.Entry,
 			name,
 		)
 	}

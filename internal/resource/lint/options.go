@@ -34,8 +34,8 @@ var (
 // isEmptyList reports whether an option was given as a list without items.
 func isEmptyList(list []string) bool { return list != nil && len(list) == 0 }
 
-// ranges reports the ranges that begin before the address that they name.
-func (fs *Findings) ranges(option string, list []string) {
+// checkRanges reports the ranges that begin before the address that they name.
+func (fs *Findings) checkRanges(option string, list []string) {
 	for _, text := range list {
 		if prefix, err := netip.ParsePrefix(text); err == nil && prefix != prefix.Masked() {
 			fs.Add(addressRange, option, "reads %s in %s as the whole range %s: write that, or %s for one address",

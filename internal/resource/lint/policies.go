@@ -28,8 +28,8 @@ type IP struct {
 
 // Findings returns the advice.
 func (p IP) Findings() (f Findings) {
-	f.ranges("allow", p.Allow)
-	f.ranges("deny", p.Deny)
+	f.checkRanges("allow", p.Allow)
+	f.checkRanges("deny", p.Deny)
 	f.addIf(isEmptyList(p.Allow), EmptyOption, "allow",
 		"admits every address that is not denied, because allow is an empty list: add entries, or remove it")
 	denied := make(map[netip.Prefix]bool, len(p.Denied))
@@ -51,7 +51,7 @@ func (p IP) Findings() (f Findings) {
 
 // Cache returns the advice about the policy cache. entrySize is what the smallest response takes of size.
 func Cache(purge []string, size, entrySize int64) (f Findings) {
-	f.ranges("purge", purge)
+	f.checkRanges("purge", purge)
 	f.addIf(size > 0 && size <= 8*entrySize, OptionUnit, "size",
 		"stores almost nothing, because size is %d bytes, not a number of responses: write a size such as 64MiB", size)
 	return f
@@ -71,9 +71,9 @@ var redirToStatus = regexp.MustCompile(
 
 // Directives returns the advice about the policy caddy. unset is like [Condition.Unset].
 func Directives(text string, unset []string, onRoute bool) (f Findings) {
-	for _, found := range redirToStatus.FindAllStringSubmatch(text, -1) {
+	for _, match := range redirToStatus.FindAllStringSubmatch(text, -1) {
 		f.Add(redirectMatcher, "",
-			"reads %s as a matcher, and redirects only that path, to %q: write redir * %[1]s %[2]s", found[1], found[2])
+			"reads %s as a matcher, and redirects only that path, to %q: write redir * %[1]s %[2]s", match[1], match[2])
 	}
 	reads := policyinfo.ReadsOf(text)
 	for _, name := range reads.Params {

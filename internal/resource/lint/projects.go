@@ -39,20 +39,20 @@ var (
 		"Finish the upgrade.")
 )
 
-// maxEach bounds the findings that [Findings.Few] keeps of one rule.
-const maxEach = 20
+// maxPerRule bounds the findings that [Findings.Few] keeps of one rule.
+const maxPerRule = 20
 
 // Few keeps the first findings of each rule and counts the others, for rules that can be about thousands of resources.
 func (fs Findings) Few() (few Findings) {
 	counts := map[Rule]int{}
 	for _, f := range fs {
 		counts[f.Rule]++
-		if counts[f.Rule] <= maxEach {
+		if counts[f.Rule] <= maxPerRule {
 			few = append(few, f)
 		}
 	}
 	for _, f := range few {
-		if more := counts[f.Rule] - maxEach; more > 0 {
+		if more := counts[f.Rule] - maxPerRule; more > 0 {
 			few = append(few, f.Rule.New("the same holds for %d more resources", more))
 			delete(counts, f.Rule)
 		}

@@ -41,11 +41,11 @@ func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Fin
 		"it has neither a service nor modules, so its requests get 501")
 	for i, path := range r.Paths {
 		problem := pathProblem(path)
-		f.addIf(problem != "", pathSyntax, item("paths", i), "path %s %s", path, problem)
+		f.addIf(problem != "", pathSyntax, itemPath("paths", i), "path %s %s", path, problem)
 	}
 	for i, method := range r.Methods {
 		meant := meantMethod(method)
-		f.addIf(meant != "", unknownMethod, item("methods", i),
+		f.addIf(meant != "", unknownMethod, itemPath("methods", i),
 			"%s is not a standard method; did you mean %s?", method, meant)
 	}
 	reference := foreignReference.FindString(r.Rewrite)

@@ -49,7 +49,7 @@ var (
 func Service(s *resource.Service) Findings {
 	var f Findings
 	for i, url := range s.URLs {
-		field := item("urls", i)
+		field := itemPath("urls", i)
 		f.addIf(patternInURL.MatchString(url), urlSyntax, field,
 			"%s has a parameter or wildcard, which is sent literally; use the route's rewrite to change the path",
 			field)
