@@ -34,7 +34,7 @@ func define(name Rule, risk, fix string) Rule {
 	if _, taken := docs[name]; taken {
 		panic("lint: two rules are named " + name)
 	}
-	docs[name] = Doc{name, risk, fix}
+	docs[name] = Doc{Rule: name, Risk: risk, Fix: fix}
 	return name
 }
 
@@ -129,7 +129,8 @@ func (fs Findings) Unique() (unique Findings) {
 	seen := make(map[Finding]bool, len(fs))
 	for _, f := range fs {
 		if !seen[f] {
-			seen[f], unique = true, append(unique, f)
+			seen[f] = true
+			unique = append(unique, f)
 		}
 	}
 	return unique

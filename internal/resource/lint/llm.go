@@ -85,8 +85,10 @@ func skipsBudget(steps []resource.Step) bool {
 			counterConditions = append(counterConditions, step.When)
 		}
 	}
+
 	// Without any step that counts, the route is invalid.
-	return counterConditions != nil && slices.ContainsFunc(budgetConditions, func(c string) bool { return !slices.Contains(counterConditions, c) })
+	isUncounted := func(condition string) bool { return !slices.Contains(counterConditions, condition) }
+	return counterConditions != nil && slices.ContainsFunc(budgetConditions, isUncounted)
 }
 
 func isKnownEndpoint(pattern string) bool {
