@@ -18,7 +18,7 @@ type CORS struct {
 	Credentials                              bool
 }
 
-// Findings returns the advice.
+// Findings returns the warnings about the options.
 func (c CORS) Findings() (f Findings) {
 	for _, origin := range c.Origins {
 		misplaced := origin != "*" && strings.Contains(strings.Replace(origin, "://*.", "", 1), "*")
@@ -27,12 +27,14 @@ func (c CORS) Findings() (f Findings) {
 		f.addIf(strings.ContainsAny(origin, ",;$()"), literalValue, "origins",
 			"compares origins with %q literally: write a list of origins", origin)
 	}
+
 	const useDefault = "uses the default %s, because the list is empty: add entries, or remove it"
 	f.addIf(isEmptyList(c.Methods), EmptyOption, "methods", useDefault, "methods")
 	f.checkCORSNames("methods", c.Methods)
 	f.addIf(isEmptyList(c.Headers), EmptyOption, "headers", useDefault, "headers")
 	f.checkCORSNames("headers", c.Headers)
 	f.checkCORSNames("expose_headers", c.ExposeHeaders)
+
 	f.addIf(c.Credentials && slices.Contains(c.ExposeHeaders, "*"), corsWildcard, "expose_headers",
 		"exposes no headers with *, because browsers take it literally with credentials: list the names")
 	return f

@@ -57,6 +57,7 @@ func Guessable(obj resource.Object) Findings {
 	if !guessable {
 		return nil
 	}
+
 	var f Findings
 	f.Add(GuessableCredential, field, "%s %s", field, resource.UnexpandedProblem)
 	return f.Of(obj.Key())
@@ -69,6 +70,7 @@ func Expired(obj resource.Object, now time.Time) Findings {
 	if !ok || !kind.ExpiresAt(obj).Passed(now) {
 		return nil
 	}
+
 	name := key.Name
 	if kind.Scope == resource.InCollection {
 		_, name, _ = strings.Cut(name, "/")

@@ -42,6 +42,7 @@ func Domain(d *resource.Domain, takenBy func(host string) string) Findings {
 		if err != nil {
 			continue // validation reports it
 		}
+
 		field := itemPath("patterns", i)
 		isExact := p.Form == resource.HostExact
 		switch {

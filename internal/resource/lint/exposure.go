@@ -3,7 +3,7 @@ package lint
 const guardNeverAdvice = "If the warning names a module that rejects no request, such as one for request IDs, " +
 	"give its step `guard: never`."
 
-// These rules are about requests that pass with fewer guards, or that denyByDefault closes. Finding them takes the
+// These rules are about requests that pass with fewer guards, or that denyByDefault rejects. Finding them needs the
 // routing table before and after a change: see internal/gateway/check.
 var (
 	GuardRemoved = define(

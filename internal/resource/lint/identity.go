@@ -1,6 +1,6 @@
 package lint
 
-// These rules are about the headers that tell an upstream who is calling. Finding them takes all routes of a service:
+// These rules are about the headers that tell an upstream who is calling. Finding them needs all routes of a service:
 // see internal/gateway/check.
 var (
 	ForgeableIdentity = define("forgeable-identity",

@@ -39,7 +39,7 @@ var unknownField = define("unknown-field",
 	"A JSON body has a field that the endpoint ignores. If it is a misspelled `use`, the route has no guard.",
 	"Correct or remove the field.")
 
-// maxUnknown bounds the fields that are reported for one object.
+// maxUnknown is how many unknown fields are reported for one object.
 const maxUnknown = 10
 
 // UnknownFields reports the fields of a resource that lenient decoding ignores.
@@ -55,6 +55,7 @@ func UnknownMembers(data []byte, names []string) Findings {
 	return unknownFields(unknown, func(name string) string { return resource.Hint(name, "the fields are", names) })
 }
 
+// unknownFields reports the first names as unknown fields, and counts the others. hint returns the end of each message.
 func unknownFields(names []string, hint func(name string) string) (f Findings) {
 	for _, name := range names[:min(len(names), maxUnknown)] {
 		f.Add(unknownField, name[:min(len(name), 64)], "unknown field %+.64q is ignored%s", name, hint(name))

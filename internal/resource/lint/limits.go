@@ -44,8 +44,8 @@ type RateLimit struct {
 	Unset    []string // as in [Condition]
 	Plans    []string
 	Calendar bool // the window is a calendar period
-	Named    bool
-	Nameless bool // the policy has no option name
+	Named    bool // the option name is set
+	Nameless bool // the policy has no option called name
 	Place    Place
 }
 
@@ -57,17 +57,19 @@ type Place struct {
 	Routed func(path string) bool
 }
 
-// Findings returns the advice.
+// Findings returns the warnings about the options.
 func (l RateLimit) Findings() (f Findings) {
 	const constantMessage = "counts all clients together, because by is a constant: "
 	switch {
 	case l.By == "", l.By == "all", strings.Contains(l.By, "{") && strings.Contains(l.By, "}"):
+		// by is unset, or is meant as a constant, or has a placeholder.
 	case barePlaceholder.MatchString(l.By):
 		f.Add(constantLimitKey, "by", constantMessage+"write {%s}", l.By)
 	default:
 		f.Add(constantLimitKey, "by",
 			constantMessage+`write "{client_ip}" to count by address, remove by to count by user, or write all`)
 	}
+
 	by := policyinfo.ReadsOf(l.By)
 	const unsetMessage = "ignores %s in by, because no request sets it: check its spelling"
 	sharingAdvice := ", with a name to share the counters"
@@ -84,12 +86,14 @@ func (l RateLimit) Findings() (f Findings) {
 			name, sharingAdvice,
 		)
 	}
-	for _, name := range l.Unset { // a site can define placeholders that do not begin with http.
+
+	for _, name := range l.Unset { // a site can define placeholders outside "http."
 		f.addIf(strings.HasPrefix(name, "http."), unknownPlaceholder, "by", unsetMessage, policyinfo.Written(name))
 		f.addIf(name == "ip" || name == "user", unknownPlaceholder, "by",
 			"ignores {%s} in by unless the site defines it: write {client_ip} or {http.auth.user.id}", name)
 	}
 	f = append(f, droppedHeaders(droppedHeader, "by", by.Headers...)...)
+
 	reads := func(name string) bool { return slices.Contains(by.Placeholders, name) }
 	if i := slices.IndexFunc(ephemeralPlaceholders, reads); i >= 0 {
 		f.Add(unstableLimitKey, "by",
@@ -99,6 +103,7 @@ func (l RateLimit) Findings() (f Findings) {
 		"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans")
 	f.addIf(l.Calendar && !l.Named, unnamedQuota, "name",
 		"has a calendar period but no name, so an edit or a rename can restart its counts at zero: set name")
+
 	for _, plan := range l.Plans {
 		f.addIf(looksLikeList(plan), literalValue, "plans",
 			"compares plans with %q literally: list each plan; limit applies to all others", plan)
@@ -120,6 +125,7 @@ func Plan(c *resource.Consumer, listed []string) (f Findings) {
 // isMisspelling reports whether two similar names differ only in case, in the order of letters, or by one extra letter.
 // Names such as tier1 and tier10, or team and test, are different plans.
 func isMisspelling(a, b string) bool {
+	// Compare the sorted letters, so that their order does not matter.
 	longer := bytes.ToLower([]byte(a))
 	shorter := bytes.ToLower([]byte(b))
 	slices.Sort(longer)
@@ -127,10 +133,13 @@ func isMisspelling(a, b string) bool {
 	if len(longer) < len(shorter) {
 		longer, shorter = shorter, longer
 	}
+
+	// Find the first difference, and check whether the rest is equal without that letter.
 	i := 0
 	for i < len(shorter) && longer[i] == shorter[i] {
 		i++
 	}
+
 	areWords := len(shorter) > 2 && !strings.ContainsAny(a+b, "0123456789")
 	nearlySameLetters := i == len(longer) || bytes.Equal(longer[i+1:], shorter[i:])
 	return strings.EqualFold(a, b) || (areWords && nearlySameLetters)

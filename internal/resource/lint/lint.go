@@ -1,9 +1,9 @@
 // Package lint has the rules behind all warnings, with one file for each family of rules. A warning is a [Finding]: it
 // is about something that is valid, but probably not intended.
 //
-// The advice that follows from a resource and its steps is computed here, from plain values, so that dgate-cli can link
-// this package. Analyses that need the routing table, the store, the compiler or a foreign file stay with those, and
-// report by the rules that are defined here.
+// The warnings that follow from a resource and its steps are computed here, from plain values, so that dgate-cli can
+// link this package. Analyses that need the routing table, the store, the compiler or a foreign file are in those
+// packages, and report with the rules that are defined here.
 //
 // To add a rule, call define in the file of its family and run go generate. It then fails only --strict=all.
 package lint
@@ -30,6 +30,7 @@ type Doc struct {
 
 var docs = map[Rule]Doc{}
 
+// define registers a rule for the reference. risk says what goes wrong, and fix what to do about it.
 func define(name Rule, risk, fix string) Rule {
 	if _, taken := docs[name]; taken {
 		panic("lint: two rules are named " + name)
@@ -93,18 +94,20 @@ func (r Rule) At(key resource.Key, field, format string, args ...any) Finding {
 // Findings is a list of warnings, in the order in which they are shown.
 type Findings []Finding
 
-// Add appends a finding about a field. [Findings.Under] and [Findings.Of] say later what the field belongs to.
+// Add appends a finding about a field. The caller can later attach it to a parent field with [Findings.Under], and to a
+// resource with [Findings.Of].
 func (fs *Findings) Add(rule Rule, field, format string, args ...any) {
 	*fs = append(*fs, rule.At(resource.Key{}, field, format, args...))
 }
 
+// addIf calls [Findings.Add] if condition is true.
 func (fs *Findings) addIf(condition bool, rule Rule, field, format string, args ...any) {
 	if condition {
 		fs.Add(rule, field, format, args...)
 	}
 }
 
-// Under returns the findings with their fields below a parent, and with their messages after a prefix.
+// Under returns a copy of the findings, with parent in front of their fields, and prefix in front of their messages.
 func (fs Findings) Under(parent, prefix string) Findings {
 	moved := slices.Clone(fs)
 	for i, f := range moved {
@@ -114,8 +117,8 @@ func (fs Findings) Under(parent, prefix string) Findings {
 	return moved
 }
 
-// Of returns the findings as those of a resource. Each message then begins like "route orders: ". A finding about an
-// inherited step keeps the resource that lists the step.
+// Of returns a copy of the findings that is attributed to a resource. Each message then begins like "route orders: ". A
+// finding about an inherited step keeps the resource that lists the step.
 func (fs Findings) Of(key resource.Key) Findings {
 	named := fs.Under("", key.Kind+" "+key.Name+": ")
 	for i := range named {

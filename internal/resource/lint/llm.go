@@ -35,7 +35,7 @@ var UnpricedCalls = define("unpriced-calls",
 	"Change the request in a `requestModifier`, which is charged correctly. Ignore this warning if the module only "+
 		"forwards the client's request, once.")
 
-// LLMModels returns the advice about the names in the option models of the policy llm.
+// LLMModels returns the warnings about the names in the option models of the policy llm.
 func LLMModels(names []string) (f Findings) {
 	for _, name := range names {
 		f.addIf(strings.ContainsAny(name, "*,"), literalValue, "models",
@@ -57,6 +57,7 @@ func LLMRoute(route *resource.Route, steps []resource.Step, service func(name st
 			f.checkFailover(route, step, service)
 		}
 	}
+
 	unknownPath := slices.IndexFunc(route.Paths, func(path string) bool { return !isKnownEndpoint(path) })
 	if proxiesWithLLM && unknownPath >= 0 && !isKnownEndpoint(route.Rewrite) {
 		f.Add(
@@ -66,15 +67,16 @@ func LLMRoute(route *resource.Route, steps []resource.Step, service func(name st
 			route.Paths[unknownPath],
 		)
 	}
+
 	f.addIf(skipsBudget(steps), unchargedBudget, "use",
 		"a request that skips llm passes the limit of tokens without being charged: "+
 			"add an llm step without when, or give the limit the same when")
 	return f.Of(route.Key())
 }
 
-// skipsBudget reports whether a request may pass a limit of tokens, but none of the steps that count them.
+// skipsBudget reports whether a request may pass a step that limits tokens, without passing any step that counts them.
 func skipsBudget(steps []resource.Step) bool {
-	var budgetConditions, counterConditions []string // their conditions
+	var budgetConditions, counterConditions []string
 	for _, step := range steps {
 		switch traits := policyinfo.TraitsOf(step.Policy, step.Options); {
 		case traits.NeedsUsage:
@@ -91,17 +93,19 @@ func skipsBudget(steps []resource.Step) bool {
 	return counterConditions != nil && slices.ContainsFunc(budgetConditions, isUncounted)
 }
 
+// isKnownEndpoint reports whether a path pattern is that of an endpoint which the policy llm understands.
 func isKnownEndpoint(pattern string) bool {
 	return llmapi.KindOf(http.MethodPost, pattern) != llmapi.Other ||
 		llmapi.KindOf(http.MethodGet, pattern) != llmapi.Other
 }
 
-// checkFailover reports the services without retryOn that have another entry after them.
+// checkFailover warns about services without retryOn that are followed by another entry of the same model.
 func (fs *Findings) checkFailover(route *resource.Route, step resource.Step, service func(string) *resource.Service) {
 	var options struct {
 		Models map[string][]struct{ Service string }
 	}
 	_ = json.Unmarshal(step.Options, &options) // the policy reports invalid options
+
 	withoutRetryOn := map[string]bool{}
 	for _, entries := range options.Models {
 		for _, entry := range entries[:max(len(entries)-1, 0)] {
@@ -110,6 +114,7 @@ func (fs *Findings) checkFailover(route *resource.Route, step resource.Step, ser
 			}
 		}
 	}
+
 	fs.addIf(
 		len(withoutRetryOn) > 0,
 		llmNoFailover,

@@ -18,7 +18,7 @@ var (
 		"Review the imported code, and give both modules the same `edition`.")
 )
 
-// EditionChange reports a module whose hooks get other objects than before. old may be nil.
+// EditionChange reports a module whose new edition gives its hooks different objects than before. old may be nil.
 func EditionChange(old, m *resource.Module) Findings {
 	if old == nil || old.StandardObjects() == m.StandardObjects() {
 		return nil
@@ -29,7 +29,7 @@ func EditionChange(old, m *resource.Module) Findings {
 	return f.Of(m.Key())
 }
 
-// ImportedEdition reports an imported module that was written for other objects than the importer's hooks get.
+// ImportedEdition reports an imported module that was written for different objects than the importer's hooks get.
 func ImportedEdition(importer, imported *resource.Module) Findings {
 	if importer.StandardObjects() == imported.StandardObjects() {
 		return nil
@@ -43,6 +43,7 @@ func ImportedEdition(importer, imported *resource.Module) Findings {
 
 func moduleEdition(m *resource.Module) int { return cmp.Or(m.Edition, resource.Edition2026) }
 
+// editionEffect describes, for a message, how the edition of m differs from the other one.
 func editionEffect(m *resource.Module) string {
 	if m.StandardObjects() {
 		return `where get returns null instead of "", header names are in lower case, and upstream.status is a number`

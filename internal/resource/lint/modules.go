@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// The compiler and the script engine report by these rules.
+// The compiler and the script engine report with these rules.
 var (
 	AmbiguousHook = define("ambiguous-hook",
 		"A function has the name of a hook, but is not exported as one. It may run when it should not, or a guard in "+
@@ -68,7 +68,7 @@ type Hooks struct {
 	Unused []string
 	// Cached is true if the route has a cache.
 	Cached bool
-	// RouteChanged and EntryChanged say what a change touches. What it leaves alone was reported earlier.
+	// RouteChanged and EntryChanged say what a change touches. Warnings about anything else were given earlier.
 	RouteChanged, EntryChanged bool
 }
 
@@ -77,6 +77,7 @@ func RouteHooks(route *resource.Route, hooks Hooks) (f Findings) {
 	add := func(rule Rule, field, format string, args ...any) {
 		f = append(f, rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...))
 	}
+
 	changed := hooks.RouteChanged || hooks.EntryChanged
 	replacesService := hooks.RequestHandler && !hooks.InFront
 	onlyModules := !route.Proxies() && len(route.Use) == 0
@@ -91,6 +92,7 @@ func RouteHooks(route *resource.Route, hooks Hooks) (f Findings) {
 	case hooks.RouteChanged && route.Proxies() && replacesService:
 		add(hookNotCalled, "service", " has a service, so requestHandler of module %s will not be called", hooks.Entry)
 	}
+
 	if hooks.RouteChanged && hooks.RequestModifier && hooks.Cached {
 		add(
 			cacheBypassed,
@@ -102,6 +104,7 @@ func RouteHooks(route *resource.Route, hooks Hooks) (f Findings) {
 	if hooks.InFront && hooks.Cached {
 		add(workerNotCached, "modules", ": cache stores nothing, because Worker %s may reject other clients", hooks.Entry)
 	}
+
 	for _, name := range hooks.Unused {
 		add(
 			hookNotCalled,

@@ -34,7 +34,7 @@ var (
 // isEmptyList reports whether an option was given as a list without items.
 func isEmptyList(list []string) bool { return list != nil && len(list) == 0 }
 
-// checkRanges reports the ranges that begin before the address that they name.
+// checkRanges warns about each CIDR range whose address is not the first of the range.
 func (fs *Findings) checkRanges(option string, list []string) {
 	for _, text := range list {
 		if prefix, err := netip.ParsePrefix(text); err == nil && prefix != prefix.Masked() {

@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// This file has the advice of the policies that have little. As with all policies, each message continues a sentence
-// that begins with the policy's name, and each field is an option.
+// This file has the warnings of the policies that have only a few. As with all policies, each message continues a
+// sentence that begins with the policy's name, and each field is an option.
 
 var (
 	allowedButDenied = define("allowed-but-denied",
@@ -26,17 +26,19 @@ type IP struct {
 	Allowed, Denied []netip.Prefix // the same, parsed
 }
 
-// Findings returns the advice.
+// Findings returns the warnings about the options.
 func (p IP) Findings() (f Findings) {
 	f.checkRanges("allow", p.Allow)
 	f.checkRanges("deny", p.Deny)
 	f.addIf(isEmptyList(p.Allow), EmptyOption, "allow",
 		"admits every address that is not denied, because allow is an empty list: add entries, or remove it")
+
 	denied := make(map[netip.Prefix]bool, len(p.Denied))
 	for _, prefix := range p.Denied {
 		denied[prefix] = true
 	}
 	for i, prefix := range p.Allowed {
+		// Look up each range that contains the allowed one.
 		for bits := range prefix.Bits() + 1 {
 			if outer, _ := prefix.Addr().Prefix(bits); denied[outer] {
 				f.Add(allowedButDenied, "allow",
@@ -49,7 +51,7 @@ func (p IP) Findings() (f Findings) {
 	return f
 }
 
-// Cache returns the advice about the policy cache. entrySize is what the smallest response takes of size.
+// Cache returns the warnings about the policy cache. entrySize is how much of size the smallest response uses.
 func Cache(purge []string, size, entrySize int64) (f Findings) {
 	f.checkRanges("purge", purge)
 	f.addIf(size > 0 && size <= 8*entrySize, OptionUnit, "size",
@@ -57,7 +59,7 @@ func Cache(purge []string, size, entrySize int64) (f Findings) {
 	return f
 }
 
-// Mirror returns the advice about the policy mirror.
+// Mirror returns the warnings about the policy mirror.
 func Mirror(to string) (f Findings) {
 	f.addIf(strings.ContainsAny(to, "{*"), urlSyntax, "to",
 		"uses the path of to literally and appends the request's path: remove placeholders and wildcards")
@@ -69,12 +71,13 @@ var redirToStatus = regexp.MustCompile(
 	`(?m)^\s*redir\s+"?(/\S*?)"?[ \t]+(\d{3}|permanent|temporary|html)[ \t]*(#.*)?$`,
 )
 
-// Directives returns the advice about the policy caddy. unset is like [Condition.Unset].
+// Directives returns the warnings about the policy caddy. unset is like [Condition.Unset].
 func Directives(text string, unset []string, onRoute bool) (f Findings) {
 	for _, match := range redirToStatus.FindAllStringSubmatch(text, -1) {
 		f.Add(redirectMatcher, "",
 			"reads %s as a matcher, and redirects only that path, to %q: write redir * %[1]s %[2]s", match[1], match[2])
 	}
+
 	reads := policyinfo.ReadsOf(text)
 	for _, name := range reads.Params {
 		f.addIf(!onRoute, missingParameter, "", // see Route for the steps of a route

@@ -39,7 +39,7 @@ var (
 		"Finish the upgrade.")
 )
 
-// maxPerRule bounds the findings that [Findings.Few] keeps of one rule.
+// maxPerRule is how many findings of one rule [Findings.Few] keeps.
 const maxPerRule = 20
 
 // Few keeps the first findings of each rule and counts the others, for rules that can be about thousands of resources.
@@ -51,6 +51,7 @@ func (fs Findings) Few() (few Findings) {
 			few = append(few, f)
 		}
 	}
+
 	for _, f := range few {
 		if more := counts[f.Rule] - maxPerRule; more > 0 {
 			few = append(few, f.Rule.New("the same holds for %d more resources", more))
