@@ -30,7 +30,7 @@ type Storage struct {
 	key        node.Key
 	node       *node.Node
 	acquired   bool
-	validating *validating // set if the configuration is only being validated
+	validation *validationStorage // set if the configuration is only being validated
 }
 
 // CaddyModule implements [caddy.Module].
@@ -59,22 +59,22 @@ type App interface {
 // storeKey returns the location of the dgate app's store. Without a dgate app, it uses DataDir or the default
 // directory.
 func (s *Storage) storeKey(ctx caddy.Context) (node.Key, error) {
-	asked, err := node.KeyOf(s.DataDir)
+	configured, err := node.KeyOf(s.DataDir)
 	if err != nil {
 		return node.Key{}, err
 	}
 	app, err := ctx.AppIfConfigured("dgate")
 	switch {
 	case errors.Is(err, caddy.ErrNotConfigured):
-		return asked, nil
+		return configured, nil
 	case err != nil:
 		return node.Key{}, err
 	}
 	key := app.(App).StoreKey()
-	if s.DataDir != "" && key != asked {
+	if s.DataDir != "" && key != configured {
 		return node.Key{}, fmt.Errorf(
 			"storage dgate has data_dir %s, but the dgate block has %s: omit the first, or make them the same",
-			asked,
+			configured,
 			key,
 		)
 	}
@@ -84,8 +84,8 @@ func (s *Storage) storeKey(ctx caddy.Context) (node.Key, error) {
 // CertMagicStorage implements [caddy.StorageConverter].
 func (s *Storage) CertMagicStorage() (certmagic.Storage, error) {
 	if node.IsValidating() {
-		s.validating = newValidating(s.key)
-		return s.validating, nil
+		s.validation = newValidationStorage(s.key)
+		return s.validation, nil
 	}
 	return s.node.Storage, nil
 }
@@ -93,8 +93,8 @@ func (s *Storage) CertMagicStorage() (certmagic.Storage, error) {
 // Cleanup implements [caddy.CleanerUpper].
 func (s *Storage) Cleanup() error {
 	var err error
-	if s.validating != nil {
-		err = s.validating.close()
+	if s.validation != nil {
+		err = s.validation.close()
 	}
 	if s.acquired {
 		s.acquired = false

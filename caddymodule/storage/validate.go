@@ -14,28 +14,29 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/certstore"
 )
 
-// validating is the certificate storage for `caddy validate`. Validation must not create a store, join a cluster or
-// store a CA, so writes go to a temporary directory. Reads fall back to the store of a running Caddy process, if any.
-type validating struct {
+// validationStorage is the certificate storage for `caddy validate`. Validation must not create a store, join a cluster
+// or store a CA, so writes go to a temporary directory. Reads fall back to the store of a running Caddy process, if
+// any.
+type validationStorage struct {
 	key node.Key
 
-	once  sync.Once
-	other *certstore.Client // nil if no process is running
-	files *certmagic.FileStorage
-	err   error
+	once   sync.Once
+	remote *certstore.Client // nil if no process is running
+	files  *certmagic.FileStorage
+	err    error
 }
 
-func newValidating(key node.Key) *validating { return &validating{key: key} }
+func newValidationStorage(key node.Key) *validationStorage { return &validationStorage{key: key} }
 
 // String names the storage in logs.
-func (s *validating) String() string { return "dgate (validation only)" }
+func (s *validationStorage) String() string { return "dgate (validation only)" }
 
 // open connects to a running process, if any, and creates the temporary directory.
-func (s *validating) open(ctx context.Context) error {
+func (s *validationStorage) open(ctx context.Context) error {
 	s.once.Do(func() {
 		if !s.key.Memory {
-			if other, err := certstore.Dial(ctx, s.key.Dir); err == nil {
-				s.other = other
+			if remote, err := certstore.Dial(ctx, s.key.Dir); err == nil {
+				s.remote = remote
 			}
 		}
 		s.files = &certmagic.FileStorage{}
@@ -44,7 +45,7 @@ func (s *validating) open(ctx context.Context) error {
 	return s.err
 }
 
-func (s *validating) close() error {
+func (s *validationStorage) close() error {
 	if s.files == nil || s.files.Path == "" {
 		return nil
 	}
@@ -52,7 +53,7 @@ func (s *validating) close() error {
 }
 
 // Store implements [certmagic.Storage].
-func (s *validating) Store(ctx context.Context, key string, value []byte) error {
+func (s *validationStorage) Store(ctx context.Context, key string, value []byte) error {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
@@ -60,19 +61,19 @@ func (s *validating) Store(ctx context.Context, key string, value []byte) error 
 }
 
 // Load implements [certmagic.Storage].
-func (s *validating) Load(ctx context.Context, key string) ([]byte, error) {
+func (s *validationStorage) Load(ctx context.Context, key string) ([]byte, error) {
 	if err := s.open(ctx); err != nil {
 		return nil, err
 	}
 	value, err := s.files.Load(ctx, key)
-	if errors.Is(err, fs.ErrNotExist) && s.other != nil {
-		return s.other.Load(ctx, key)
+	if errors.Is(err, fs.ErrNotExist) && s.remote != nil {
+		return s.remote.Load(ctx, key)
 	}
 	return value, err
 }
 
 // Delete implements [certmagic.Storage].
-func (s *validating) Delete(ctx context.Context, key string) error {
+func (s *validationStorage) Delete(ctx context.Context, key string) error {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
@@ -80,25 +81,25 @@ func (s *validating) Delete(ctx context.Context, key string) error {
 }
 
 // Exists implements [certmagic.Storage].
-func (s *validating) Exists(ctx context.Context, key string) bool {
+func (s *validationStorage) Exists(ctx context.Context, key string) bool {
 	if s.open(ctx) != nil {
 		return false
 	}
-	return s.files.Exists(ctx, key) || (s.other != nil && s.other.Exists(ctx, key))
+	return s.files.Exists(ctx, key) || (s.remote != nil && s.remote.Exists(ctx, key))
 }
 
 // List implements [certmagic.Storage].
-func (s *validating) List(ctx context.Context, path string, recursive bool) ([]string, error) {
+func (s *validationStorage) List(ctx context.Context, path string, recursive bool) ([]string, error) {
 	if err := s.open(ctx); err != nil {
 		return nil, err
 	}
 	keys, err := s.files.List(ctx, path, recursive)
-	if s.other == nil {
+	if s.remote == nil {
 		return keys, err
 	}
-	stored, other := s.other.List(ctx, path, recursive)
-	if err != nil && other != nil {
-		return nil, other
+	stored, remoteErr := s.remote.List(ctx, path, recursive)
+	if err != nil && remoteErr != nil {
+		return nil, remoteErr
 	}
 	keys = append(keys, stored...)
 	slices.Sort(keys)
@@ -106,21 +107,21 @@ func (s *validating) List(ctx context.Context, path string, recursive bool) ([]s
 }
 
 // Stat implements [certmagic.Storage].
-func (s *validating) Stat(ctx context.Context, key string) (certmagic.KeyInfo, error) {
+func (s *validationStorage) Stat(ctx context.Context, key string) (certmagic.KeyInfo, error) {
 	if err := s.open(ctx); err != nil {
 		return certmagic.KeyInfo{}, err
 	}
 	info, err := s.files.Stat(ctx, key)
-	if errors.Is(err, fs.ErrNotExist) && s.other != nil {
-		return s.other.Stat(ctx, key)
+	if errors.Is(err, fs.ErrNotExist) && s.remote != nil {
+		return s.remote.Stat(ctx, key)
 	}
 	return info, err
 }
 
 // Lock implements [certmagic.Storage]. It does nothing, because writes are private to this process.
-func (s *validating) Lock(context.Context, string) error { return nil }
+func (s *validationStorage) Lock(context.Context, string) error { return nil }
 
 // Unlock implements [certmagic.Storage].
-func (s *validating) Unlock(context.Context, string) error { return nil }
+func (s *validationStorage) Unlock(context.Context, string) error { return nil }
 
-var _ certmagic.Storage = (*validating)(nil)
+var _ certmagic.Storage = (*validationStorage)(nil)

@@ -43,10 +43,10 @@ type Codec struct {
 	recent          *[128]recentValue // cache of parsed values, indexed by a hash of the literal; nil until needed
 	interned        map[string]string // keys of objects
 	digits          digitTable
-	found           *lazyValue // set by the Apply trap to return its value to lazyOf
+	trapResult      *lazyValue // set by the Apply trap to return its value to lazyOf
 	reflection      *reflector
-	prepared        bool        // reflection has been initialized, possibly to nil
-	anyKey          *properties // nil until a key has a lone surrogate
+	reflectionReady bool        // reflection has been initialized, possibly to nil
+	anyKey2         *properties // nil until a key has a lone surrogate
 
 	shapes             shapeCache
 	signature, offsets []byte        // scratch space of parser.record
@@ -86,8 +86,8 @@ func shortHash(s string) uint32 {
 }
 
 // work calls fn. If free is true, the time that fn takes is exempt from the CPU limit.
-func (c *Codec) work(free bool, fn func()) {
-	if free {
+func (c *Codec) work(exempt bool, fn func()) {
+	if exempt {
 		defer c.host.SetExempt(c.host.SetExempt(true))
 	}
 	fn()

@@ -19,9 +19,9 @@ import (
 // identifies a parsed number. If goja moves a number to a new box, the text is lost, but it is never attributed to
 // another number.
 type digitTable struct {
-	byBox map[uintptr]digitEntry
-	most  int                // peak size of byBox
-	cycle weak.Pointer[*int] // becomes nil at the next garbage collection, which tells sweep to run
+	byBox    map[uintptr]digitEntry
+	peakSize int                // peak size of byBox
+	cycle    weak.Pointer[*int] // becomes nil at the next garbage collection, which tells sweep to run
 }
 
 type digitEntry struct {
@@ -42,9 +42,9 @@ func (t *digitTable) remember(v goja.Value, literal string) goja.Value {
 	}
 	// Force a new allocation. Go and goja share one allocation among equal small integers and among infinities, so the
 	// address of v may not be unique.
-	own := reflect.New(reflect.TypeOf(v)).Elem()
-	own.Set(reflect.ValueOf(v))
-	v = own.Interface().(goja.Value)
+	boxed := reflect.New(reflect.TypeOf(v)).Elem()
+	boxed.Set(reflect.ValueOf(v))
+	v = boxed.Interface().(goja.Value)
 	box := boxOf(v)
 	t.byBox[uintptr(unsafe.Pointer(box))] = digitEntry{weak.Make(box), literal}
 	return v
@@ -67,11 +67,11 @@ func (t *digitTable) sweep() {
 	if len(t.byBox) == 0 || t.cycle.Value() != nil {
 		return
 	}
-	t.most = max(t.most, len(t.byBox))
+	t.peakSize = max(t.peakSize, len(t.byBox))
 	maps.DeleteFunc(t.byBox, func(_ uintptr, e digitEntry) bool { return e.box.Value() == nil })
-	if len(t.byBox) < t.most/4 { // rebuild the map, because Go maps never shrink
+	if len(t.byBox) < t.peakSize/4 { // rebuild the map, because Go maps never shrink
 		t.byBox = maps.Collect(maps.All(t.byBox))
-		t.most = 0
+		t.peakSize = 0
 	}
 	t.cycle = weak.Make(new(*int))
 }

@@ -14,22 +14,22 @@ import (
 // the lazyValue. Any other operation moves all entries to the target and removes the traps. The proxy then behaves like
 // an ordinary array or object. The objects in a lazy array become records where they can; see [record].
 type lazyValue struct {
-	codec  *Codec
-	src    source
-	span   jsonSpan
-	array  bool
-	proxy  *goja.Object
-	target *goja.Object
-	traps  goja.ProxyTrapConfig
+	codec   *Codec
+	src     source
+	span    jsonSpan
+	isArray bool
+	proxy   *goja.Object
+	target  *goja.Object
+	traps   goja.ProxyTrapConfig
 
 	// The following fields are set by [lazyValue.open]. An entry is an array element or an object member.
-	values   []goja.Value     // value of each entry: nil if not yet parsed, or [absent] if deleted
-	elements []uint32         // offset in src.text of each array element
-	members  []member         // the input's members in property order, then added ones
-	places   map[string]int32 // maps a key to its index in members; nil for small objects
-	unsorted bool             // whether an integer key was added, so that members may be out of order
-	dropped  int              // bytes of text whose entries were replaced or deleted
-	filled   bool
+	values     []goja.Value     // value of each entry: nil if not yet parsed, or [absent] if deleted
+	elements   []uint32         // offset in src.text of each array element
+	members    []member         // the input's members in property order, then added ones
+	indexByKey map[string]int32 // maps a key to its index in members; nil for small objects
+	unsorted   bool             // whether an integer key was added, so that members may be out of order
+	dropped    int              // bytes of text whose entries were replaced or deleted
+	filled     bool
 }
 
 // absent is the value of an entry that was deleted.
@@ -37,225 +37,226 @@ var absent goja.Value = goja.NewSymbol("absent") //nolint:gochecknoglobals // it
 
 // newLazyValue returns a lazy value for the array or object at span in src.
 func newLazyValue(c *Codec, src source, span *jsonSpan) goja.Value {
-	n := &lazyValue{codec: c, src: src, span: *span}
-	n.array = src.text[n.start()] == '['
-	if n.array {
-		n.target = c.rt.NewArray()
+	lv := &lazyValue{codec: c, src: src, span: *span}
+	lv.isArray = src.text[lv.start()] == '['
+	if lv.isArray {
+		lv.target = c.rt.NewArray()
 	} else {
-		n.target = c.rt.NewObject()
+		lv.target = c.rt.NewObject()
 	}
-	n.setTraps()
-	n.proxy = c.rt.ToValue(c.rt.NewProxy(n.target, &n.traps)).(*goja.Object)
-	return n.proxy
+	lv.setTraps()
+	lv.proxy = c.rt.ToValue(c.rt.NewProxy(lv.target, &lv.traps)).(*goja.Object)
+	return lv.proxy
 }
 
 // start returns the offset of the value in n.src.text.
-func (n *lazyValue) start() int { return n.span.start - n.src.base }
+func (lv *lazyValue) start() int { return lv.span.start - lv.src.base }
 
-func (n *lazyValue) parserAt(pos int) parser {
-	return parser{source: n.src, codec: n.codec, pos: pos, keepDigits: true}
+func (lv *lazyValue) parserAt(pos int) parser {
+	return parser{source: lv.src, codec: lv.codec, pos: pos, keepDigits: true}
 }
 
-// open finds the position of each entry in the input. Later calls do nothing.
-func (n *lazyValue) open() {
-	if n.values != nil {
+// locateEntries finds the position of each entry in the input. Later calls do nothing.
+func (lv *lazyValue) locateEntries() {
+	if lv.values != nil {
 		return
 	}
-	n.codec.work(n.src.free, func() {
-		p := n.parserAt(n.start())
+	lv.codec.work(lv.src.free, func() {
+		p := lv.parserAt(lv.start())
 		const spare = 4 // extra capacity, so that adding an entry does not copy a huge slice
-		if n.span.elements != nil {
-			n.elements = make([]uint32, n.span.count)
-			for i, at := range n.span.elements {
-				n.elements[i] = at - uint32(n.src.base)
+		if lv.span.elements != nil {
+			lv.elements = make([]uint32, lv.span.count)
+			for i, at := range lv.span.elements {
+				lv.elements[i] = at - uint32(lv.src.base)
 			}
-		} else if n.array {
-			n.elements = make([]uint32, 0, n.span.count)
+		} else if lv.isArray {
+			lv.elements = make([]uint32, 0, lv.span.count)
 			for more := p.enter(']'); more; more = p.next(']') {
-				n.elements = append(n.elements, uint32(p.pos))
+				lv.elements = append(lv.elements, uint32(p.pos))
 				p.pos = p.valueEnd(p.pos)
 			}
 		} else {
-			n.members = p.members(make([]member, 0, n.span.count+spare))
-			if n.span.quirks&quirkKeys != 0 {
-				n.members = asProperties(n.members)
+			lv.members = p.members(make([]member, 0, lv.span.count+spare))
+			if lv.span.quirks&quirkKeys != 0 {
+				lv.members = asProperties(lv.members)
 			}
 		}
-		count := len(n.elements) + len(n.members)
-		n.values = make([]goja.Value, count, count+spare)
-		if len(n.members) > maxCheckedKeys {
-			n.index()
+		count := len(lv.elements) + len(lv.members)
+		lv.values = make([]goja.Value, count, count+spare)
+		if len(lv.members) > maxCheckedKeys {
+			lv.buildKeyIndex()
 		}
 	})
 }
 
-func (n *lazyValue) index() {
-	n.places = make(map[string]int32, len(n.members))
-	for i, m := range n.members {
-		n.places[m.key] = int32(i)
+func (lv *lazyValue) buildKeyIndex() {
+	lv.indexByKey = make(map[string]int32, len(lv.members))
+	for i, m := range lv.members {
+		lv.indexByKey[m.key] = int32(i)
 	}
 }
 
-func (n *lazyValue) length() int {
-	if n.values == nil {
-		return n.span.count
+func (lv *lazyValue) length() int {
+	if lv.values == nil {
+		return lv.span.count
 	}
-	return len(n.values)
+	return len(lv.values)
 }
 
-// element returns i if entry i exists, or -1 otherwise.
-func (n *lazyValue) element(i int) int {
-	n.open()
-	if i < 0 || i >= len(n.values) || n.values[i] == absent {
+// existingIndex returns i if entry i exists, or -1 otherwise.
+func (lv *lazyValue) existingIndex(i int) int {
+	lv.locateEntries()
+	if i < 0 || i >= len(lv.values) || lv.values[i] == absent {
 		return -1
 	}
 	return i
 }
 
 // find returns the index of the entry with the given key, or -1.
-func (n *lazyValue) find(key string) int {
-	if !n.array {
-		n.open()
-		return n.element(findMember(n.members, n.places, key))
+func (lv *lazyValue) find(key string) int {
+	if !lv.isArray {
+		lv.locateEntries()
+		return lv.existingIndex(findMember(lv.members, lv.indexByKey, key))
 	}
-	if i := arrayIndex(key); i >= 0 && i < int64(n.length()) {
-		return n.element(int(i))
+	if i := arrayIndex(key); i >= 0 && i < int64(lv.length()) {
+		return lv.existingIndex(int(i))
 	}
 	return -1
 }
 
 // position returns the offset of entry i in n.src.text, or 0 if the script has added, replaced or deleted the entry.
-func (n *lazyValue) position(i int) int {
+func (lv *lazyValue) position(i int) int {
 	switch {
-	case !n.array:
-		return int(n.members[i].pos)
-	case i < len(n.elements):
-		return int(n.elements[i])
+	case !lv.isArray:
+		return int(lv.members[i].pos)
+	case i < len(lv.elements):
+		return int(lv.elements[i])
 	}
 	return 0
 }
 
-func (n *lazyValue) value(i int) goja.Value {
-	if n.values[i] == nil {
-		n.codec.work(n.src.free, func() {
-			p := n.parserAt(n.position(i))
-			if n.array {
-				p.records = recordOptions{recordLevels, n.span.quirks}
-				n.values[i] = p.value()
+func (lv *lazyValue) value(i int) goja.Value {
+	if lv.values[i] == nil {
+		lv.codec.work(lv.src.free, func() {
+			p := lv.parserAt(lv.position(i))
+			if lv.isArray {
+				p.records = recordOptions{recordLevels, lv.span.quirks}
+				lv.values[i] = p.value()
 			} else {
-				n.values[i] = p.member(n.members[i].key)
+				lv.values[i] = p.member(lv.members[i].key)
 			}
 		})
 	}
-	return n.values[i]
+	return lv.values[i]
 }
 
 // replace sets entry i to v. If v is the sentinel [absent], the entry is deleted.
-func (n *lazyValue) replace(i int, v goja.Value) {
-	n.drop(i)
-	n.values[i] = v
-	n.release()
+func (lv *lazyValue) replace(i int, v goja.Value) {
+	lv.drop(i)
+	lv.values[i] = v
+	lv.releaseIfMostlyDropped()
 }
 
 // drop marks the source text of entry i as unused: it adds the text's size to n.dropped and clears the entry's
 // position.
-func (n *lazyValue) drop(i int) {
-	pos := n.position(i)
+func (lv *lazyValue) drop(i int) {
+	pos := lv.position(i)
 	if pos == 0 {
 		return
 	}
-	n.dropped += n.src.valueEnd(pos) - pos + len(",")
-	if n.array {
-		n.elements[i] = 0
+	lv.dropped += lv.src.valueEnd(pos) - pos + len(",")
+	if lv.isArray {
+		lv.elements[i] = 0
 	} else {
-		n.dropped += len(n.members[i].key) + len(`"":`)
-		n.members[i].pos = 0
+		lv.dropped += len(lv.members[i].key) + len(`"":`)
+		lv.members[i].pos = 0
 	}
 }
 
-// release parses the remaining entries and frees the source text once most of that text has been replaced or deleted.
-func (n *lazyValue) release() {
-	if n.dropped > n.span.size/4*3 {
-		n.fill()
+// releaseIfMostlyDropped parses the remaining entries and frees the source text once most of that text has been
+// replaced or deleted.
+func (lv *lazyValue) releaseIfMostlyDropped() {
+	if lv.dropped > lv.span.size/4*3 {
+		lv.fill()
 	}
 }
 
 // add appends the entry v. If n is an array, key is ignored.
-func (n *lazyValue) add(key string, v goja.Value) {
-	n.values = append(n.values, v)
-	if n.array {
+func (lv *lazyValue) add(key string, v goja.Value) {
+	lv.values = append(lv.values, v)
+	if lv.isArray {
 		return
 	}
-	n.members = append(n.members, member{key: key})
-	n.unsorted = n.unsorted || arrayIndex(key) >= 0
-	if n.places != nil {
-		n.places[key] = int32(len(n.members) - 1)
-	} else if len(n.members) > maxCheckedKeys {
-		n.index()
+	lv.members = append(lv.members, member{key: key})
+	lv.unsorted = lv.unsorted || arrayIndex(key) >= 0
+	if lv.indexByKey != nil {
+		lv.indexByKey[key] = int32(len(lv.members) - 1)
+	} else if len(lv.members) > maxCheckedKeys {
+		lv.buildKeyIndex()
 	}
 }
 
 // truncate shortens an array.
-func (n *lazyValue) truncate(length int) {
-	n.open()
-	n.codec.work(n.src.free, func() {
-		for i := length; i < len(n.elements); i++ {
-			n.drop(i)
+func (lv *lazyValue) truncate(length int) {
+	lv.locateEntries()
+	lv.codec.work(lv.src.free, func() {
+		for i := length; i < len(lv.elements); i++ {
+			lv.drop(i)
 		}
 	})
-	clear(n.values[length:])
-	n.values = n.values[:length]
-	n.elements = n.elements[:min(length, len(n.elements))]
-	n.release()
+	clear(lv.values[length:])
+	lv.values = lv.values[:length]
+	lv.elements = lv.elements[:min(length, len(lv.elements))]
+	lv.releaseIfMostlyDropped()
 }
 
-// order returns the indexes of an object's remaining members, in property order.
-func (n *lazyValue) order() []int32 {
-	list := make([]int32, 0, len(n.values))
+// propertyOrder returns the indexes of an object's remaining members, in property order.
+func (lv *lazyValue) propertyOrder() []int32 {
+	list := make([]int32, 0, len(lv.values))
 	var named []int32
-	for i, v := range n.values {
+	for i, v := range lv.values {
 		switch {
 		case v == absent:
-		case n.unsorted && arrayIndex(n.members[i].key) < 0:
+		case lv.unsorted && arrayIndex(lv.members[i].key) < 0:
 			named = append(named, int32(i))
 		default:
 			list = append(list, int32(i))
 		}
 	}
-	if n.unsorted {
-		slices.SortFunc(list, func(a, b int32) int { return compareIndexes(n.members[a].key, n.members[b].key) })
+	if lv.unsorted {
+		slices.SortFunc(list, func(a, b int32) int { return compareIndexes(lv.members[a].key, lv.members[b].key) })
 	}
 	return append(list, named...)
 }
 
 // fill parses all remaining entries into n.target, and releases the source text. It also removes the proxy's traps, so
 // that operations go straight to n.target. Only the Apply trap stays, because lazyOf needs it.
-func (n *lazyValue) fill() {
-	n.open()
-	n.codec.work(n.src.free, func() {
-		prototype := n.target.Prototype()
-		_ = n.target.SetPrototype(nil)
-		if n.array {
-			for i, v := range n.values {
-				n.codec.host.Checkpoint()
+func (lv *lazyValue) fill() {
+	lv.locateEntries()
+	lv.codec.work(lv.src.free, func() {
+		prototype := lv.target.Prototype()
+		_ = lv.target.SetPrototype(nil)
+		if lv.isArray {
+			for i, v := range lv.values {
+				lv.codec.host.Checkpoint()
 				if v != absent {
-					n.codec.put(n.target, strconv.Itoa(i), n.value(i))
+					lv.codec.put(lv.target, strconv.Itoa(i), lv.value(i))
 				}
 			}
-			_ = n.target.Set("length", len(n.values))
+			_ = lv.target.Set("length", len(lv.values))
 		} else {
-			for _, i := range n.order() {
-				n.codec.put(n.target, n.codec.intern(n.members[i].key), n.value(int(i)))
+			for _, i := range lv.propertyOrder() {
+				lv.codec.put(lv.target, lv.codec.intern(lv.members[i].key), lv.value(int(i)))
 			}
 		}
-		_ = n.target.SetPrototype(prototype)
+		_ = lv.target.SetPrototype(prototype)
 	})
-	*n = lazyValue{
-		codec:  n.codec,
-		array:  n.array,
-		proxy:  n.proxy,
-		target: n.target,
-		filled: true,
-		traps:  goja.ProxyTrapConfig{Apply: n.traps.Apply},
+	*lv = lazyValue{
+		codec:   lv.codec,
+		isArray: lv.isArray,
+		proxy:   lv.proxy,
+		target:  lv.target,
+		filled:  true,
+		traps:   goja.ProxyTrapConfig{Apply: lv.traps.Apply},
 	}
 }

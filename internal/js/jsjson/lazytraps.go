@@ -11,117 +11,117 @@ import (
 
 // setTraps installs the proxy traps that forward operations on string keys to n. Operations on symbol keys and on the
 // prototype go directly to the proxy's target.
-func (n *lazyValue) setTraps() {
-	n.traps = goja.ProxyTrapConfig{
-		Get:                      n.get,
-		Has:                      n.has,
-		Set:                      n.set,
-		DeleteProperty:           n.remove,
-		GetOwnPropertyDescriptor: n.describe,
-		DefineProperty:           n.define,
+func (lv *lazyValue) setTraps() {
+	lv.traps = goja.ProxyTrapConfig{
+		Get:                      lv.get,
+		Has:                      lv.has,
+		Set:                      lv.set,
+		DeleteProperty:           lv.remove,
+		GetOwnPropertyDescriptor: lv.describe,
+		DefineProperty:           lv.define,
 		OwnKeys: func(target *goja.Object) *goja.Object {
-			n.fill()
-			return n.codec.reflector().ownKeys.Call(target).ToObject(n.codec.rt)
+			lv.fill()
+			return lv.codec.reflector().ownKeys.Call(target).ToObject(lv.codec.rt)
 		},
 		PreventExtensions: func(target *goja.Object) bool {
-			n.fill()
-			return n.codec.reflector().preventExtensions.Call(target).ToBoolean()
+			lv.fill()
+			return lv.codec.reflector().preventExtensions.Call(target).ToBoolean()
 		},
 		// goja never calls Apply, because the target is not a function. lazyOf calls it to get n from the proxy.
 		Apply: func(*goja.Object, goja.Value, []goja.Value) goja.Value {
-			n.codec.found = n
+			lv.codec.trapResult = lv
 			return nil
 		},
 	}
-	if !n.array {
+	if !lv.isArray {
 		return
 	}
 	// The index traps are an optimization: they avoid converting the index to a string and back.
-	n.traps.GetIdx = func(target *goja.Object, i int, receiver goja.Value) goja.Value {
-		if n.element(i) >= 0 {
-			return n.value(i)
+	lv.traps.GetIdx = func(target *goja.Object, i int, receiver goja.Value) goja.Value {
+		if lv.existingIndex(i) >= 0 {
+			return lv.value(i)
 		}
-		return n.get(target, strconv.Itoa(i), receiver)
+		return lv.get(target, strconv.Itoa(i), receiver)
 	}
-	n.traps.HasIdx = func(target *goja.Object, i int) bool {
-		return n.element(i) >= 0 || n.has(target, strconv.Itoa(i))
+	lv.traps.HasIdx = func(target *goja.Object, i int) bool {
+		return lv.existingIndex(i) >= 0 || lv.has(target, strconv.Itoa(i))
 	}
 }
 
-func (n *lazyValue) isLength(key string) bool { return n.array && key == "length" }
+func (lv *lazyValue) isLength(key string) bool { return lv.isArray && key == "length" }
 
-func (n *lazyValue) get(target *goja.Object, key string, receiver goja.Value) goja.Value {
-	if n.isLength(key) {
-		return n.codec.rt.ToValue(n.length())
+func (lv *lazyValue) get(target *goja.Object, key string, receiver goja.Value) goja.Value {
+	if lv.isLength(key) {
+		return lv.codec.rt.ToValue(lv.length())
 	}
-	if i := n.find(key); i >= 0 {
-		return n.value(i)
+	if i := lv.find(key); i >= 0 {
+		return lv.value(i)
 	}
-	return n.codec.reflector().get.Call(target, n.codec.rt.ToValue(key), receiver)
+	return lv.codec.reflector().get.Call(target, lv.codec.rt.ToValue(key), receiver)
 }
 
-func (n *lazyValue) has(target *goja.Object, key string) bool {
-	return n.find(key) >= 0 || n.codec.inherits(target, key)
+func (lv *lazyValue) has(target *goja.Object, key string) bool {
+	return lv.find(key) >= 0 || lv.codec.inherits(target, key)
 }
 
-func (n *lazyValue) set(target *goja.Object, key string, v, receiver goja.Value) bool {
-	if receiver == n.proxy && n.assign(key, v) {
+func (lv *lazyValue) set(target *goja.Object, key string, v, receiver goja.Value) bool {
+	if receiver == lv.proxy && lv.assign(key, v) {
 		return true
 	}
-	n.fill()
-	return n.codec.reflector().set.Call(target, n.codec.rt.ToValue(key), v, receiver).ToBoolean()
+	lv.fill()
+	return lv.codec.reflector().set.Call(target, lv.codec.rt.ToValue(key), v, receiver).ToBoolean()
 }
 
 // assign tries to set a property without parsing the other entries, and reports whether it succeeded.
-func (n *lazyValue) assign(key string, v goja.Value) bool {
-	if n.isLength(key) {
+func (lv *lazyValue) assign(key string, v goja.Value) bool {
+	if lv.isLength(key) {
 		if !goja.IsNumber(v) {
 			return false
 		}
 		length := v.ToInteger()
-		if float64(length) != v.ToFloat() || length < 0 || length > int64(n.length()) {
+		if float64(length) != v.ToFloat() || length < 0 || length > int64(lv.length()) {
 			return false
 		}
-		n.truncate(int(length))
+		lv.truncate(int(length))
 		return true
 	}
-	if i := n.find(key); i >= 0 {
-		n.replace(i, v)
+	if i := lv.find(key); i >= 0 {
+		lv.replace(i, v)
 		return true
 	}
 	// The property is new. Add it here only if n is an object, or if key is the index just past the end of the array.
 	// Otherwise return false, so that lazyValue.set falls back to Reflect.set. Do the same for an inherited key, which
 	// may have a setter.
-	if (n.array && arrayIndex(key) != int64(n.length())) || n.codec.inherits(n.target, key) {
+	if (lv.isArray && arrayIndex(key) != int64(lv.length())) || lv.codec.inherits(lv.target, key) {
 		return false
 	}
-	n.open()
-	n.add(key, v)
+	lv.locateEntries()
+	lv.add(key, v)
 	return true
 }
 
-func (n *lazyValue) remove(_ *goja.Object, key string) bool {
-	if i := n.find(key); i >= 0 {
-		n.replace(i, absent)
+func (lv *lazyValue) remove(_ *goja.Object, key string) bool {
+	if i := lv.find(key); i >= 0 {
+		lv.replace(i, absent)
 	}
-	return !n.isLength(key)
+	return !lv.isLength(key)
 }
 
-func (n *lazyValue) describe(_ *goja.Object, key string) goja.PropertyDescriptor {
-	if n.isLength(key) {
-		return goja.PropertyDescriptor{Value: n.codec.rt.ToValue(n.length()), Writable: goja.FLAG_TRUE}
+func (lv *lazyValue) describe(_ *goja.Object, key string) goja.PropertyDescriptor {
+	if lv.isLength(key) {
+		return goja.PropertyDescriptor{Value: lv.codec.rt.ToValue(lv.length()), Writable: goja.FLAG_TRUE}
 	}
-	if i := n.find(key); i >= 0 {
+	if i := lv.find(key); i >= 0 {
 		return goja.PropertyDescriptor{
-			Value: n.value(i), Writable: goja.FLAG_TRUE, Enumerable: goja.FLAG_TRUE, Configurable: goja.FLAG_TRUE,
+			Value: lv.value(i), Writable: goja.FLAG_TRUE, Enumerable: goja.FLAG_TRUE, Configurable: goja.FLAG_TRUE,
 		}
 	}
 	return goja.PropertyDescriptor{}
 }
 
-func (n *lazyValue) define(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
-	n.fill()
-	return n.codec.define(target, n.codec.rt.ToValue(key), d)
+func (lv *lazyValue) define(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
+	lv.fill()
+	return lv.codec.define(target, lv.codec.rt.ToValue(key), d)
 }
 
 // define calls Reflect.defineProperty.
@@ -152,10 +152,10 @@ type reflector struct {
 // the check for prototype cycles. It returns nil if the script has frozen or removed the required built-ins, in which
 // case all JSON is parsed eagerly.
 func (c *Codec) reflector() *reflector {
-	if c.prepared {
+	if c.reflectionReady {
 		return c.reflection
 	}
-	c.prepared = true
+	c.reflectionReady = true
 	r := new(reflector)
 	builtin := c.host.Builtin("Reflect")
 	for name, f := range map[string]*jsval.Func{
@@ -202,13 +202,13 @@ func lazyTraps(obj *goja.Object) *goja.ProxyTrapConfig {
 }
 
 // lazyOf returns the lazyValue behind the proxy obj, or nil if there is none.
-func (c *Codec) lazyOf(obj *goja.Object) (n *lazyValue) {
+func (c *Codec) lazyOf(obj *goja.Object) (lv *lazyValue) {
 	if traps := lazyTraps(obj); traps != nil {
 		traps.Apply(nil, nil, nil)
-		n = c.found
-		c.found = nil
+		lv = c.trapResult
+		c.trapResult = nil
 	}
-	return n
+	return lv
 }
 
 // IsLazy reports whether obj is an array or object that a Codec parses on demand. Such a value is a proxy, but Go
@@ -228,15 +228,15 @@ func ClassName(obj *goja.Object) string {
 // is true, it first parses all elements. It returns nil if obj is not a lazy array, or has unparsed elements. The
 // result must not reach a script.
 func (c *Codec) Elements(obj *goja.Object, fill bool) *goja.Object {
-	n := c.lazyOf(obj)
-	if n == nil || !n.array {
+	lv := c.lazyOf(obj)
+	if lv == nil || !lv.isArray {
 		return nil
 	}
-	if !n.filled {
+	if !lv.filled {
 		if !fill {
 			return nil
 		}
-		n.fill()
+		lv.fill()
 	}
-	return n.target
+	return lv.target
 }

@@ -22,8 +22,8 @@ func (p *parser) number() goja.Value {
 	if !p.keepDigits {
 		return p.codec.rt.ToValue(parseFloat(literal))
 	}
-	s := p.codec
-	recent := s.recentFor(literal)
+	codec := p.codec
+	recent := codec.recentFor(literal)
 	if recent.literal == literal {
 		return recent.value
 	}
@@ -34,7 +34,7 @@ func (p *parser) number() goja.Value {
 		return v
 	}
 	literal = strings.Clone(literal)
-	v = s.digits.remember(v, literal)
+	v = codec.digits.remember(v, literal)
 	if len(literal) <= maxInternedLen {
 		*recent = recentValue{literal, v}
 	}
@@ -53,12 +53,12 @@ func (p *parser) numberLiteral() (literal string, plain bool) {
 		p.pos++
 		plain = first == start // JavaScript formats -0 as 0
 	} else {
-		p.digits("in numeric literal")
+		p.skipDigits("in numeric literal")
 		plain = p.pos-first <= exactDigits
 	}
 	if p.peek() == '.' {
 		p.pos++
-		p.digits("after decimal point in numeric literal")
+		p.skipDigits("after decimal point in numeric literal")
 		plain = p.pos-first <= exactDigits+1 && p.text[p.pos-1] != '0' && !strings.HasPrefix(p.text[first:], "0.000000")
 	}
 	if c := p.peek(); c == 'e' || c == 'E' {
@@ -67,12 +67,12 @@ func (p *parser) numberLiteral() (literal string, plain bool) {
 		if c := p.peek(); c == '+' || c == '-' {
 			p.pos++
 		}
-		p.digits("in exponent of numeric literal")
+		p.skipDigits("in exponent of numeric literal")
 	}
 	return p.text[start:p.pos], plain
 }
 
-func (p *parser) digits(where string) {
+func (p *parser) skipDigits(where string) {
 	text := p.text
 	i := p.pos
 	for i < len(text) && isDigit(text[i]) {
@@ -134,14 +134,14 @@ func appendFloat(buf []byte, f float64) []byte {
 func appendShortest(buf []byte, literal string) []byte {
 	f := parseFloat(literal)
 	shortest := appendFloat(buf, f)
-	if math.IsInf(f, 0) || significant(string(shortest[len(buf):])) != significant(literal) {
+	if math.IsInf(f, 0) || significantDigits(string(shortest[len(buf):])) != significantDigits(literal) {
 		return append(buf, literal...)
 	}
 	return shortest
 }
 
-// significant returns the digits of a number without the zeros at either end.
-func significant(literal string) string {
+// significantDigits returns the digits of a number without the zeros at either end.
+func significantDigits(literal string) string {
 	if i := strings.IndexAny(literal, "eE"); i >= 0 {
 		literal = literal[:i]
 	}

@@ -37,7 +37,7 @@ func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
 		if len(data) >= c.LazyFrom && uint64(len(data)) <= math.MaxUint32 && c.reflector() != nil {
 			p.spans = scanJSON(c, p.text, c.LazyFrom)
 		}
-		v = p.whole()
+		v = p.document()
 	})
 	return v, err
 }
@@ -48,7 +48,7 @@ func (c *Codec) ParseText(text string) (v goja.Value, err error) {
 		defer catchSyntax(&err)
 		p := parser{codec: c}
 		p.text = text
-		v = p.whole()
+		v = p.document()
 	})
 	return v, err
 }
@@ -76,16 +76,16 @@ type parser struct {
 	items      []any // elements of the arrays that are being parsed, innermost last
 }
 
-func (p *parser) whole() goja.Value {
-	p.space()
+func (p *parser) document() goja.Value {
+	p.skipSpace()
 	v := p.value()
-	p.end()
+	p.expectEnd()
 	return v
 }
 
-// end rejects anything but white space after the top-level value.
-func (p *parser) end() {
-	p.space()
+// expectEnd rejects anything but white space after the top-level value.
+func (p *parser) expectEnd() {
+	p.skipSpace()
 	if p.pos < len(p.text) {
 		p.fail("after top-level value")
 	}
@@ -100,7 +100,7 @@ func (p *parser) fail(where string) {
 	panic(&SyntaxError{fmt.Sprintf("invalid character %s %s", strconv.QuoteRune(r), where), p.pos})
 }
 
-func (p *parser) space() {
+func (p *parser) skipSpace() {
 	for p.pos < len(p.text) && isSpace(p.text[p.pos]) {
 		p.pos++
 	}
@@ -125,10 +125,10 @@ func (p *parser) value() goja.Value {
 		defer func() { p.records.levels++ }()
 	}
 	if c := p.peek(); c == '{' || c == '[' {
-		if s := p.spanAt(p.pos); s != nil && !s.eager {
+		if span := p.spanAt(p.pos); span != nil && !span.eager {
 			start := p.pos
-			p.pos += s.size
-			return newLazyValue(p.codec, p.part(start, s.size), s)
+			p.pos += span.size
+			return newLazyValue(p.codec, p.part(start, span.size), span)
 		}
 	}
 	return p.ordinary()
@@ -199,7 +199,7 @@ func (p *parser) descend() {
 // consumes the closing bracket.
 func (p *parser) enter(closing byte) bool {
 	p.descend()
-	p.space()
+	p.skipSpace()
 	if p.peek() != closing {
 		return true
 	}
@@ -210,11 +210,11 @@ func (p *parser) enter(closing byte) bool {
 
 // next consumes the comma or closing bracket after an element or member. It reports whether more entries follow.
 func (p *parser) next(closing byte) bool {
-	p.space()
+	p.skipSpace()
 	switch c := p.peek(); {
 	case c == ',':
 		p.pos++
-		p.space()
+		p.skipSpace()
 		return true
 	case c == closing:
 		p.pos++
@@ -234,14 +234,14 @@ func (p *parser) expectKey() {
 	}
 }
 
-// colon parses the separator between a key and its value.
-func (p *parser) colon() {
-	p.space()
+// expectColon parses the separator between a key and its value.
+func (p *parser) expectColon() {
+	p.skipSpace()
 	if p.peek() != ':' {
 		p.fail("after object key")
 	}
 	p.pos++
-	p.space()
+	p.skipSpace()
 }
 
 func (p *parser) array() goja.Value {
@@ -263,7 +263,7 @@ func (p *parser) object() goja.Value {
 		p.expectKey()
 		key, _ := p.str()
 		key = p.codec.intern(key)
-		p.colon()
+		p.expectColon()
 		if v := p.member(key); arrayIndex(key) < 0 {
 			p.codec.put(obj, key, v)
 		} else {

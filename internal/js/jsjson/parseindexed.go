@@ -17,9 +17,9 @@ type property struct {
 func (c *Codec) withIndexed(rest *goja.Object, indexed []property) *goja.Object {
 	slices.SortStableFunc(indexed, func(a, b property) int { return compareIndexes(a.key, b.key) })
 	obj := c.rt.CreateObject(nil)
-	for _, each := range indexed {
+	for _, prop := range indexed {
 		c.host.Checkpoint()
-		c.put(obj, each.key, each.value)
+		c.put(obj, prop.key, prop.value)
 	}
 	for _, key := range c.keysWTF8(rest) {
 		c.put(obj, key, c.getWTF8(rest, key))

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	maxRecord = 16 << 10 // size in bytes of the largest object that becomes a record
+	maxRecordSize = 16 << 10 // size in bytes of the largest object that becomes a record
 	// recordLevels limits how deeply records nest, because each level scans and copies its text again.
 	recordLevels = 3
 )
@@ -20,22 +20,22 @@ const (
 //
 // It implements goja.DynamicObject. Scripts see it through a proxy; see recordproxy.go.
 type record struct {
-	codec *Codec
-	shape *shape       // nil once the record has become an ordinary object
-	src   *recordText  // shared with copies, so that they have the same nested objects
-	own   []goja.Value // values that the script has assigned
-	traps goja.ProxyTrapConfig
+	codec    *Codec
+	shape    *shape       // nil once the record has become an ordinary object
+	src      *recordText  // shared with copies, so that they have the same nested objects
+	assigned []goja.Value // values that the script has assigned
+	traps    goja.ProxyTrapConfig
 }
 
 // recordText is the JSON from which a record was parsed.
 type recordText struct {
-	text    string
-	offsets string       // start and end of each value in text, as two little-endian bytes each
-	parsed  []goja.Value // values that have been read; nil until one has to be kept
-	reads   int          // how many values have been parsed
-	opened  bool         // whether parsed holds an array or object, which the script may have changed
-	free    bool         // whether parsing is exempt from the CPU limit
-	nested  recordOptions
+	text       string
+	offsets    string       // start and end of each value in text, as two little-endian bytes each
+	parsed     []goja.Value // values that have been read; nil until one has to be kept
+	reads      int          // how many values have been parsed
+	hasObjects bool         // whether parsed holds an array or object, which the script may have changed
+	exempt     bool         // whether parsing is exempt from the CPU limit
+	nested     recordOptions
 }
 
 // recordOptions tell a parser to parse objects into records. Its text must have been validated.
@@ -45,17 +45,17 @@ type recordOptions struct {
 }
 
 func (t *recordText) literal(slot int) string {
-	at := t.offsets[4*slot:][:4]
-	return t.text[int(at[0])|int(at[1])<<8 : int(at[2])|int(at[3])<<8]
+	bounds := t.offsets[4*slot:][:4]
+	return t.text[int(bounds[0])|int(bounds[1])<<8 : int(bounds[2])|int(bounds[3])<<8]
 }
 
 // record parses the object at p.pos into a record. If the object is unsuitable, it returns nil and consumes nothing.
 func (p *parser) record() goja.Value {
 	p.codec.host.Checkpoint()
-	s := p.codec
+	codec := p.codec
 	text := p.text
 	start := p.pos
-	limit := maxRecord
+	limit := maxRecordSize
 	if p.records.quirks&quirkKeys != 0 {
 		limit = lazySize // a record has no spans, without which copyObject scans nested values again and again
 	}
@@ -65,19 +65,19 @@ func (p *parser) record() goja.Value {
 		}
 		return i
 	}
-	signature := s.signature[:0]
-	offsets := s.offsets[:0]
+	signature := codec.signature[:0]
+	offsets := codec.offsets[:0]
 	i := skipSpace(start + 1)
 	for text[i] != '}' {
-		end := asciiEnd(text, i+1)
-		if text[end] != '"' || end-i > maxShapeKey || len(offsets) >= 4*maxCheckedKeys {
+		keyEnd := asciiEnd(text, i+1)
+		if text[keyEnd] != '"' || keyEnd-i > maxShapeKey || len(offsets) >= 4*maxCheckedKeys {
 			return nil
 		}
-		signature = append(signature, text[i:end]...)
-		from := skipSpace(skipSpace(end+1) + len(":"))
-		to := p.valueEnd(from)
-		offsets = binary.LittleEndian.AppendUint32(offsets, uint32(from-start)|uint32(to-start)<<16)
-		i = skipSpace(to)
+		signature = append(signature, text[i:keyEnd]...)
+		valueStart := skipSpace(skipSpace(keyEnd+1) + len(":"))
+		valueEnd := p.valueEnd(valueStart)
+		offsets = binary.LittleEndian.AppendUint32(offsets, uint32(valueStart-start)|uint32(valueEnd-start)<<16)
+		i = skipSpace(valueEnd)
 		if text[i] == ',' {
 			i = skipSpace(i + 1)
 		}
@@ -85,12 +85,12 @@ func (p *parser) record() goja.Value {
 			return nil
 		}
 	}
-	s.signature = signature
-	s.offsets = offsets
-	if len(offsets) == 0 || i-start < s.RecordFrom {
+	codec.signature = signature
+	codec.offsets = offsets
+	if len(offsets) == 0 || i-start < codec.RecordFrom {
 		return nil
 	}
-	shape := s.shapes.of(signature)
+	shape := codec.shapes.forSignature(signature)
 	if shape == nil {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (p *parser) record() goja.Value {
 	// Copy the text, so that an item that the script keeps does not retain the whole body.
 	both := text[start:p.pos] + string(offsets)
 	size := p.pos - start
-	src := &recordText{text: both[:size], offsets: both[size:], free: p.free, nested: p.records}
+	src := &recordText{text: both[:size], offsets: both[size:], exempt: p.free, nested: p.records}
 	src.nested.levels--
 	return (&record{codec: p.codec, shape: shape, src: src}).newProxy()
 }
@@ -109,25 +109,25 @@ func (r *record) value(i int) goja.Value {
 	slot := r.shape.slots[i]
 	t := r.src
 	if slot < 0 {
-		return r.own[^slot]
+		return r.assigned[^slot]
 	}
 	if t.parsed != nil && t.parsed[slot] != nil {
 		return t.parsed[slot]
 	}
 	p := parser{codec: r.codec, keepDigits: true}
 	p.text = t.literal(slot)
-	p.free = t.free
+	p.free = t.exempt
 	large := len(p.text) >= r.codec.RecordFrom
 	if large {
 		p.records = t.nested
 	}
 	var v goja.Value
-	r.codec.work(t.free && large, func() { v = p.value() })
+	r.codec.work(t.exempt && large, func() { v = p.value() })
 	// An object must keep its identity. Short primitives are only worth keeping if the script reads many.
 	const fewReads = 4
-	t.opened = t.opened || jsval.IsObject(v)
+	t.hasObjects = t.hasObjects || jsval.IsObject(v)
 	t.reads++
-	if t.opened || large || t.reads > fewReads {
+	if t.hasObjects || large || t.reads > fewReads {
 		if t.parsed == nil {
 			t.parsed = make([]goja.Value, len(t.offsets)/4)
 		}
@@ -149,7 +149,7 @@ func (r *record) Keys() []string      { return r.shape.keys }
 // Set reports false if a record cannot hold the property.
 func (r *record) Set(key string, v goja.Value) bool {
 	if i := r.shape.find(key); i >= 0 && r.shape.slots[i] < 0 {
-		r.own[^r.shape.slots[i]] = v
+		r.assigned[^r.shape.slots[i]] = v
 		return true
 	}
 	return r.add(assignKey, key, v)
@@ -165,18 +165,18 @@ func (r *record) prepend(key string, v goja.Value) bool {
 }
 
 func (r *record) add(edit shapeEdit, key string, v goja.Value) bool {
-	if len(r.own) >= maxAssigned || !isShapeKey(key) {
+	if len(r.assigned) >= maxAssigned || !isShapeKey(key) {
 		return false
 	}
-	r.reshape(edit, key, ^len(r.own))
-	r.own = append(r.own, v)
+	r.reshape(edit, key, ^len(r.assigned))
+	r.assigned = append(r.assigned, v)
 	return true
 }
 
 func (r *record) Delete(key string) bool {
 	if i := r.shape.find(key); i >= 0 {
 		if slot := r.shape.slots[i]; slot < 0 {
-			r.own[^slot] = nil
+			r.assigned[^slot] = nil
 		}
 		r.reshape(deleteKey, key, 0)
 	}
@@ -189,7 +189,7 @@ func (r *record) reshape(edit shapeEdit, key string, slot int) {
 
 // clone returns a shallow copy.
 func (r *record) clone() *record {
-	return &record{codec: r.codec, shape: r.shape, src: r.src, own: slices.Clone(r.own)}
+	return &record{codec: r.codec, shape: r.shape, src: r.src, assigned: slices.Clone(r.assigned)}
 }
 
 // copyTo adds the properties of r to obj, which must have no prototype, and returns obj.

@@ -55,8 +55,8 @@ func makeOrdinary(target *goja.Object) *Codec {
 	c := r.codec
 	obj := c.rt.CreateObject(nil)
 	// A script can make any number of copies, so only the first conversion of a text is exempt from the CPU limit.
-	c.work(r.src.free, func() { r.copyTo(obj) })
-	r.src.free = false
+	c.work(r.src.exempt, func() { r.copyTo(obj) })
+	r.src.exempt = false
 	_ = obj.SetPrototype(c.objectPrototype)
 	*target = *obj
 	*r = record{traps: goja.ProxyTrapConfig{Apply: r.traps.Apply}}

@@ -13,10 +13,10 @@ const (
 
 // shape is the immutable list of keys that similar records share.
 type shape struct {
-	keys     []string
-	slots    []int          // for each key, its index in the record's text, or the complement of its index in own
-	places   map[string]int // index of each key plus one; nil for few keys
-	pristine bool           // whether the keys and values are exactly those of the text
+	keys       []string
+	slots      []int          // for each key, its index in the record's text, or the complement of its index in own
+	indexByKey map[string]int // index of each key plus one; nil for few keys
+	pristine   bool           // whether the keys and values are exactly those of the text
 }
 
 // isShapeKey reports whether a record can have key. Such a key needs no escaping and has no special meaning or order.
@@ -29,8 +29,8 @@ func isShapeKey(key string) bool {
 
 // find returns the index of key, or -1.
 func (s *shape) find(key string) int {
-	if s.places != nil {
-		return s.places[key] - 1
+	if s.indexByKey != nil {
+		return s.indexByKey[key] - 1
 	}
 	return slices.Index(s.keys, key)
 }
@@ -67,17 +67,17 @@ func (c *shapeCache) newShape(keys []string, slots []int) *shape {
 	c.size += len(keys) + 1
 	s := &shape{keys: keys, slots: slots}
 	if len(keys) > fewMembers {
-		s.places = make(map[string]int, len(keys))
+		s.indexByKey = make(map[string]int, len(keys))
 		for i, key := range keys {
-			s.places[key] = i + 1
+			s.indexByKey[key] = i + 1
 		}
 	}
 	return s
 }
 
-// of returns the shape for a signature, which is the keys of an object with a quote before each. It returns nil if a
-// record cannot have these keys, for example because one occurs twice.
-func (c *shapeCache) of(signature []byte) *shape {
+// forSignature returns the shape for a signature, which is the keys of an object with a quote before each. It returns
+// nil if a record cannot have these keys, for example because one occurs twice.
+func (c *shapeCache) forSignature(signature []byte) *shape {
 	if s, ok := c.parsed[string(signature)]; ok {
 		return s
 	}
@@ -104,23 +104,23 @@ func (c *shapeCache) after(change shapeChange) *shape {
 	change.key = strings.Clone(change.key) // it may be a slice of a long string
 	keys := slices.Clone(change.from.keys)
 	slots := slices.Clone(change.from.slots)
-	at := change.from.find(change.key)
+	pos := change.from.find(change.key)
 	slot := change.slot
-	if at < 0 {
-		at = len(keys)
+	if pos < 0 {
+		pos = len(keys)
 	} else {
 		if slot == 0 {
-			slot = slots[at]
+			slot = slots[pos]
 		}
-		keys = slices.Delete(keys, at, at+1)
-		slots = slices.Delete(slots, at, at+1)
+		keys = slices.Delete(keys, pos, pos+1)
+		slots = slices.Delete(slots, pos, pos+1)
 	}
 	if change.edit == prependKey {
-		at = 0
+		pos = 0
 	}
 	if change.edit != deleteKey {
-		keys = slices.Insert(keys, at, change.key)
-		slots = slices.Insert(slots, at, slot)
+		keys = slices.Insert(keys, pos, change.key)
+		slots = slices.Insert(slots, pos, slot)
 	}
 	s := c.newShape(keys, slots)
 	c.derived[change] = s

@@ -41,28 +41,28 @@ func (c *objectCopier) spread(call goja.FunctionCall) goja.Value {
 	draft := call.Arguments[0]
 	pairs := call.Arguments[1:last]
 	source := call.Arguments[last]
-	from := recordOf(source)
-	if from != nil && goja.IsNull(draft) && len(pairs) <= 2 { // the usual cases need no ordinary draft
-		if r := from.clone(); len(pairs) == 0 || r.prepend(pairs[0].String(), pairs[1]) {
+	sourceRecord := recordOf(source)
+	if sourceRecord != nil && goja.IsNull(draft) && len(pairs) <= 2 { // the usual cases need no ordinary draft
+		if r := sourceRecord.clone(); len(pairs) == 0 || r.prepend(pairs[0].String(), pairs[1]) {
 			return r.newProxy()
 		}
 	}
 	draft = c.extend(draft, pairs)
 	if r := recordOf(draft); r != nil {
-		more := c.assign.Call(c.codec.rt.CreateObject(nil), source).(*goja.Object)
-		if r.setAll(more) {
+		sourceProps := c.assign.Call(c.codec.rt.CreateObject(nil), source).(*goja.Object)
+		if r.setAll(sourceProps) {
 			return draft
 		}
-		return c.assign.Call(c.ordinary(draft), more)
+		return c.assign.Call(c.toOrdinary(draft), sourceProps)
 	}
-	obj := c.ordinary(draft)
-	if from == nil {
+	obj := c.toOrdinary(draft)
+	if sourceRecord == nil {
 		return c.assign.Call(obj, source)
 	}
-	if r := from.clone(); r.prependAll(obj) {
+	if r := sourceRecord.clone(); r.prependAll(obj) {
 		return r.newProxy()
 	}
-	return from.copyTo(obj)
+	return sourceRecord.copyTo(obj)
 }
 
 // setAll sets the properties of an ordinary draft in r, and reports whether r can hold them all.
@@ -98,7 +98,7 @@ func (c *objectCopier) finish(call goja.FunctionCall) goja.Value {
 func (c *objectCopier) extend(draft goja.Value, pairs []goja.Value) goja.Value {
 	for pair := range slices.Chunk(pairs, 2) {
 		if r := recordOf(draft); r == nil || !r.Set(pair[0].String(), pair[1]) {
-			obj := c.ordinary(draft)
+			obj := c.toOrdinary(draft)
 			_ = obj.Set(pair[0].String(), pair[1])
 			draft = obj
 		}
@@ -106,8 +106,8 @@ func (c *objectCopier) extend(draft goja.Value, pairs []goja.Value) goja.Value {
 	return draft
 }
 
-// ordinary converts a draft to an object without a prototype.
-func (c *objectCopier) ordinary(draft goja.Value) *goja.Object {
+// toOrdinary converts a draft to an object without a prototype.
+func (c *objectCopier) toOrdinary(draft goja.Value) *goja.Object {
 	if r := recordOf(draft); r != nil {
 		return r.copyTo(c.codec.rt.CreateObject(nil))
 	}

@@ -48,7 +48,7 @@ func scanJSON(c *Codec, text string, lazyFrom int) []jsonSpan {
 	s.codec = c
 	s.text = text
 	s.pos = s.scan(0)
-	s.end()
+	s.expectEnd()
 	slices.SortFunc(s.spans, func(a, b jsonSpan) int { return cmp.Compare(a.start, b.start) })
 	return s.spans
 }
@@ -193,7 +193,7 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 		c, i = s.token(i)
 		if c != ':' {
 			s.pos = i
-			s.colon()
+			s.expectColon()
 		}
 		c, i = s.token(s.scan(i + 1))
 		if c != ',' {

@@ -102,7 +102,7 @@ func (p *parser) members(list []member) []member {
 	for more := p.enter('}'); more; more = p.next('}') {
 		p.codec.host.Checkpoint()
 		key, _ := p.str()
-		p.colon()
+		p.expectColon()
 		list = append(list, member{key, uint32(p.pos)})
 		p.pos = p.valueEnd(p.pos)
 	}

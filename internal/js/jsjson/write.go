@@ -233,7 +233,7 @@ func (w *writer) object(obj *goja.Object, lazy *lazyValue) bool {
 	outer := w.indent
 	w.indent += w.gap
 	switch copying := lazy != nil && !lazy.filled && w.canCopy(); {
-	case copying && lazy.array:
+	case copying && lazy.isArray:
 		w.lazyElements(lazy)
 	case copying:
 		w.lazyMembers(lazy)

@@ -39,7 +39,7 @@ func (w *writer) untouched(n *lazyValue) bool {
 }
 
 func (w *writer) lazyElements(n *lazyValue) {
-	n.open()
+	n.locateEntries()
 	w.reserve(n.span.size - n.dropped)
 	w.buf = append(w.buf, '[')
 	for i := range len(n.values) {
@@ -54,12 +54,12 @@ func (w *writer) lazyElements(n *lazyValue) {
 }
 
 func (w *writer) lazyMembers(n *lazyValue) {
-	n.open()
+	n.locateEntries()
 	w.reserve(n.span.size - n.dropped)
 	w.buf = append(w.buf, '{')
 	first := len(w.buf)
 	members := n.members
-	for _, i := range n.order() {
+	for _, i := range n.propertyOrder() {
 		before := len(w.buf)
 		key := members[i].key
 		if before > first {
@@ -93,7 +93,7 @@ func (w *writer) record(obj *goja.Object, r *record) bool {
 	s := r.shape
 	t := r.src
 	w.reserve(len(t.text))
-	if s.pristine && !t.opened {
+	if s.pristine && !t.hasObjects {
 		w.copyText(t.text, t.nested.quirks)
 		return true
 	}
@@ -109,7 +109,7 @@ func (w *writer) record(obj *goja.Object, r *record) bool {
 		w.buf = append(append(append(w.buf, '"'), key...), '"', ':')
 		// The toJSON method of an earlier value may have changed the record or the prototypes.
 		inText := slot >= 0 && w.canCopy() && r.shape == s
-		if inText && !(t.opened && jsval.IsObject(t.parsed[slot])) {
+		if inText && !(t.hasObjects && jsval.IsObject(t.parsed[slot])) {
 			w.copyText(t.literal(slot), t.nested.quirks)
 		} else if !w.value(obj, named(key), obj.Get(key)) {
 			w.buf = w.buf[:before]
