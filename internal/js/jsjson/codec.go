@@ -62,9 +62,13 @@ type recentValue struct {
 // New returns a Codec for rt.
 func New(rt *goja.Runtime, host Host) *Codec {
 	return &Codec{
-		LazyFrom: lazySize, RecordFrom: lazySize / 8, rt: rt, host: host,
-		objectPrototype: rt.NewObject().Prototype(), arrayPrototype: rt.NewArray().Prototype(),
-		toJSON: [2]goja.Value{1: rt.ToValue("toJSON")},
+		LazyFrom:        lazySize,
+		RecordFrom:      lazySize / 8,
+		rt:              rt,
+		host:            host,
+		objectPrototype: rt.NewObject().Prototype(),
+		arrayPrototype:  rt.NewArray().Prototype(),
+		toJSON:          [2]goja.Value{1: rt.ToValue("toJSON")},
 	}
 }
 

@@ -46,7 +46,7 @@ func (t *digitTable) remember(v goja.Value, literal string) goja.Value {
 	boxed.Set(reflect.ValueOf(v))
 	v = boxed.Interface().(goja.Value)
 	box := boxOf(v)
-	t.byBox[uintptr(unsafe.Pointer(box))] = digitEntry{weak.Make(box), literal}
+	t.byBox[uintptr(unsafe.Pointer(box))] = digitEntry{box: weak.Make(box), literal: literal}
 	return v
 }
 

@@ -140,7 +140,7 @@ func (lv *lazyValue) value(i int) goja.Value {
 		lv.codec.work(lv.src.free, func() {
 			p := lv.parserAt(lv.position(i))
 			if lv.isArray {
-				p.records = recordOptions{recordLevels, lv.span.quirks}
+				p.records = recordOptions{levels: recordLevels, quirks: lv.span.quirks}
 				lv.values[i] = p.value()
 			} else {
 				lv.values[i] = p.member(lv.members[i].key)

@@ -59,6 +59,8 @@ func (p *parser) numberLiteral() (literal string, plain bool) {
 	if p.peek() == '.' {
 		p.pos++
 		p.skipDigits("after decimal point in numeric literal")
+
+		// JavaScript drops trailing zeros, and writes a number below 1e-6 with an exponent.
 		plain = p.pos-first <= exactDigits+1 && p.text[p.pos-1] != '0' && !strings.HasPrefix(p.text[first:], "0.000000")
 	}
 	if c := p.peek(); c == 'e' || c == 'E' {

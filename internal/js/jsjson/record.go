@@ -184,7 +184,7 @@ func (r *record) Delete(key string) bool {
 }
 
 func (r *record) reshape(edit shapeEdit, key string, slot int) {
-	r.shape = r.codec.shapes.after(shapeChange{r.shape, key, slot, edit})
+	r.shape = r.codec.shapes.after(shapeChange{from: r.shape, key: key, slot: slot, edit: edit})
 }
 
 // clone returns a shallow copy.

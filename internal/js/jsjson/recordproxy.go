@@ -83,7 +83,8 @@ func defineInRecord(target *goja.Object, key string, d goja.PropertyDescriptor) 
 // ECMA-262 requires a proxy to look the property up in its target right after the trap. For that one lookup, the target
 // becomes a JavaScript proxy, whose trap does receive the exact key.
 func (c *Codec) defineOnLookup(target *goja.Object, d goja.PropertyDescriptor) {
-	ordinary, handler := *target, c.rt.CreateObject(nil)
+	ordinary := *target
+	handler := c.rt.CreateObject(nil)
 	_ = handler.Set("getOwnPropertyDescriptor", func(call goja.FunctionCall) goja.Value {
 		*target = ordinary
 		c.define(target, call.Argument(1), d)

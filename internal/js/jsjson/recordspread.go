@@ -133,13 +133,15 @@ func (c *objectCopier) rest(call goja.FunctionCall) goja.Value {
 	args := make([]goja.Value, 3) // object, key and value; one allocation serves all calls
 	for i := range keys.Get("length").ToInteger() {
 		c.codec.host.Checkpoint()
-		args[0], args[1] = source, keys.GetIdx(i)
+		args[0] = source
+		args[1] = keys.GetIdx(i)
 		if slices.ContainsFunc(omitted, args[1].SameAs) {
 			continue
 		}
 		if c.isEnumerable(goja.FunctionCall{This: source, Arguments: args[1:2]}).ToBoolean() {
 			v := jsval.OrUndefined(c.get.Call(args[:2]...))
-			args[0], args[2] = obj, v
+			args[0] = obj
+			args[2] = v
 			c.set.Call(args...)
 		}
 	}
