@@ -63,6 +63,7 @@ func (s *Storage) storeKey(ctx caddy.Context) (node.Key, error) {
 	if err != nil {
 		return node.Key{}, err
 	}
+
 	app, err := ctx.AppIfConfigured("dgate")
 	switch {
 	case errors.Is(err, caddy.ErrNotConfigured):
@@ -70,6 +71,7 @@ func (s *Storage) storeKey(ctx caddy.Context) (node.Key, error) {
 	case err != nil:
 		return node.Key{}, err
 	}
+
 	key := app.(App).StoreKey()
 	if s.DataDir != "" && key != configured {
 		return node.Key{}, fmt.Errorf(
@@ -113,6 +115,7 @@ func (s *Storage) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	if d.NextArg() {
 		return d.ArgErr()
 	}
+
 	var once handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		if err := once.Check(d); err != nil {

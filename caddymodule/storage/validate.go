@@ -65,6 +65,7 @@ func (s *validationStorage) Load(ctx context.Context, key string) ([]byte, error
 	if err := s.open(ctx); err != nil {
 		return nil, err
 	}
+
 	value, err := s.files.Load(ctx, key)
 	if errors.Is(err, fs.ErrNotExist) && s.remote != nil {
 		return s.remote.Load(ctx, key)
@@ -93,14 +94,17 @@ func (s *validationStorage) List(ctx context.Context, path string, recursive boo
 	if err := s.open(ctx); err != nil {
 		return nil, err
 	}
+
 	keys, err := s.files.List(ctx, path, recursive)
 	if s.remote == nil {
 		return keys, err
 	}
+
 	stored, remoteErr := s.remote.List(ctx, path, recursive)
 	if err != nil && remoteErr != nil {
 		return nil, remoteErr
 	}
+
 	keys = append(keys, stored...)
 	slices.Sort(keys)
 	return slices.Compact(keys), nil
@@ -111,6 +115,7 @@ func (s *validationStorage) Stat(ctx context.Context, key string) (certmagic.Key
 	if err := s.open(ctx); err != nil {
 		return certmagic.KeyInfo{}, err
 	}
+
 	info, err := s.files.Stat(ctx, key)
 	if errors.Is(err, fs.ErrNotExist) && s.remote != nil {
 		return s.remote.Stat(ctx, key)

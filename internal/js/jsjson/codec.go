@@ -39,10 +39,12 @@ type Codec struct {
 	host            Host
 	objectPrototype *goja.Object
 	arrayPrototype  *goja.Object
-	depth           int               // nesting depth of the current stringify or revive
-	recent          *[128]recentValue // cache of parsed values, indexed by a hash of the literal; nil until needed
-	interned        map[string]string // keys of objects
-	digits          digitTable
+
+	depth    int               // nesting depth of the current stringify or revive
+	recent   *[128]recentValue // cache of parsed values, indexed by a hash of the literal; nil until needed
+	interned map[string]string // keys of objects
+	digits   digitTable
+
 	trapResult      *lazyValue // set by the Apply trap to return its value to lazyOf
 	reflection      *reflector
 	reflectionReady bool        // reflection has been initialized, possibly to nil
@@ -80,7 +82,7 @@ func (c *Codec) recentFor(literal string) *recentValue {
 	return &c.recent[shortHash(literal)%uint32(len(c.recent))]
 }
 
-// shortHash is FNV-1a.
+// shortHash is FNV-1a, with the high bits folded into the low ones.
 func shortHash(s string) uint32 {
 	h := uint32(2166136261)
 	for i := range len(s) {
@@ -89,10 +91,10 @@ func shortHash(s string) uint32 {
 	return h ^ h>>16
 }
 
-// work calls fn. If free is true, the time that fn takes is exempt from the CPU limit.
+// work calls fn. If exempt is true, the time that fn takes does not count against the CPU limit.
 func (c *Codec) work(exempt bool, fn func()) {
 	if exempt {
-		defer c.host.SetExempt(c.host.SetExempt(true))
+		defer c.host.SetExempt(c.host.SetExempt(true)) // the inner call exempts now, and the outer one restores the setting
 	}
 	fn()
 }

@@ -20,10 +20,11 @@ import (
 // another number.
 type digitTable struct {
 	byBox    map[uintptr]digitEntry
-	peakSize int                // peak size of byBox
+	peakSize int                // the largest size of byBox since it was built
 	cycle    weak.Pointer[*int] // becomes nil at the next garbage collection, which tells sweep to run
 }
 
+// digitEntry is the original text of one parsed number.
 type digitEntry struct {
 	box     weak.Pointer[byte] // distinguishes the box from a later one at the same address
 	literal string
@@ -40,11 +41,13 @@ func (t *digitTable) remember(v goja.Value, literal string) goja.Value {
 	if t.byBox == nil {
 		t.byBox = map[uintptr]digitEntry{}
 	}
+
 	// Force a new allocation. Go and goja share one allocation among equal small integers and among infinities, so the
 	// address of v may not be unique.
 	boxed := reflect.New(reflect.TypeOf(v)).Elem()
 	boxed.Set(reflect.ValueOf(v))
 	v = boxed.Interface().(goja.Value)
+
 	box := boxOf(v)
 	t.byBox[uintptr(unsafe.Pointer(box))] = digitEntry{box: weak.Make(box), literal: literal}
 	return v
@@ -67,12 +70,14 @@ func (t *digitTable) sweep() {
 	if len(t.byBox) == 0 || t.cycle.Value() != nil {
 		return
 	}
+
 	t.peakSize = max(t.peakSize, len(t.byBox))
 	maps.DeleteFunc(t.byBox, func(_ uintptr, e digitEntry) bool { return e.box.Value() == nil })
 	if len(t.byBox) < t.peakSize/4 { // rebuild the map, because Go maps never shrink
 		t.byBox = maps.Collect(maps.All(t.byBox))
 		t.peakSize = 0
 	}
+
 	t.cycle = weak.Make(new(*int))
 }
 

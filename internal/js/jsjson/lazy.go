@@ -22,14 +22,14 @@ type lazyValue struct {
 	target  *goja.Object
 	traps   goja.ProxyTrapConfig
 
-	// The following fields are set by [lazyValue.open]. An entry is an array element or an object member.
+	// The following fields are set by [lazyValue.locateEntries]. An entry is an array element or an object member.
 	values     []goja.Value     // value of each entry: nil if not yet parsed, or [absent] if deleted
 	elements   []uint32         // offset in src.text of each array element
 	members    []member         // the input's members in property order, then added ones
 	indexByKey map[string]int32 // maps a key to its index in members; nil for small objects
 	unsorted   bool             // whether an integer key was added, so that members may be out of order
 	dropped    int              // bytes of text whose entries were replaced or deleted
-	filled     bool
+	filled     bool             // whether fill has moved all entries to target
 }
 
 // absent is the value of an entry that was deleted.
@@ -44,12 +44,13 @@ func newLazyValue(c *Codec, src source, span *jsonSpan) goja.Value {
 	} else {
 		lv.target = c.rt.NewObject()
 	}
+
 	lv.setTraps()
 	lv.proxy = c.rt.ToValue(c.rt.NewProxy(lv.target, &lv.traps)).(*goja.Object)
 	return lv.proxy
 }
 
-// start returns the offset of the value in n.src.text.
+// start returns the offset of the value in lv.src.text.
 func (lv *lazyValue) start() int { return lv.span.start - lv.src.base }
 
 func (lv *lazyValue) parserAt(pos int) parser {
@@ -61,10 +62,12 @@ func (lv *lazyValue) locateEntries() {
 	if lv.values != nil {
 		return
 	}
+
 	lv.codec.work(lv.src.free, func() {
 		p := lv.parserAt(lv.start())
 		const spare = 4 // extra capacity, so that adding an entry does not copy a huge slice
 		if lv.span.elements != nil {
+			// The scanner has already noted where the elements are.
 			lv.elements = make([]uint32, lv.span.count)
 			for i, at := range lv.span.elements {
 				lv.elements[i] = at - uint32(lv.src.base)
@@ -81,6 +84,7 @@ func (lv *lazyValue) locateEntries() {
 				lv.members = asProperties(lv.members)
 			}
 		}
+
 		count := len(lv.elements) + len(lv.members)
 		lv.values = make([]goja.Value, count, count+spare)
 		if len(lv.members) > maxCheckedKeys {
@@ -96,6 +100,7 @@ func (lv *lazyValue) buildKeyIndex() {
 	}
 }
 
+// length returns the number of entries, without locating them.
 func (lv *lazyValue) length() int {
 	if lv.values == nil {
 		return lv.span.count
@@ -124,7 +129,7 @@ func (lv *lazyValue) find(key string) int {
 	return -1
 }
 
-// position returns the offset of entry i in n.src.text, or 0 if the script has added, replaced or deleted the entry.
+// position returns the offset of entry i in lv.src.text, or 0 if the script has added, replaced or deleted the entry.
 func (lv *lazyValue) position(i int) int {
 	switch {
 	case !lv.isArray:
@@ -135,6 +140,7 @@ func (lv *lazyValue) position(i int) int {
 	return 0
 }
 
+// value returns entry i, and parses it on first access.
 func (lv *lazyValue) value(i int) goja.Value {
 	if lv.values[i] == nil {
 		lv.codec.work(lv.src.free, func() {
@@ -157,13 +163,14 @@ func (lv *lazyValue) replace(i int, v goja.Value) {
 	lv.releaseIfMostlyDropped()
 }
 
-// drop marks the source text of entry i as unused: it adds the text's size to n.dropped and clears the entry's
+// drop marks the source text of entry i as unused: it adds the text's size to lv.dropped and clears the entry's
 // position.
 func (lv *lazyValue) drop(i int) {
 	pos := lv.position(i)
 	if pos == 0 {
 		return
 	}
+
 	lv.dropped += lv.src.valueEnd(pos) - pos + len(",")
 	if lv.isArray {
 		lv.elements[i] = 0
@@ -173,20 +180,21 @@ func (lv *lazyValue) drop(i int) {
 	}
 }
 
-// releaseIfMostlyDropped parses the remaining entries and frees the source text once most of that text has been
-// replaced or deleted.
+// releaseIfMostlyDropped parses the remaining entries and frees the source text once three quarters of that text have
+// been replaced or deleted.
 func (lv *lazyValue) releaseIfMostlyDropped() {
 	if lv.dropped > lv.span.size/4*3 {
 		lv.fill()
 	}
 }
 
-// add appends the entry v. If n is an array, key is ignored.
+// add appends the entry v. If lv is an array, key is ignored.
 func (lv *lazyValue) add(key string, v goja.Value) {
 	lv.values = append(lv.values, v)
 	if lv.isArray {
 		return
 	}
+
 	lv.members = append(lv.members, member{key: key})
 	lv.unsorted = lv.unsorted || arrayIndex(key) >= 0
 	if lv.indexByKey != nil {
@@ -204,6 +212,7 @@ func (lv *lazyValue) truncate(length int) {
 			lv.drop(i)
 		}
 	})
+
 	clear(lv.values[length:])
 	lv.values = lv.values[:length]
 	lv.elements = lv.elements[:min(length, len(lv.elements))]
@@ -223,19 +232,20 @@ func (lv *lazyValue) propertyOrder() []int32 {
 			list = append(list, int32(i))
 		}
 	}
+
 	if lv.unsorted {
 		slices.SortFunc(list, func(a, b int32) int { return compareIndexes(lv.members[a].key, lv.members[b].key) })
 	}
 	return append(list, named...)
 }
 
-// fill parses all remaining entries into n.target, and releases the source text. It also removes the proxy's traps, so
-// that operations go straight to n.target. Only the Apply trap stays, because lazyOf needs it.
+// fill parses all remaining entries into lv.target, and releases the source text. It also removes the proxy's traps, so
+// that operations go straight to lv.target. Only the Apply trap stays, because lazyOf needs it.
 func (lv *lazyValue) fill() {
 	lv.locateEntries()
 	lv.codec.work(lv.src.free, func() {
 		prototype := lv.target.Prototype()
-		_ = lv.target.SetPrototype(nil)
+		_ = lv.target.SetPrototype(nil) // put needs an object without a prototype
 		if lv.isArray {
 			for i, v := range lv.values {
 				lv.codec.host.Checkpoint()
@@ -251,6 +261,7 @@ func (lv *lazyValue) fill() {
 		}
 		_ = lv.target.SetPrototype(prototype)
 	})
+
 	*lv = lazyValue{
 		codec:   lv.codec,
 		isArray: lv.isArray,

@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
-// setTraps installs the proxy traps that forward operations on string keys to n. Operations on symbol keys and on the
+// setTraps installs the proxy traps that forward operations on string keys to lv. Operations on symbol keys and on the
 // prototype go directly to the proxy's target.
 func (lv *lazyValue) setTraps() {
 	lv.traps = goja.ProxyTrapConfig{
@@ -27,7 +27,7 @@ func (lv *lazyValue) setTraps() {
 			lv.fill()
 			return lv.codec.reflector().preventExtensions.Call(target).ToBoolean()
 		},
-		// goja never calls Apply, because the target is not a function. lazyOf calls it to get n from the proxy.
+		// goja never calls Apply, because the target is not a function. lazyOf calls it to get lv from the proxy.
 		Apply: func(*goja.Object, goja.Value, []goja.Value) goja.Value {
 			lv.codec.trapResult = lv
 			return nil
@@ -36,6 +36,7 @@ func (lv *lazyValue) setTraps() {
 	if !lv.isArray {
 		return
 	}
+
 	// The index traps are an optimization: they avoid converting the index to a string and back.
 	lv.traps.GetIdx = func(target *goja.Object, i int, receiver goja.Value) goja.Value {
 		if lv.existingIndex(i) >= 0 {
@@ -85,16 +86,19 @@ func (lv *lazyValue) assign(key string, v goja.Value) bool {
 		lv.truncate(int(length))
 		return true
 	}
+
 	if i := lv.find(key); i >= 0 {
 		lv.replace(i, v)
 		return true
 	}
-	// The property is new. Add it here only if n is an object, or if key is the index just past the end of the array.
+
+	// The property is new. Add it here only if lv is an object, or if key is the index just past the end of the array.
 	// Otherwise return false, so that lazyValue.set falls back to Reflect.set. Do the same for an inherited key, which
 	// may have a setter.
 	if (lv.isArray && arrayIndex(key) != int64(lv.length())) || lv.codec.inherits(lv.target, key) {
 		return false
 	}
+
 	lv.locateEntries()
 	lv.add(key, v)
 	return true
@@ -104,7 +108,7 @@ func (lv *lazyValue) remove(_ *goja.Object, key string) bool {
 	if i := lv.find(key); i >= 0 {
 		lv.replace(i, absent)
 	}
-	return !lv.isLength(key)
+	return !lv.isLength(key) // the length of an array cannot be deleted
 }
 
 func (lv *lazyValue) describe(_ *goja.Object, key string) goja.PropertyDescriptor {
@@ -128,6 +132,7 @@ func (lv *lazyValue) define(target *goja.Object, key string, d goja.PropertyDesc
 func (c *Codec) define(target *goja.Object, key goja.Value, d goja.PropertyDescriptor) bool {
 	rt := c.rt
 	descriptor := rt.CreateObject(nil)
+
 	for name, v := range map[string]goja.Value{"value": d.Value, "get": d.Getter, "set": d.Setter} {
 		if v != nil {
 			_ = descriptor.Set(name, v)
@@ -140,6 +145,7 @@ func (c *Codec) define(target *goja.Object, key goja.Value, d goja.PropertyDescr
 			_ = descriptor.Set(name, flag.Bool())
 		}
 	}
+
 	return c.reflector().defineProperty.Call(target, key, descriptor).ToBoolean()
 }
 
@@ -155,6 +161,7 @@ func (c *Codec) reflector() *reflector {
 	if c.reflectionReady {
 		return c.reflection
 	}
+
 	c.reflectionReady = true
 	r := new(reflector)
 	builtin := c.host.Builtin("Reflect")
@@ -168,6 +175,7 @@ func (c *Codec) reflector() *reflector {
 		}
 		*f = fn
 	}
+
 	if c.host.AllowProxies() {
 		c.reflection = r
 	}
@@ -190,10 +198,12 @@ func lazyTraps(obj *goja.Object) *goja.ProxyTrapConfig {
 	if !ok {
 		return nil
 	}
+
 	handler := p.Handler()
 	if handler == nil || handler.ExportType() != trapsType {
 		return nil
 	}
+
 	traps := handler.Export().(*goja.ProxyTrapConfig)
 	if traps.Apply == nil || obj.ClassName() == "Function" {
 		return nil
@@ -232,6 +242,7 @@ func (c *Codec) Elements(obj *goja.Object, fill bool) *goja.Object {
 	if lv == nil || !lv.isArray {
 		return nil
 	}
+
 	if !lv.filled {
 		if !fill {
 			return nil

@@ -22,17 +22,21 @@ func (p *parser) number() goja.Value {
 	if !p.keepDigits {
 		return p.codec.rt.ToValue(parseFloat(literal))
 	}
+
 	codec := p.codec
 	recent := codec.recentFor(literal)
 	if recent.literal == literal {
 		return recent.value
 	}
+
+	// The text needs to be kept only if JavaScript would format the number differently.
 	f := parseFloat(literal)
 	v := p.codec.rt.ToValue(f)
 	var buf [32]byte
 	if string(appendFloat(buf[:0], f)) == literal {
 		return v
 	}
+
 	literal = strings.Clone(literal)
 	v = codec.digits.remember(v, literal)
 	if len(literal) <= maxInternedLen {
@@ -48,6 +52,7 @@ func (p *parser) numberLiteral() (literal string, plain bool) {
 	if p.peek() == '-' {
 		p.pos++
 	}
+
 	first := p.pos
 	if p.peek() == '0' {
 		p.pos++
@@ -56,6 +61,7 @@ func (p *parser) numberLiteral() (literal string, plain bool) {
 		p.skipDigits("in numeric literal")
 		plain = p.pos-first <= exactDigits
 	}
+
 	if p.peek() == '.' {
 		p.pos++
 		p.skipDigits("after decimal point in numeric literal")
@@ -63,6 +69,7 @@ func (p *parser) numberLiteral() (literal string, plain bool) {
 		// JavaScript drops trailing zeros, and writes a number below 1e-6 with an exponent.
 		plain = p.pos-first <= exactDigits+1 && p.text[p.pos-1] != '0' && !strings.HasPrefix(p.text[first:], "0.000000")
 	}
+
 	if c := p.peek(); c == 'e' || c == 'E' {
 		plain = false
 		p.pos++
@@ -74,12 +81,14 @@ func (p *parser) numberLiteral() (literal string, plain bool) {
 	return p.text[start:p.pos], plain
 }
 
+// skipDigits consumes one or more digits. where describes the position for the error message.
 func (p *parser) skipDigits(where string) {
 	text := p.text
 	i := p.pos
 	for i < len(text) && isDigit(text[i]) {
 		i++
 	}
+
 	if i == p.pos {
 		p.fail(where)
 	}
@@ -100,6 +109,7 @@ func plainNumber(rt *goja.Runtime, literal string) goja.Value {
 			n = n*10 + int64(c-'0')
 		}
 	}
+
 	if literal[0] == '-' {
 		n = -n
 	}
@@ -124,6 +134,7 @@ func appendFloat(buf []byte, f float64) []byte {
 	case 1e-6 <= abs && abs < 1e21:
 		return strconv.AppendFloat(buf, f, 'f', -1, 64)
 	}
+
 	buf = strconv.AppendFloat(buf, f, 'e', -1, 64)
 	if n := len(buf); buf[n-4] == 'e' && buf[n-2] == '0' { // shorten e-07 to e-7
 		buf = append(buf[:n-2], buf[n-1])

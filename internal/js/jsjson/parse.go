@@ -32,6 +32,7 @@ func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
 	p.text = unsafe.String(unsafe.SliceData(data), len(data))
 	p.borrowed = borrowed
 	p.free = c.host.Grant(len(data))
+
 	c.work(p.free, func() {
 		defer catchSyntax(&err)
 		if len(data) >= c.LazyFrom && uint64(len(data)) <= math.MaxUint32 && c.reflector() != nil {
@@ -76,6 +77,7 @@ type parser struct {
 	items      []any // elements of the arrays that are being parsed, innermost last
 }
 
+// document parses the entire input, which must be exactly one value.
 func (p *parser) document() goja.Value {
 	p.skipSpace()
 	v := p.value()
@@ -115,6 +117,7 @@ func (p *parser) peek() byte {
 	return byteAt(p.text, p.pos)
 }
 
+// value parses the next value, as a record or a lazy value where that applies.
 func (p *parser) value() goja.Value {
 	if p.records.levels > 0 && p.peek() == '{' {
 		if v := p.record(); v != nil {
@@ -124,6 +127,7 @@ func (p *parser) value() goja.Value {
 		p.records.levels--
 		defer func() { p.records.levels++ }()
 	}
+
 	if c := p.peek(); c == '{' || c == '[' {
 		if span := p.spanAt(p.pos); span != nil && !span.eager {
 			start := p.pos
@@ -158,6 +162,7 @@ func (p *parser) ordinary() goja.Value {
 	case c == '-' || isDigit(c):
 		return p.number()
 	}
+
 	if c := p.literal(); c != 'n' {
 		return p.codec.rt.ToValue(c == 't')
 	}
@@ -177,6 +182,7 @@ func (p *parser) literal() byte {
 	default:
 		p.fail("looking for beginning of value")
 	}
+
 	for i := range len(name) {
 		if p.peek() != name[i] {
 			p.fail("in literal " + name)
@@ -250,6 +256,7 @@ func (p *parser) array() goja.Value {
 		v := p.value()
 		p.items = append(p.items, v)
 	}
+
 	a := p.codec.rt.NewArray(p.items[first:]...)
 	clear(p.items[first:])
 	p.items = p.items[:first]
@@ -258,6 +265,7 @@ func (p *parser) array() goja.Value {
 
 func (p *parser) object() goja.Value {
 	obj := p.codec.rt.CreateObject(nil)
+	// Properties with integer keys are set aside, because JavaScript lists them first; see withIndexed.
 	var indexed []property
 	for more := p.enter('}'); more; more = p.next('}') {
 		p.expectKey()
@@ -270,6 +278,7 @@ func (p *parser) object() goja.Value {
 			indexed = append(indexed, property{key, v})
 		}
 	}
+
 	if indexed != nil {
 		obj = p.codec.withIndexed(obj, indexed)
 	}

@@ -21,6 +21,7 @@ func (c *Codec) withIndexed(rest *goja.Object, indexed []property) *goja.Object 
 		c.host.Checkpoint()
 		c.put(obj, prop.key, prop.value)
 	}
+
 	for _, key := range c.keysWTF8(rest) {
 		c.put(obj, key, c.getWTF8(rest, key))
 	}

@@ -44,6 +44,7 @@ type recordOptions struct {
 	quirks jsonQuirks // quirks of the text
 }
 
+// literal returns the JSON text of the value in a slot.
 func (t *recordText) literal(slot int) string {
 	bounds := t.offsets[4*slot:][:4]
 	return t.text[int(bounds[0])|int(bounds[1])<<8 : int(bounds[2])|int(bounds[3])<<8]
@@ -59,12 +60,16 @@ func (p *parser) record() goja.Value {
 	if p.records.quirks&quirkKeys != 0 {
 		limit = lazySize // a record has no spans, without which copyObject scans nested values again and again
 	}
+
 	skipSpace := func(i int) int {
 		for text[i] <= ' ' {
 			i++
 		}
 		return i
 	}
+
+	// Collect the keys as the shape's signature, and the bounds of each value. The text has been validated, so no index
+	// can run past its end.
 	signature := codec.signature[:0]
 	offsets := codec.offsets[:0]
 	i := skipSpace(start + 1)
@@ -73,10 +78,12 @@ func (p *parser) record() goja.Value {
 		if text[keyEnd] != '"' || keyEnd-i > maxShapeKey || len(offsets) >= 4*maxCheckedKeys {
 			return nil
 		}
+
 		signature = append(signature, text[i:keyEnd]...)
 		valueStart := skipSpace(skipSpace(keyEnd+1) + len(":"))
 		valueEnd := p.valueEnd(valueStart)
 		offsets = binary.LittleEndian.AppendUint32(offsets, uint32(valueStart-start)|uint32(valueEnd-start)<<16)
+
 		i = skipSpace(valueEnd)
 		if text[i] == ',' {
 			i = skipSpace(i + 1)
@@ -85,6 +92,7 @@ func (p *parser) record() goja.Value {
 			return nil
 		}
 	}
+
 	codec.signature = signature
 	codec.offsets = offsets
 	if len(offsets) == 0 || i-start < codec.RecordFrom {
@@ -94,6 +102,7 @@ func (p *parser) record() goja.Value {
 	if shape == nil {
 		return nil
 	}
+
 	p.pos = i + 1
 	// Copy the text, so that an item that the script keeps does not retain the whole body.
 	both := text[start:p.pos] + string(offsets)
@@ -109,11 +118,12 @@ func (r *record) value(i int) goja.Value {
 	slot := r.shape.slots[i]
 	t := r.src
 	if slot < 0 {
-		return r.assigned[^slot]
+		return r.assigned[^slot] // a negative slot is the complement of an index in assigned
 	}
 	if t.parsed != nil && t.parsed[slot] != nil {
 		return t.parsed[slot]
 	}
+
 	p := parser{codec: r.codec, keepDigits: true}
 	p.text = t.literal(slot)
 	p.free = t.exempt
@@ -123,6 +133,7 @@ func (r *record) value(i int) goja.Value {
 	}
 	var v goja.Value
 	r.codec.work(t.exempt && large, func() { v = p.value() })
+
 	// An object must keep its identity. Short primitives are only worth keeping if the script reads many.
 	const fewReads = 4
 	t.hasObjects = t.hasObjects || jsval.IsObject(v)
@@ -164,6 +175,7 @@ func (r *record) prepend(key string, v goja.Value) bool {
 	return true
 }
 
+// add gives r a key with an assigned value. It reports false if a record cannot hold the property.
 func (r *record) add(edit shapeEdit, key string, v goja.Value) bool {
 	if len(r.assigned) >= maxAssigned || !isShapeKey(key) {
 		return false
@@ -183,6 +195,7 @@ func (r *record) Delete(key string) bool {
 	return true
 }
 
+// reshape moves r to the shape that results from an edit; see [shapeChange].
 func (r *record) reshape(edit shapeEdit, key string, slot int) {
 	r.shape = r.codec.shapes.after(shapeChange{from: r.shape, key: key, slot: slot, edit: edit})
 }

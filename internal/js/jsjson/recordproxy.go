@@ -54,15 +54,19 @@ func makeOrdinary(target *goja.Object) *Codec {
 	r := target.Export().(*record)
 	c := r.codec
 	obj := c.rt.CreateObject(nil)
+
 	// A script can make any number of copies, so only the first conversion of a text is exempt from the CPU limit.
 	c.work(r.src.exempt, func() { r.copyTo(obj) })
 	r.src.exempt = false
+
 	_ = obj.SetPrototype(c.objectPrototype)
 	*target = *obj
 	*r = record{traps: goja.ProxyTrapConfig{Apply: r.traps.Apply}}
 	return c
 }
 
+// defineInRecord is the DefineProperty trap of a record. A plain assignment is stored in the record if it fits.
+// Anything else turns the record into an ordinary object.
 func defineInRecord(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
 	if d.Value != nil && d.Writable == d.Enumerable && d.Writable == d.Configurable {
 		r := target.Export().(*record)
@@ -71,6 +75,7 @@ func defineInRecord(target *goja.Object, key string, d goja.PropertyDescriptor) 
 			return true
 		}
 	}
+
 	c := makeOrdinary(target)
 	if strings.ContainsRune(key, utf8.RuneError) {
 		c.defineOnLookup(target, d)
@@ -90,6 +95,7 @@ func (c *Codec) defineOnLookup(target *goja.Object, d goja.PropertyDescriptor) {
 		c.define(target, call.Argument(1), d)
 		return jsval.Native(c.host.Builtin("Reflect").Get("getOwnPropertyDescriptor")).Call(target, call.Argument(1))
 	})
+
 	proxy, err := c.rt.New(c.host.Builtin("Proxy"), &ordinary, handler)
 	if err != nil {
 		panic(err)
@@ -104,6 +110,7 @@ func List(name string, v goja.Value) *goja.Object {
 	if r == nil {
 		return nil
 	}
+
 	list := make([]any, len(r.shape.keys))
 	for i, key := range r.shape.keys {
 		switch name {

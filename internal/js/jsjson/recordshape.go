@@ -14,7 +14,7 @@ const (
 // shape is the immutable list of keys that similar records share.
 type shape struct {
 	keys       []string
-	slots      []int          // for each key, its index in the record's text, or the complement of its index in own
+	slots      []int          // for each key, its index in the text, or the complement of its index in assigned
 	indexByKey map[string]int // index of each key plus one; nil for few keys
 	pristine   bool           // whether the keys and values are exactly those of the text
 }
@@ -65,6 +65,7 @@ func (c *shapeCache) newShape(keys []string, slots []int) *shape {
 		*c = shapeCache{parsed: map[string]*shape{}, derived: map[shapeChange]*shape{}}
 	}
 	c.size += len(keys) + 1
+
 	s := &shape{keys: keys, slots: slots}
 	if len(keys) > fewMembers {
 		s.indexByKey = make(map[string]int, len(keys))
@@ -81,6 +82,7 @@ func (c *shapeCache) forSignature(signature []byte) *shape {
 	if s, ok := c.parsed[string(signature)]; ok {
 		return s
 	}
+
 	text := string(signature)
 	keys := strings.Split(text, `"`)[1:]
 	s := c.newShape(keys, make([]int, len(keys)))
@@ -101,9 +103,12 @@ func (c *shapeCache) after(change shapeChange) *shape {
 	if s := c.derived[change]; s != nil {
 		return s
 	}
+
 	change.key = strings.Clone(change.key) // it may be a slice of a long string
 	keys := slices.Clone(change.from.keys)
 	slots := slices.Clone(change.from.slots)
+
+	// Take the key out, and then insert it again unless it is deleted.
 	pos := change.from.find(change.key)
 	slot := change.slot
 	if pos < 0 {
@@ -115,6 +120,7 @@ func (c *shapeCache) after(change shapeChange) *shape {
 		keys = slices.Delete(keys, pos, pos+1)
 		slots = slices.Delete(slots, pos, pos+1)
 	}
+
 	if change.edit == prependKey {
 		pos = 0
 	}
@@ -122,6 +128,7 @@ func (c *shapeCache) after(change shapeChange) *shape {
 		keys = slices.Insert(keys, pos, change.key)
 		slots = slices.Insert(slots, pos, slot)
 	}
+
 	s := c.newShape(keys, slots)
 	c.derived[change] = s
 	return s

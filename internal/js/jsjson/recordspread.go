@@ -47,6 +47,7 @@ func (c *objectCopier) spread(call goja.FunctionCall) goja.Value {
 			return r.newProxy()
 		}
 	}
+
 	draft = c.extend(draft, pairs)
 	if r := recordOf(draft); r != nil {
 		sourceProps := c.assign.Call(c.codec.rt.CreateObject(nil), source).(*goja.Object)
@@ -55,6 +56,7 @@ func (c *objectCopier) spread(call goja.FunctionCall) goja.Value {
 		}
 		return c.assign.Call(c.toOrdinary(draft), sourceProps)
 	}
+
 	obj := c.toOrdinary(draft)
 	if sourceRecord == nil {
 		return c.assign.Call(obj, source)
@@ -128,9 +130,11 @@ func (c *objectCopier) rest(call goja.FunctionCall) goja.Value {
 		}
 		return r.newProxy()
 	}
+
 	obj := c.codec.rt.CreateObject(nil)
 	keys := c.ownKeys.Call(source).(*goja.Object)
 	args := make([]goja.Value, 3) // object, key and value; one allocation serves all calls
+
 	for i := range keys.Get("length").ToInteger() {
 		c.codec.host.Checkpoint()
 		args[0] = source
