@@ -118,7 +118,7 @@ type Other struct {
 
 // HTTP makes the request as a server gets it.
 func (q Request) HTTP(ctx context.Context) (*http.Request, error) {
-	u, err := url.Parse(full(q.URL))
+	u, err := url.Parse(completeURL(q.URL))
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, resource.Errorf(
 			resource.BadRequest, "%q is not a request URL such as http://shop.example/cart?id=7", q.URL,
@@ -149,8 +149,8 @@ func (q Request) HTTP(ctx context.Context) (*http.Request, error) {
 	return r, nil
 }
 
-// full completes a URL that people have shortened.
-func full(text string) string {
+// completeURL completes a URL that people have shortened.
+func completeURL(text string) string {
 	switch {
 	case strings.HasPrefix(text, "/"):
 		return "http://localhost" + text

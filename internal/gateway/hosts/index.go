@@ -19,8 +19,8 @@ type Index struct {
 	exact    map[string]int
 	prefixes affixes
 	suffixes affixes // written backwards
-	tried    []Ranked
-	all      int // the best "*"
+	scanned  []Ranked
+	anyRank  int // the best "*"
 }
 
 // Ranked is a pattern with its rank: the lower one is the better.
@@ -35,30 +35,30 @@ const unranked = int(^uint(0) >> 1)
 
 // NewIndex makes an index of patterns.
 func NewIndex(patterns []Ranked) *Index {
-	x := &Index{exact: map[string]int{}, all: unranked}
+	x := &Index{exact: map[string]int{}, anyRank: unranked}
 	prefixes := map[string]int{}
 	suffixes := map[string]int{}
 	for _, p := range patterns {
 		switch p.Form {
 		case resource.HostExact:
-			enter(x.exact, p.Text, p.Rank)
+			keepBestRank(x.exact, p.Text, p.Rank)
 		case resource.HostPrefix:
-			enter(prefixes, p.Text, p.Rank)
+			keepBestRank(prefixes, p.Text, p.Rank)
 		case resource.HostSuffix:
-			enter(suffixes, backwards(p.Text), p.Rank)
+			keepBestRank(suffixes, reversed(p.Text), p.Rank)
 		case resource.HostAny:
-			x.all = min(x.all, p.Rank)
+			x.anyRank = min(x.anyRank, p.Rank)
 		default:
-			x.tried = append(x.tried, p)
+			x.scanned = append(x.scanned, p)
 		}
 	}
 	x.prefixes, x.suffixes = newAffixes(prefixes), newAffixes(suffixes)
-	slices.SortStableFunc(x.tried, func(a, b Ranked) int { return cmp.Compare(a.Rank, b.Rank) })
+	slices.SortStableFunc(x.scanned, func(a, b Ranked) int { return cmp.Compare(a.Rank, b.Rank) })
 	return x
 }
 
-// enter notes the best rank of a text.
-func enter(ranks map[string]int, text string, rank int) {
+// keepBestRank notes the best rank of a text.
+func keepBestRank(ranks map[string]int, text string, rank int) {
 	if known, ok := ranks[text]; !ok || rank < known {
 		ranks[text] = rank
 	}
@@ -66,15 +66,15 @@ func enter(ranks map[string]int, text string, rank int) {
 
 // Find gives the best rank of the patterns that match a host, as [resource.CanonicalHost] gives it.
 func (x *Index) Find(host string) (rank int, ok bool) {
-	best := x.all
+	best := x.anyRank
 	if rank, ok := x.exact[host]; ok {
 		best = min(best, rank)
 	}
 	best = min(best, x.prefixes.find(host))
 	if len(x.suffixes) > 0 {
-		best = min(best, x.suffixes.find(backwards(host)))
+		best = min(best, x.suffixes.find(reversed(host)))
 	}
-	for _, p := range x.tried {
+	for _, p := range x.scanned {
 		if p.Rank >= best {
 			break
 		}
@@ -85,8 +85,8 @@ func (x *Index) Find(host string) (rank int, ok bool) {
 	return best, best != unranked
 }
 
-// backwards writes the bytes of a text from its end.
-func backwards(s string) string {
+// reversed writes the bytes of a text from its end.
+func reversed(s string) string {
 	if len(s) > resource.MaxHost {
 		s = s[len(s)-resource.MaxHost-1:] // no pattern is as long
 	}
@@ -135,7 +135,7 @@ func (a affixes) find(text string) int {
 	if i < 0 {
 		return unranked
 	}
-	common := commonPrefix(a[i].text, text)
+	common := commonPrefixLen(a[i].text, text)
 	for i >= 0 && len(a[i].text) > common {
 		i = a[i].parent
 	}
@@ -145,8 +145,8 @@ func (a affixes) find(text string) int {
 	return a[i].rank
 }
 
-// commonPrefix is how many bytes two texts begin with in common.
-func commonPrefix(a, b string) int {
+// commonPrefixLen is how many bytes two texts begin with in common.
+func commonPrefixLen(a, b string) int {
 	n := min(len(a), len(b))
 	for i := range n {
 		if a[i] != b[i] {

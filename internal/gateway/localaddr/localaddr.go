@@ -22,14 +22,14 @@ func Of(conn net.Conn) *net.TCPAddr {
 		case interface{ Raw() net.Conn }: // the PROXY protocol
 			conn = c.Raw()
 		default:
-			conn = embedded(conn)
+			conn = embeddedConn(conn)
 		}
 	}
 	return new(net.TCPAddr)
 }
 
-// embedded returns the field Conn of a wrapper, or nil. Caddy's own wrappers have no accessor for it.
-func embedded(conn net.Conn) net.Conn {
+// embeddedConn returns the field Conn of a wrapper, or nil. Caddy's own wrappers have no accessor for it.
+func embeddedConn(conn net.Conn) net.Conn {
 	wrapper := reflect.Indirect(reflect.ValueOf(conn))
 	if wrapper.Kind() != reflect.Struct {
 		return nil

@@ -7,9 +7,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// readable reads the record of a collection that modules of the namespace caller may read. It is
+// readCollection reads the record of a collection that modules of the namespace caller may read. It is
 // decoded only for modules of other namespaces: schemas can be large.
-func (d *Data) readable(r reader, caller string, key resource.Key) (state.Record, error) {
+func (d *Data) readCollection(r reader, caller string, key resource.Key) (state.Record, error) {
 	rec, ok, err := r.get(key)
 	if ok {
 		d.noteUse(key)
@@ -39,7 +39,7 @@ func collectionKey(namespace, name string) resource.Key {
 func (d *Data) Collection(ctx context.Context, caller, namespace, name string) (*resource.Collection, error) {
 	var rec state.Record
 	err := d.view(ctx, func(r reader) (err error) {
-		rec, err = d.readable(r, caller, collectionKey(namespace, name))
+		rec, err = d.readCollection(r, caller, collectionKey(namespace, name))
 		return err
 	})
 	if err != nil {

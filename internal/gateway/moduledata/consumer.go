@@ -47,28 +47,28 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.
 	if err != nil {
 		return nil, err
 	}
-	found, err := d.consumers.find(db, id)
-	if view := overlay.ViewOf(ctx); view != nil && dependsOnCandidate(view, id, found) && view.Applies() {
-		found, err = readConsumer(db, view, id)
+	owner, err := d.consumers.find(db, id)
+	if view := overlay.ViewOf(ctx); view != nil && dependsOnCandidate(view, id, owner) && view.Applies() {
+		owner, err = readConsumer(db, view, id)
 	}
 	if err != nil {
 		return nil, err
 	}
 	now := clock.Now()
-	if found.expiresAt.Passed(now) {
+	if owner.expiresAt.Passed(now) {
 		return nil, &RejectedKeyError{
-			&found.Consumer, resource.Errorf(resource.Unauthorized, "the key %s has expired", found.Key),
+			&owner.Consumer, resource.Errorf(resource.Unauthorized, "the key %s has expired", owner.Key),
 		}
 	}
-	if found.suspended {
-		return nil, &RejectedKeyError{&found.Consumer, &resource.Error{
-			Code: resource.Unauthorized, Message: "consumer " + found.Name + " is suspended", Err: ErrSuspended,
+	if owner.suspended {
+		return nil, &RejectedKeyError{&owner.Consumer, &resource.Error{
+			Code: resource.Unauthorized, Message: "consumer " + owner.Name + " is suspended", Err: ErrSuspended,
 		}}
 	}
-	if at := now.Unix(); found.usedAt.Load() != at && found.usedAt.Swap(at) != at {
-		d.Traffic.KeyUsed(found.useID, at)
+	if second := now.Unix(); owner.usedAt.Load() != second && owner.usedAt.Swap(second) != second {
+		d.Traffic.KeyUsed(owner.useID, second)
 	}
-	return &found.Consumer, nil
+	return &owner.Consumer, nil
 }
 
 // keyID is what a key is found by. Its hash is compared as a whole, but how long that takes tells nobody
@@ -113,13 +113,13 @@ func readKey(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, e
 }
 
 // readConsumer reads a key and its consumer. The view may be nil.
-func readConsumer(db *state.DB, view *overlay.View, id keyID) (found *keyOwner, err error) {
+func readConsumer(db *state.DB, view *overlay.View, id keyID) (owner *keyOwner, err error) {
 	var consumerRecord state.Record
 	err = db.View(func(r *state.Reader) error {
 		key, err := readKey(r, view, id)
 		ok := key != nil
 		if ok {
-			found = &keyOwner{
+			owner = &keyOwner{
 				Consumer:  identity.Consumer{Key: key.Name},
 				expiresAt: key.ExpiresAt,
 				useID:     traffic.KeyID(id.namespace, key.Hash),
@@ -139,33 +139,33 @@ func readConsumer(db *state.DB, view *overlay.View, id keyID) (found *keyOwner, 
 	if err != nil {
 		return nil, err
 	}
-	found.Name = consumer.Name
-	found.Plan = consumer.Plan
-	found.Tags = consumer.Tags
-	found.JSON = consumerRecord.Data
-	found.suspended = consumer.Suspended
-	return found, nil
+	owner.Name = consumer.Name
+	owner.Plan = consumer.Plan
+	owner.Tags = consumer.Tags
+	owner.JSON = consumerRecord.Data
+	owner.suspended = consumer.Suspended
+	return owner, nil
 }
 
-// maxConsumers bounds what is kept of consumers, in bytes.
-const maxConsumers = 64 << 20
+// maxCacheBytes bounds what is kept of consumers, in bytes.
+const maxCacheBytes = 64 << 20
 
 // size is about how much memory a consumer takes.
 func (c *keyOwner) size() int { return 512 + len(c.JSON) }
 
-// consumers keeps those whose keys were used. It is emptied when any key or consumer changes: to read one
+// consumerCache keeps those whose keys were used. It is emptied when any key or consumer changes: to read one
 // again takes microseconds. The zero value is ready to use.
-type consumers struct {
-	mu      sync.Mutex
-	db      *state.DB
-	changes *state.Subscription
-	byKey   map[keyID]*keyOwner
-	size    int
-	emptied int // how often
+type consumerCache struct {
+	mu         sync.Mutex
+	db         *state.DB
+	changes    *state.Subscription
+	byKey      map[keyID]*keyOwner
+	size       int
+	generation int // how often
 }
 
 // open opens the store when a key is looked for the first time.
-func (c *consumers) open(ctx context.Context, d *Data) (*state.DB, error) {
+func (c *consumerCache) open(ctx context.Context, d *Data) (*state.DB, error) {
 	c.mu.Lock()
 	db := c.db
 	c.mu.Unlock()
@@ -189,34 +189,34 @@ func (c *consumers) open(ctx context.Context, d *Data) (*state.DB, error) {
 }
 
 // find returns the consumer of a stored key.
-func (c *consumers) find(db *state.DB, id keyID) (*keyOwner, error) {
+func (c *consumerCache) find(db *state.DB, id keyID) (*keyOwner, error) {
 	found, emptied, err := c.get(id)
 	if found == nil && err == nil {
 		if found, err = readConsumer(db, nil, id); err == nil {
-			c.keep(id, found, emptied)
+			c.add(id, found, emptied)
 		}
 	}
 	return found, err
 }
 
 // get finds a consumer that is kept, or nil, and how often the others were forgotten before.
-func (c *consumers) get(id keyID) (*keyOwner, int, error) {
+func (c *consumerCache) get(id keyID) (*keyOwner, int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	changes, resync, err := c.changes.Poll()
 	if err != nil {
 		return nil, 0, err
 	}
-	if resync || touched(changes) {
+	if resync || changesKeyOrConsumer(changes) {
 		clear(c.byKey)
 		c.size = 0
-		c.emptied++
+		c.generation++
 	}
-	return c.byKey[id], c.emptied, nil
+	return c.byKey[id], c.generation, nil
 }
 
-// touched tells whether there are keys or consumers among what has changed.
-func touched(changes []state.Change) bool {
+// changesKeyOrConsumer tells whether there are keys or consumers among what has changed.
+func changesKeyOrConsumer(changes []state.Change) bool {
 	for _, c := range changes {
 		for _, key := range c.Keys {
 			if key.Kind == "key" || key.Kind == "consumer" {
@@ -227,20 +227,20 @@ func touched(changes []state.Change) bool {
 	return false
 }
 
-// keep keeps what was read, unless there was a change since then.
-func (c *consumers) keep(id keyID, found *keyOwner, emptied int) {
+// add keeps what was read, unless there was a change since then.
+func (c *consumerCache) add(id keyID, owner *keyOwner, generation int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.emptied != emptied || c.byKey[id] != nil {
+	if c.generation != generation || c.byKey[id] != nil {
 		return
 	}
-	for other, kept := range c.byKey {
-		if c.size+found.size() <= maxConsumers {
+	for other, evicted := range c.byKey {
+		if c.size+owner.size() <= maxCacheBytes {
 			break
 		}
 		delete(c.byKey, other) // any: a map begins at random
-		c.size -= kept.size()
+		c.size -= evicted.size()
 	}
-	c.byKey[id] = found
-	c.size += found.size()
+	c.byKey[id] = owner
+	c.size += owner.size()
 }

@@ -21,7 +21,7 @@ type Data struct {
 	writer func(context.Context) (*change.Writer, error)
 	keys   Opener
 
-	consumers consumers
+	consumers consumerCache
 	secrets   secretChanges
 }
 

@@ -21,7 +21,7 @@ func (d *Data) Document(
 ) (doc *resource.Document, ok bool, err error) {
 	var rec state.Record
 	err = d.view(ctx, func(r reader) (err error) {
-		if _, err := d.readable(r, caller, collectionKey(key.Namespace, key.Collection)); err != nil {
+		if _, err := d.readCollection(r, caller, collectionKey(key.Namespace, key.Collection)); err != nil {
 			return err
 		}
 		rec, ok, err = r.get(documentKey(key))
@@ -38,7 +38,7 @@ func (d *Data) Document(
 func (d *Data) Documents(ctx context.Context, caller string, page hoststate.Page) ([]*resource.Document, error) {
 	var recs []state.Record
 	err := d.view(ctx, func(r reader) error {
-		if _, err := d.readable(r, caller, collectionKey(page.Namespace, page.Collection)); err != nil {
+		if _, err := d.readCollection(r, caller, collectionKey(page.Namespace, page.Collection)); err != nil {
 			return err
 		}
 		var size int64
@@ -79,28 +79,28 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 	if err != nil {
 		return nil, err
 	}
-	all := make([]change.Change, len(changes))
+	storeChanges := make([]change.Change, len(changes))
 	view := overlay.ViewOf(ctx)
-	about := make(map[resource.Key]bool, len(changes))
+	seen := make(map[resource.Key]bool, len(changes))
 	for i, c := range changes {
 		key := documentKey(c.Key)
-		if about[key] {
+		if seen[key] {
 			return nil, resource.Errorf(resource.BadRequest, "two of the changes target %s", key)
 		}
-		about[key] = true
+		seen[key] = true
 		view.Use(key, collectionKey(c.Namespace, c.Collection))
-		all[i] = change.Change{Key: key, Increment: c.Increment, If: condition(c.If)}
+		storeChanges[i] = change.Change{Key: key, Increment: c.Increment, If: condition(c.If)}
 		if !c.Delete {
-			all[i].Object = &resource.Document{
+			storeChanges[i].Object = &resource.Document{
 				ID: c.ID, Collection: c.Collection, Namespace: c.Namespace, Data: c.Data,
 				ExpiresAt: resource.Time{Time: c.ExpiresAt},
 			}
 		}
 	}
 	if run := rehearsal.Of(ctx); run != nil {
-		return d.simulate(ctx, run, all)
+		return d.simulate(ctx, run, storeChanges)
 	}
-	results, err := w.Apply(ctx, all...)
+	results, err := w.Apply(ctx, storeChanges...)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 // DeleteDocument implements the host module's store.
 func (d *Data) DeleteDocument(ctx context.Context, key hoststate.Key, cond *hoststate.Condition) error {
 	err := d.view(ctx, func(r reader) error {
-		_, err := d.readable(r, key.Namespace, collectionKey(key.Namespace, key.Collection))
+		_, err := d.readCollection(r, key.Namespace, collectionKey(key.Namespace, key.Collection))
 		return err
 	})
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 
 // replayWrites are the documents that a replay has written. They go nowhere else.
 type replayWrites struct {
-	changing sync.Mutex // held for a whole write
-	records  sync.Map   // *state.Record by resource.Key; nil if deleted
+	writeMu sync.Mutex // held for a whole write
+	records sync.Map   // *state.Record by resource.Key; nil if deleted
 }
 
 func writesOf(run *rehearsal.Run) *replayWrites { return rehearsal.Local[replayWrites](run) }
@@ -45,8 +45,8 @@ func (d *Data) simulate(
 	ctx context.Context, run *rehearsal.Run, changes []change.Change,
 ) ([]*resource.Document, error) {
 	writes := writesOf(run)
-	writes.changing.Lock()
-	defer writes.changing.Unlock()
+	writes.writeMu.Lock()
+	defer writes.writeMu.Unlock()
 	after := make([]*state.Record, len(changes))
 	err := d.view(ctx, func(r reader) (err error) {
 		for i, c := range changes {

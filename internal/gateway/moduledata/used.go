@@ -19,7 +19,7 @@ func (d *Data) noteUse(key resource.Key) { d.Traffic.KeyUsed(useID(key), clock.N
 // module may keep what it has read. d.Traffic must be set.
 func (d *Data) InUse(ctx context.Context, namespace string) (func(resource.Key) bool, error) {
 	used := map[resource.Key]bool{}
-	err := d.view(ctx, func(r reader) error { return d.usedKeys(r.stored, namespace, used) })
+	err := d.view(ctx, func(r reader) error { return d.addUsedKeys(r.stored, namespace, used) })
 	return func(key resource.Key) bool {
 		if key.Kind == "document" {
 			key = collectionKey(key.Namespace, key.Fields()["collection"])
@@ -28,8 +28,8 @@ func (d *Data) InUse(ctx context.Context, namespace string) (func(resource.Key) 
 	}, err
 }
 
-// usedKeys adds the API keys that this node has accepted, and their consumers.
-func (d *Data) usedKeys(r *state.Reader, namespace string, used map[resource.Key]bool) error {
+// addUsedKeys adds the API keys that this node has accepted, and their consumers.
+func (d *Data) addUsedKeys(r *state.Reader, namespace string, used map[resource.Key]bool) error {
 	for rec, err := range r.List("key", namespace) {
 		if err != nil {
 			return err

@@ -65,9 +65,9 @@ func (s *Set) Within(other *Set, budget *Budget) bool {
 
 // state is a state of the product automaton.
 type state struct {
-	from    *state     // nil at the start
-	by      rune       // the input that led here
-	threads [][]uint32 // for each set, its active instructions
+	previous *state     // nil at the start
+	input    rune       // the input that led here
+	threads  [][]uint32 // for each set, its active instructions
 }
 
 // search returns a shortest string that is in the first two sets and in none of the others.
@@ -82,12 +82,12 @@ func search(sets []*Set, budget *Budget) (string, bool) {
 	}
 	seen := map[string]bool{}
 	for queue := []*state{start}; len(queue) > 0 && !budget.Exhausted(); queue = queue[1:] {
-		at := queue[0]
-		if at != start && at.accepted(sets, budget) {
-			return at.input(), true
+		current := queue[0]
+		if current != start && current.accepts(sets, budget) {
+			return current.matchedText(), true
 		}
-		for _, r := range at.alphabet(sets) {
-			next := at.step(sets, r, budget)
+		for _, r := range current.alphabet(sets) {
+			next := current.step(sets, r, budget)
 			if next == nil {
 				continue
 			}
@@ -146,10 +146,10 @@ func (st *state) step(sets []*Set, r rune, budget *Budget) *state {
 		}
 		all = append(all, threads)
 	}
-	return &state{from: st, by: r, threads: all}
+	return &state{previous: st, input: r, threads: all}
 }
 
-func (st *state) accepted(sets []*Set, budget *Budget) bool {
+func (st *state) accepts(sets []*Set, budget *Budget) bool {
 	for i, s := range sets {
 		var final []uint32
 		for _, pc := range st.threads[i] {
@@ -200,10 +200,10 @@ func (st *state) key() string {
 	return string(key)
 }
 
-func (st *state) input() string {
+func (st *state) matchedText() string {
 	var runes []rune
-	for ; st.from != nil; st = st.from {
-		runes = append(runes, st.by)
+	for ; st.previous != nil; st = st.previous {
+		runes = append(runes, st.input)
 	}
 	slices.Reverse(runes)
 	return string(runes)

@@ -26,23 +26,23 @@ func RouteKey(buf Key, host string, suffix bool, p resource.Pattern) Key {
 	if suffix {
 		key = append(key, anySegment)
 	}
-	variable := false
+	inVariable := false
 	for i := 0; i < len(p.Text); i++ {
 		switch c := p.Text[i]; {
 		case !p.Fixed && (c == '*' || c == '%' || (c == '{' && maySpan(p.Text[i:]))): // an escape may stand for { or *
-			if variable {
+			if inVariable {
 				key = key[:len(key)-1]
 			}
 			return append(key, anyRest)
 		case c == '{' && !p.Fixed:
-			if !variable {
+			if !inVariable {
 				key = append(key, anySegment)
-				variable = true
+				inVariable = true
 			}
 			i += resource.VariableLen(p.Text[i:]) - 1
-		case c == '/' || !variable:
+		case c == '/' || !inVariable:
 			key = append(key, max(c, firstLiteral))
-			variable = false
+			inVariable = false
 		}
 	}
 	return key

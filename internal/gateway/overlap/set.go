@@ -78,9 +78,9 @@ func Template(rw resource.Rewrite) *Set {
 			strings.Contains(literal, "//") {
 			return nil
 		}
-		switch rest, slash := strings.CutPrefix(literal, "/"); {
+		switch rest, startsWithSlash := strings.CutPrefix(literal, "/"); {
 		case i == 0:
-		case slash && strings.HasSuffix(b.String(), "/"): // the slashes around the parameter may be merged
+		case startsWithSlash && strings.HasSuffix(b.String(), "/"): // the slashes around the parameter may be merged
 			literal = rest
 			b.WriteString("(?:.*/)?")
 		default:
