@@ -145,7 +145,13 @@ func (q Request) HTTP(ctx context.Context) (*http.Request, error) {
 	}
 	r.URL.Path = cmp.Or(r.URL.Path, "/")
 	r.RequestURI = r.URL.RequestURI()
-	r.URL.Scheme, r.URL.Host, r.URL.User, r.URL.Fragment, r.URL.RawFragment = "", "", nil, "", "" // as they arrive
+
+	// A server receives a URL without these parts.
+	r.URL.Scheme = ""
+	r.URL.Host = ""
+	r.URL.User = nil
+	r.URL.Fragment = ""
+	r.URL.RawFragment = ""
 	return r, nil
 }
 

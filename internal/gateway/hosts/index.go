@@ -52,7 +52,9 @@ func NewIndex(patterns []Ranked) *Index {
 			x.scanned = append(x.scanned, p)
 		}
 	}
-	x.prefixes, x.suffixes = newAffixes(prefixes), newAffixes(suffixes)
+
+	x.prefixes = newAffixes(prefixes)
+	x.suffixes = newAffixes(suffixes)
 	slices.SortStableFunc(x.scanned, func(a, b Ranked) int { return cmp.Compare(a.Rank, b.Rank) })
 	return x
 }
@@ -117,7 +119,7 @@ func newAffixes(ranks map[string]int) affixes {
 		if parent >= 0 {
 			rank = min(rank, all[parent].rank)
 		}
-		all = append(all, affix{text, rank, parent})
+		all = append(all, affix{text: text, rank: rank, parent: parent})
 	}
 	return all
 }

@@ -42,7 +42,7 @@ func (e *RejectedKeyError) Unwrap() error { return e.Err }
 // Consumer finds the one that the text of a key belongs to. If the namespace has no such key, or not any more,
 // the error has the code unauthorized. What is applied on this node when it is called holds.
 func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.Consumer, error) {
-	id := keyID{namespace, resource.HashKey(text)}
+	id := keyID{namespace: namespace, hash: resource.HashKey(text)}
 	db, err := d.consumers.open(ctx, d)
 	if err != nil {
 		return nil, err
@@ -57,13 +57,17 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.
 	now := clock.Now()
 	if owner.expiresAt.Passed(now) {
 		return nil, &RejectedKeyError{
-			&owner.Consumer, resource.Errorf(resource.Unauthorized, "the key %s has expired", owner.Key),
+			Owner: &owner.Consumer,
+			Err:   resource.Errorf(resource.Unauthorized, "the key %s has expired", owner.Key),
 		}
 	}
 	if owner.suspended {
-		return nil, &RejectedKeyError{&owner.Consumer, &resource.Error{
-			Code: resource.Unauthorized, Message: "consumer " + owner.Name + " is suspended", Err: ErrSuspended,
-		}}
+		return nil, &RejectedKeyError{
+			Owner: &owner.Consumer,
+			Err: &resource.Error{
+				Code: resource.Unauthorized, Message: "consumer " + owner.Name + " is suspended", Err: ErrSuspended,
+			},
+		}
 	}
 	if second := now.Unix(); owner.usedAt.Load() != second && owner.usedAt.Swap(second) != second {
 		d.Traffic.KeyUsed(owner.useID, second)
@@ -85,9 +89,10 @@ func dependsOnCandidate(view *overlay.View, id keyID, live *keyOwner) bool {
 		keys = append(keys, key)
 	}
 	if live != nil {
-		keys = append(keys, resource.Key{Kind: "key", Namespace: id.namespace, Name: live.Key}, resource.Key{
-			Kind: "consumer", Namespace: id.namespace, Name: live.Name,
-		})
+		keys = append(keys,
+			resource.Key{Kind: "key", Namespace: id.namespace, Name: live.Key},
+			resource.Key{Kind: "consumer", Namespace: id.namespace, Name: live.Name},
+		)
 	}
 	return view.Use(keys...)
 }
@@ -183,20 +188,25 @@ func (c *consumerCache) open(ctx context.Context, d *Data) (*state.DB, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.db == nil {
-		c.db, c.changes, c.byKey = db, db.Subscribe(db.Applied()), map[keyID]*keyOwner{}
+		c.db = db
+		c.changes = db.Subscribe(db.Applied())
+		c.byKey = map[keyID]*keyOwner{}
 	}
 	return c.db, nil
 }
 
 // find returns the consumer of a stored key.
 func (c *consumerCache) find(db *state.DB, id keyID) (*keyOwner, error) {
-	found, emptied, err := c.get(id)
-	if found == nil && err == nil {
-		if found, err = readConsumer(db, nil, id); err == nil {
-			c.add(id, found, emptied)
-		}
+	owner, generation, err := c.get(id)
+	if owner != nil || err != nil {
+		return owner, err
 	}
-	return found, err
+
+	owner, err = readConsumer(db, nil, id)
+	if err == nil {
+		c.add(id, owner, generation)
+	}
+	return owner, err
 }
 
 // get finds a consumer that is kept, or nil, and how often the others were forgotten before.

@@ -47,7 +47,10 @@ func (d *Data) view(ctx context.Context, fn func(reader) error) error {
 	if db == nil {
 		return resource.Errorf(resource.NoLeader, "the store is not open yet")
 	}
-	return db.View(func(r *state.Reader) error { return fn(reader{r, db, overlay.ViewOf(ctx), rehearsal.Of(ctx)}) })
+
+	return db.View(func(r *state.Reader) error {
+		return fn(reader{stored: r, db: db, view: overlay.ViewOf(ctx), run: rehearsal.Of(ctx)})
+	})
 }
 
 func decode[T resource.Object](rec state.Record) (obj T, err error) {

@@ -66,7 +66,8 @@ func (d *Data) Documents(ctx context.Context, caller string, page hoststate.Page
 	}
 	docs := make([]*resource.Document, len(recs))
 	for i, rec := range recs {
-		if docs[i], err = decode[*resource.Document](rec); err != nil {
+		docs[i], err = decode[*resource.Document](rec)
+		if err != nil {
 			return nil, err
 		}
 	}

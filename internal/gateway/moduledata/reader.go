@@ -31,10 +31,13 @@ func (r reader) get(key resource.Key) (state.Record, bool, error) {
 	if r.run == nil || err != nil || key.Kind == "secret" {
 		return rec, found, err
 	}
-	if other, ok := r.replayed(func(k resource.Key) bool { return k == key })[key]; other != nil {
-		return *other, true, nil
-	} else if ok {
-		return state.Record{}, false, nil
+
+	replayRec, differs := r.replayed(func(k resource.Key) bool { return k == key })[key]
+	if replayRec != nil {
+		return *replayRec, true, nil
+	}
+	if differs {
+		return state.Record{}, false, nil // it does not exist in the replay
 	}
 	return rec, found, nil
 }

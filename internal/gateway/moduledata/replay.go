@@ -50,7 +50,8 @@ func (d *Data) simulate(
 	after := make([]*state.Record, len(changes))
 	err := d.view(ctx, func(r reader) (err error) {
 		for i, c := range changes {
-			if after[i], err = r.simulate(c); err != nil {
+			after[i], err = r.simulate(c)
+			if err != nil {
 				return err
 			}
 		}
@@ -64,10 +65,12 @@ func (d *Data) simulate(
 		writes.records.Store(c.Key, after[i])
 		effect := map[string]any{"document": c.Key.Name}
 		if after[i] != nil {
-			if docs[i], err = decode[*resource.Document](*after[i]); err != nil {
+			docs[i], err = decode[*resource.Document](*after[i])
+			if err != nil {
 				return nil, err
 			}
-			effect["data"], effect["expiry"] = json.RawMessage(bytes.Clone(docs[i].Data)), docs[i].Expires()
+			effect["data"] = json.RawMessage(bytes.Clone(docs[i].Data))
+			effect["expiry"] = docs[i].Expires()
 		}
 		run.Did(rehearsal.Effect{Kind: "document writes", Target: c.Key.Name, Value: effect})
 	}
@@ -98,7 +101,8 @@ func (r reader) simulate(c change.Change) (*state.Record, error) {
 	rec := &state.Record{
 		Key: c.Key, CreatedAt: now, UpdatedAt: now, Version: max(before.Version, r.run.Start.Index) + 1,
 	}
-	if rec.Data, err = resource.Encode(doc); err != nil {
+	rec.Data, err = resource.Encode(doc)
+	if err != nil {
 		return nil, err
 	}
 	if found {
@@ -108,7 +112,8 @@ func (r reader) simulate(c change.Change) (*state.Record, error) {
 		if found {
 			rec.Data = before.Data
 		}
-		if rec.Data, err = c.Increment.AddTo(rec.Data); err != nil {
+		rec.Data, err = c.Increment.AddTo(rec.Data)
+		if err != nil {
 			return nil, resource.ValidationError(err)
 		}
 	}

@@ -40,7 +40,8 @@ func Find(a, b *Set, budget *Budget, rival func(candidate string) *Set) (example
 	}
 	sets := []*Set{a, b}
 	for {
-		if example, ok = search(sets, budget); !ok {
+		example, ok = search(sets, budget)
+		if !ok {
 			return "", false
 		}
 		other := rival(example)
@@ -92,7 +93,8 @@ func search(sets []*Set, budget *Budget) (string, bool) {
 				continue
 			}
 			if key := next.key(); !seen[key] {
-				seen[key], queue = true, append(queue, next)
+				seen[key] = true
+				queue = append(queue, next)
 			}
 		}
 		if len(seen) > maxStates {
@@ -155,9 +157,10 @@ func (st *state) accepts(sets []*Set, budget *Budget) bool {
 		for _, pc := range st.threads[i] {
 			final = s.follow(final, pc, ending, budget)
 		}
-		if slices.ContainsFunc(final, func(pc uint32) bool {
-			return s.prog.Inst[pc].Op == syntax.InstMatch
-		}) != (i < 2) {
+
+		matches := slices.ContainsFunc(final, func(pc uint32) bool { return s.prog.Inst[pc].Op == syntax.InstMatch })
+		mustMatch := i < 2
+		if matches != mustMatch {
 			return false
 		}
 	}

@@ -80,7 +80,8 @@ func (x *Index[T]) Add(key Key, value T) {
 		i := bytes.IndexByte(x.labels, c)
 		if i < 0 {
 			i = len(x.labels)
-			x.labels, x.children = append(x.labels, c), append(x.children, new(Index[T]))
+			x.labels = append(x.labels, c)
+			x.children = append(x.children, new(Index[T]))
 		}
 		x = x.children[i]
 	}
