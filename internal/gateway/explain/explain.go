@@ -1,5 +1,5 @@
-// Package explain has the words in which a server tells where a request would go, and why. It decides nothing:
-// package gateway routes the request.
+// Package explain defines the request and the answer with which a server says where a request would go, and why. It
+// decides nothing: package gateway routes the request.
 package explain
 
 import (
@@ -13,51 +13,56 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Request is what is asked about.
+// Request describes the HTTP request to explain.
 type Request struct {
 	Method string `json:"method"`
-	// URL may lack its scheme, which is http then, or also its host, which is localhost then.
+	// URL may omit its scheme, which defaults to http, and also its host, which defaults to localhost.
 	URL string `json:"url"`
 	// Headers are lines as in "Accept: text/html".
 	Headers []string `json:"headers,omitempty"`
 	Body    string   `json:"body,omitempty"`
-	// Namespace is that of a site which has one. Default: that of the host.
+	// Namespace is set for a site that selects a namespace. By default, the host selects it.
 	Namespace string `json:"namespace,omitempty"`
 }
 
-// Answer is where the request goes.
+// Answer says where the request goes.
 type Answer struct {
 	Method string `json:"method"`
 	URL    string `json:"url"`
-	// Status is what the client gets if no route takes the request, 0 if one does.
+
+	// Status is the status that the client gets if no route takes the request, or 0 if one does.
 	Status int `json:"status,omitempty"`
-	// Error says why.
+	// Error is the reason for Status.
 	Error string `json:"error,omitempty"`
-	// Domain is the one that has the host.
+
+	// Domain is the domain that matches the host.
 	Domain *Domain `json:"domain,omitempty"`
-	// Namespace is where routes are looked for.
+	// Namespace is the namespace in which routes are looked up.
 	Namespace string `json:"namespace,omitempty"`
-	// Because says why it is this namespace.
+	// Because says why that namespace was selected.
 	Because string `json:"because,omitempty"`
 	Route   *Route `json:"route,omitempty"`
+
 	// Steps are the policies and modules of `use`, in the order in which they see the request.
 	Steps []Step `json:"steps"`
-	// Module runs after the steps: the first of the field modules, or a Worker with origin: true. Hooks are
-	// what it has.
+	// Module runs after the steps: the first of the field modules, or a Worker with origin: true. Hooks names its
+	// hooks.
 	Module  string   `json:"module,omitempty"`
 	Hooks   []string `json:"hooks,omitempty"`
 	Service string   `json:"service,omitempty"`
+
 	// Upstreams are the URLs that the request can be sent to, after rewriting.
 	Upstreams []string `json:"upstreams"`
 	// Split has the shares of a route with that field. Steps then has only what they have in common.
 	Split []Share `json:"split,omitempty"`
-	// Notes are what can change that.
+
+	// Notes mention what can change the result, such as a hook that chooses the upstream.
 	Notes []string `json:"notes"`
-	// Others are near, but do not get the request.
+	// Others are similar resources that do not get the request.
 	Others []Other `json:"others"`
 }
 
-// Share is where a part of the requests goes. Its fields continue those of [Answer].
+// Share says where one share of a split goes. Its fields continue those of [Answer].
 type Share struct {
 	Percent   float64  `json:"percent"`
 	Status    int      `json:"status,omitempty"`
@@ -67,7 +72,7 @@ type Share struct {
 	Upstreams []string `json:"upstreams"`
 }
 
-// Domain is a domain that has a host.
+// Domain is the domain that matches the request's host.
 type Domain struct {
 	Namespace string   `json:"namespace"`
 	Name      string   `json:"name"`
@@ -78,15 +83,15 @@ type Domain struct {
 // Route is the route that takes the request.
 type Route struct {
 	Name string `json:"name"`
-	// Path is the one of its paths that fits.
+	// Path is the route's path pattern that matches.
 	Path    string   `json:"path"`
 	Methods []string `json:"methods"`
-	// Host is the one of its hosts that fits, if it has any.
+	// Host is the route's host pattern that matches, if it has any.
 	Host string `json:"host,omitempty"`
 	When string `json:"when,omitempty"`
 }
 
-// Whether a step runs.
+// The values of [Step.State], which say whether a step runs.
 const (
 	Runs    = "runs"
 	Skipped = "skipped"
@@ -97,18 +102,18 @@ const (
 type Step struct {
 	// Of is the resource that has the list, as in "route default/shop".
 	Of string `json:"of"`
-	// Policy is its name; "module" for a module.
+	// Policy is the name of the policy, or "module" for a module.
 	Policy string   `json:"policy"`
 	Module string   `json:"module,omitempty"`
 	Hooks  []string `json:"hooks,omitempty"`
 	When   string   `json:"when,omitempty"`
 	// State is one of runs, skipped and depends.
 	State string `json:"state"`
-	// Why says so for the last two.
+	// Why gives the reason for the states skipped and depends.
 	Why string `json:"why,omitempty"`
 }
 
-// Other is a resource that is near.
+// Other is a resource that nearly matches the request. Why says why it does not get it.
 type Other struct {
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace"`
@@ -116,7 +121,7 @@ type Other struct {
 	Why       string `json:"why"`
 }
 
-// HTTP makes the request as a server gets it.
+// HTTP builds the request in the form in which a server would receive it.
 func (q Request) HTTP(ctx context.Context) (*http.Request, error) {
 	u, err := url.Parse(completeURL(q.URL))
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
@@ -124,10 +129,12 @@ func (q Request) HTTP(ctx context.Context) (*http.Request, error) {
 			resource.BadRequest, "%q is not a request URL such as http://shop.example/cart?id=7", q.URL,
 		)
 	}
+
 	r, err := http.NewRequestWithContext(ctx, strings.ToUpper(q.Method), u.String(), strings.NewReader(q.Body))
 	if err != nil || q.Method == "" {
 		return nil, resource.Errorf(resource.BadRequest, "%q is not a method such as GET", q.Method)
 	}
+
 	for _, line := range q.Headers {
 		name, value, ok := strings.Cut(line, ":")
 		name = strings.TrimSpace(name)
@@ -140,9 +147,11 @@ func (q Request) HTTP(ctx context.Context) (*http.Request, error) {
 		r.Host = host
 		r.Header.Del("Host")
 	}
+
 	if u.Scheme == "https" {
 		r.TLS = &tls.ConnectionState{ServerName: u.Hostname(), HandshakeComplete: true}
 	}
+
 	r.URL.Path = cmp.Or(r.URL.Path, "/")
 	r.RequestURI = r.URL.RequestURI()
 
@@ -155,7 +164,7 @@ func (q Request) HTTP(ctx context.Context) (*http.Request, error) {
 	return r, nil
 }
 
-// completeURL completes a URL that people have shortened.
+// completeURL adds the default scheme and host to a URL that lacks them.
 func completeURL(text string) string {
 	switch {
 	case strings.HasPrefix(text, "/"):

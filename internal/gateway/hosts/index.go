@@ -12,25 +12,24 @@ import (
 
 // Index finds, among many patterns, the best one that matches a host. It never changes.
 //
-// Names, suffixes and prefixes are found without looking at the others, however many there are.
-// Parts of names and regular expressions are tried one after the other, down from the best, until
-// no better one is left.
+// Exact names, suffixes and prefixes are looked up without scanning, however many there are. Substrings and regular
+// expressions are tried one after the other, best first, until no better one is left.
 type Index struct {
 	exact    map[string]int
 	prefixes affixes
-	suffixes affixes // written backwards
-	scanned  []Ranked
-	anyRank  int // the best "*"
+	suffixes affixes  // with their bytes reversed
+	scanned  []Ranked // substrings and regular expressions, best first
+	anyRank  int      // the best rank of the pattern "*"
 }
 
-// Ranked is a pattern with its rank: the lower one is the better.
+// Ranked is a pattern with its rank. A lower rank is better.
 type Ranked struct {
 	resource.HostPattern
 	// Rank is its rank, 0 or more.
 	Rank int
 }
 
-// unranked is the rank of nothing.
+// unranked is the largest int, and stands for no match.
 const unranked = int(^uint(0) >> 1)
 
 // NewIndex makes an index of patterns.
@@ -59,14 +58,14 @@ func NewIndex(patterns []Ranked) *Index {
 	return x
 }
 
-// keepBestRank notes the best rank of a text.
+// keepBestRank stores the rank of a text, unless it already has a better one.
 func keepBestRank(ranks map[string]int, text string, rank int) {
 	if known, ok := ranks[text]; !ok || rank < known {
 		ranks[text] = rank
 	}
 }
 
-// Find gives the best rank of the patterns that match a host, as [resource.CanonicalHost] gives it.
+// Find returns the best rank of the patterns that match a host, which must be in the form of [resource.CanonicalHost].
 func (x *Index) Find(host string) (rank int, ok bool) {
 	best := x.anyRank
 	if rank, ok := x.exact[host]; ok {
@@ -76,6 +75,7 @@ func (x *Index) Find(host string) (rank int, ok bool) {
 	if len(x.suffixes) > 0 {
 		best = min(best, x.suffixes.find(reversed(host)))
 	}
+
 	for _, p := range x.scanned {
 		if p.Rank >= best {
 			break
@@ -87,34 +87,36 @@ func (x *Index) Find(host string) (rank int, ok bool) {
 	return best, best != unranked
 }
 
-// reversed writes the bytes of a text from its end.
+// reversed returns the bytes of s in reverse order. Of a very long s, it keeps only the end.
 func reversed(s string) string {
 	if len(s) > resource.MaxHost {
-		s = s[len(s)-resource.MaxHost-1:] // no pattern is as long
+		s = s[len(s)-resource.MaxHost-1:] // longer than any pattern
 	}
+
 	var buf [resource.MaxHost + 1]byte
 	b := append(buf[:0], s...)
 	slices.Reverse(b)
 	return string(b)
 }
 
-// affixes are beginnings of texts, in the order of the alphabet.
+// affixes is a sorted list of prefixes. Suffixes are stored as the prefixes of reversed texts.
 type affixes []affix
 
 type affix struct {
 	text string
-	rank int // the best of this one and those that it begins with
-	// parent is the longest of the others that this one begins with, or -1.
+	rank int // the best rank of this prefix and its ancestors
+	// parent is the index of the longest other prefix that this one begins with, or -1.
 	parent int
 }
 
 func newAffixes(ranks map[string]int) affixes {
 	all := make(affixes, 0, len(ranks))
 	for _, text := range slices.Sorted(maps.Keys(ranks)) {
-		parent := len(all) - 1 // the one before, or one of its ancestors
+		parent := len(all) - 1 // the parent is the previous entry, or one of its ancestors
 		for parent >= 0 && !strings.HasPrefix(text, all[parent].text) {
 			parent = all[parent].parent
 		}
+
 		rank := ranks[text]
 		if parent >= 0 {
 			rank = min(rank, all[parent].rank)
@@ -124,9 +126,9 @@ func newAffixes(ranks map[string]int) affixes {
 	return all
 }
 
-// find gives the best rank of those that a text begins with. They all are among the one that the
-// text would be sorted behind and its ancestors: what lies between an affix and a text that begins
-// with it begins with it too.
+// find returns the best rank of the prefixes that a text begins with, or unranked. They are all among the last entry
+// that sorts at or before the text and its ancestors, because everything that sorts between a prefix and a text that
+// begins with it also begins with it.
 func (a affixes) find(text string) int {
 	i, found := slices.BinarySearchFunc(a, text, func(e affix, text string) int {
 		return strings.Compare(e.text, text)
@@ -137,6 +139,7 @@ func (a affixes) find(text string) int {
 	if i < 0 {
 		return unranked
 	}
+
 	common := commonPrefixLen(a[i].text, text)
 	for i >= 0 && len(a[i].text) > common {
 		i = a[i].parent
@@ -147,7 +150,7 @@ func (a affixes) find(text string) int {
 	return a[i].rank
 }
 
-// commonPrefixLen is how many bytes two texts begin with in common.
+// commonPrefixLen returns the length of the common prefix of two texts, in bytes.
 func commonPrefixLen(a, b string) int {
 	n := min(len(a), len(b))
 	for i := range n {

@@ -34,10 +34,12 @@ func embeddedConn(conn net.Conn) net.Conn {
 	if wrapper.Kind() != reflect.Struct {
 		return nil
 	}
+
 	field, ok := wrapper.Type().FieldByName("Conn")
 	if !ok {
 		return nil
 	}
+
 	value, err := wrapper.FieldByIndexErr(field.Index)
 	if err != nil || !value.CanInterface() {
 		return nil

@@ -7,13 +7,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// readCollection reads the record of a collection that modules of the namespace caller may read. It is
-// decoded only for modules of other namespaces: schemas can be large.
+// readCollection returns the record of a collection, or an error unless modules of the namespace caller may read it.
+// The record is decoded only for modules of other namespaces, because schemas can be large.
 func (d *Data) readCollection(r reader, caller string, key resource.Key) (state.Record, error) {
 	rec, ok, err := r.get(key)
 	if ok {
 		d.noteUse(key)
 	}
+
 	switch {
 	case err != nil:
 		return rec, err
@@ -22,6 +23,7 @@ func (d *Data) readCollection(r reader, caller string, key resource.Key) (state.
 	case key.Namespace == caller:
 		return rec, nil
 	}
+
 	c, err := decode[*resource.Collection](rec)
 	if err == nil && c.Visibility != resource.Public {
 		err = resource.Errorf(
@@ -53,10 +55,12 @@ func (d *Data) PutCollection(ctx context.Context, c *resource.Collection) (*reso
 	if err := checkNoReplay(ctx, c.Key()); err != nil {
 		return nil, err
 	}
+
 	w, err := d.writer(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	result, err := w.Put(ctx, c, state.Condition{})
 	if err != nil {
 		return nil, err

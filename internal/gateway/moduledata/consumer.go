@@ -22,7 +22,7 @@ type keyOwner struct {
 	suspended bool
 	expiresAt resource.Time // of the key
 	useID     uint64        // the key's [traffic.KeyID]
-	usedAt    *atomic.Int64 // the Unix second that was recorded last
+	usedAt    *atomic.Int64 // the Unix time of the last use that was recorded
 }
 
 // ErrSuspended is the reason why the keys of a suspended consumer are rejected.
@@ -39,14 +39,16 @@ func (e *RejectedKeyError) Error() string { return e.Err.Error() }
 // Unwrap returns the reason.
 func (e *RejectedKeyError) Unwrap() error { return e.Err }
 
-// Consumer finds the one that the text of a key belongs to. If the namespace has no such key, or not any more,
-// the error has the code unauthorized. What is applied on this node when it is called holds.
+// Consumer returns the consumer that the text of an API key belongs to. If the namespace has no such key, or no longer
+// has it, the error has the code unauthorized. The result reflects every change that this node has applied before the
+// call.
 func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.Consumer, error) {
 	id := keyID{namespace: namespace, hash: resource.HashKey(text)}
 	db, err := d.consumers.open(ctx, d)
 	if err != nil {
 		return nil, err
 	}
+
 	owner, err := d.consumers.find(db, id)
 	if view := overlay.ViewOf(ctx); view != nil && dependsOnCandidate(view, id, owner) && view.Applies() {
 		owner, err = readConsumer(db, view, id)
@@ -54,6 +56,7 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.
 	if err != nil {
 		return nil, err
 	}
+
 	now := clock.Now()
 	if owner.expiresAt.Passed(now) {
 		return nil, &RejectedKeyError{
@@ -69,14 +72,16 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.
 			},
 		}
 	}
+
+	// A key's use is recorded at most once a second.
 	if second := now.Unix(); owner.usedAt.Load() != second && owner.usedAt.Swap(second) != second {
 		d.Traffic.KeyUsed(owner.useID, second)
 	}
 	return &owner.Consumer, nil
 }
 
-// keyID is what a key is found by. Its hash is compared as a whole, but how long that takes tells nobody
-// anything: whoever finds a text whose hash begins like that of a key is no nearer to the key.
+// keyID identifies an API key in the cache. The hash need not be compared in constant time: finding a text whose hash
+// begins like that of a key brings an attacker no closer to the key.
 type keyID struct {
 	namespace string
 	hash      [32]byte
@@ -97,6 +102,7 @@ func dependsOnCandidate(view *overlay.View, id keyID, live *keyOwner) bool {
 	return view.Use(keys...)
 }
 
+// readKey returns the API key with a hash, or nil. view may be nil, and otherwise adds the changes of a candidate.
 func readKey(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, error) {
 	hash := hex.EncodeToString(id.hash[:])
 	rec, ok, err := r.Claimant("key", id.namespace, hash)
@@ -107,9 +113,11 @@ func readKey(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, e
 			rec, ok, err = view.Get(r, rec.Key)
 		}
 	}
+
 	if !ok || err != nil {
 		return nil, err
 	}
+
 	key, err := decode[*resource.APIKey](rec)
 	if err != nil || key.Hash != hash { // the candidate gives the key another value
 		return nil, err
@@ -140,10 +148,12 @@ func readConsumer(db *state.DB, view *overlay.View, id keyID) (owner *keyOwner, 
 	if err != nil {
 		return nil, err
 	}
+
 	consumer, err := decode[*resource.Consumer](consumerRecord)
 	if err != nil {
 		return nil, err
 	}
+
 	owner.Name = consumer.Name
 	owner.Plan = consumer.Plan
 	owner.Tags = consumer.Tags
@@ -152,24 +162,24 @@ func readConsumer(db *state.DB, view *overlay.View, id keyID) (owner *keyOwner, 
 	return owner, nil
 }
 
-// maxCacheBytes bounds what is kept of consumers, in bytes.
+// maxCacheBytes limits the size of a consumerCache.
 const maxCacheBytes = 64 << 20
 
-// size is about how much memory a consumer takes.
+// size estimates the memory that a cache entry takes, in bytes.
 func (c *keyOwner) size() int { return 512 + len(c.JSON) }
 
-// consumerCache keeps those whose keys were used. It is emptied when any key or consumer changes: to read one
-// again takes microseconds. The zero value is ready to use.
+// consumerCache holds the consumers whose keys have been used. It is emptied when any key or consumer changes, because
+// reading one again takes only microseconds. The zero value is ready to use.
 type consumerCache struct {
 	mu         sync.Mutex
 	db         *state.DB
 	changes    *state.Subscription
 	byKey      map[keyID]*keyOwner
 	size       int
-	generation int // how often
+	generation int // how often the cache has been emptied
 }
 
-// open opens the store when a key is looked for the first time.
+// open returns the store's database. The first call opens it, and subscribes to its changes.
 func (c *consumerCache) open(ctx context.Context, d *Data) (*state.DB, error) {
 	c.mu.Lock()
 	db := c.db
@@ -177,6 +187,7 @@ func (c *consumerCache) open(ctx context.Context, d *Data) (*state.DB, error) {
 	if db != nil {
 		return db, nil
 	}
+
 	w, err := d.writer(ctx)
 	if err != nil {
 		return nil, err
@@ -185,6 +196,7 @@ func (c *consumerCache) open(ctx context.Context, d *Data) (*state.DB, error) {
 	if db == nil {
 		return nil, resource.Errorf(resource.NoLeader, "the store is not open yet")
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.db == nil {
@@ -195,7 +207,7 @@ func (c *consumerCache) open(ctx context.Context, d *Data) (*state.DB, error) {
 	return c.db, nil
 }
 
-// find returns the consumer of a stored key.
+// find returns the consumer of a stored key, from the cache if possible.
 func (c *consumerCache) find(db *state.DB, id keyID) (*keyOwner, error) {
 	owner, generation, err := c.get(id)
 	if owner != nil || err != nil {
@@ -209,7 +221,7 @@ func (c *consumerCache) find(db *state.DB, id keyID) (*keyOwner, error) {
 	return owner, err
 }
 
-// get finds a consumer that is kept, or nil, and how often the others were forgotten before.
+// get returns a cached consumer or nil, and the cache's generation. It first empties the cache if that is outdated.
 func (c *consumerCache) get(id keyID) (*keyOwner, int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -217,6 +229,7 @@ func (c *consumerCache) get(id keyID) (*keyOwner, int, error) {
 	if err != nil {
 		return nil, 0, err
 	}
+
 	if resync || changesKeyOrConsumer(changes) {
 		clear(c.byKey)
 		c.size = 0
@@ -225,7 +238,7 @@ func (c *consumerCache) get(id keyID) (*keyOwner, int, error) {
 	return c.byKey[id], c.generation, nil
 }
 
-// changesKeyOrConsumer tells whether there are keys or consumers among what has changed.
+// changesKeyOrConsumer reports whether any of the changes concerns an API key or a consumer.
 func changesKeyOrConsumer(changes []state.Change) bool {
 	for _, c := range changes {
 		for _, key := range c.Keys {
@@ -237,20 +250,23 @@ func changesKeyOrConsumer(changes []state.Change) bool {
 	return false
 }
 
-// add keeps what was read, unless there was a change since then.
+// add caches a consumer, unless the cache has been emptied since get returned generation. It evicts others to make
+// room.
 func (c *consumerCache) add(id keyID, owner *keyOwner, generation int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.generation != generation || c.byKey[id] != nil {
 		return
 	}
+
 	for other, evicted := range c.byKey {
 		if c.size+owner.size() <= maxCacheBytes {
 			break
 		}
-		delete(c.byKey, other) // any: a map begins at random
+		delete(c.byKey, other) // map iteration makes this a random entry
 		c.size -= evicted.size()
 	}
+
 	c.byKey[id] = owner
 	c.size += owner.size()
 }

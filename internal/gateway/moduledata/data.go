@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// Data is what modules read and write.
+// Data gives modules access to documents, collections and secrets, and policies access to consumers.
 type Data struct {
 	// Traffic records the use of keys, secrets and collections. It is set before the first request, and may be nil.
 	Traffic *traffic.Recorder
@@ -27,17 +27,17 @@ type Data struct {
 
 // Opener decrypts fields of resources.
 type Opener interface {
-	// Open decrypts what is stored of a field. The error does not contain the value.
+	// Open decrypts the stored value of a field. The error does not contain the value.
 	Open(key resource.Key, field, sealed string) (string, error)
 }
 
-// New makes the Data of a node. writer returns what writes to its store; it is called
-// for reading, too, and may open the store first, within the context.
+// New returns the Data of a node. writer returns the writer of the node's store. It is called for reads too, and may
+// first open the store, for as long as the context allows.
 func New(writer func(context.Context) (*change.Writer, error), keys Opener) *Data {
 	return &Data{writer: writer, keys: keys}
 }
 
-// view reads the local state.
+// view calls fn with a reader of the local state, as the request of ctx sees it.
 func (d *Data) view(ctx context.Context, fn func(reader) error) error {
 	w, err := d.writer(ctx)
 	if err != nil {
@@ -86,10 +86,12 @@ func (d *Data) Secret(ctx context.Context, namespace, name string) (value string
 	if !ok || err != nil {
 		return "", false, err
 	}
+
 	stored, err := decode[*resource.Secret](rec)
 	if err != nil {
 		return "", false, err
 	}
+
 	value, err = d.keys.Open(key, "data", stored.Data)
 	d.noteUse(key)
 	if run := rehearsal.Of(ctx); run != nil && run.Start.Secrets != nil {
@@ -100,7 +102,7 @@ func (d *Data) Secret(ctx context.Context, namespace, name string) (value string
 
 // Applied returns the index of the last change that this node has applied.
 func (d *Data) Applied(ctx context.Context) (uint64, error) {
-	db, err := d.consumers.open(ctx, d) // which keeps the store at hand
+	db, err := d.consumers.open(ctx, d) // the cache keeps the database at hand
 	if err != nil {
 		return 0, err
 	}

@@ -1,9 +1,8 @@
-// Package moduledata gives modules what is stored for them: the documents and
-// collections of "dgate/state", and the secrets of "dgate/secret"; and policies the
-// consumers that bring keys. It says which namespace may read what. Reading takes one
-// view of the local state and waits for nobody; writing goes the way of every change,
-// through package change.
+// Package moduledata gives modules access to their stored data: the documents and collections of "dgate/state", and the
+// secrets of "dgate/secret". It also gives policies the consumers of API keys, and decides which namespace may read
+// what. A read takes one view of the local state and waits for no other node. A write goes through package change, like
+// any other change.
 //
-// The package knows no scripts: it implements the interfaces of the host modules.
-// It validates nothing itself, and keeps nothing but consumers.
+// The package knows nothing about scripts: it implements the interfaces of the host modules. It validates nothing
+// itself, and caches only consumers.
 package moduledata

@@ -30,6 +30,7 @@ func (d *Data) Document(
 	if !ok || err != nil {
 		return doc, false, err
 	}
+
 	doc, err = decode[*resource.Document](rec)
 	return doc, err == nil, err
 }
@@ -41,6 +42,7 @@ func (d *Data) Documents(ctx context.Context, caller string, page hoststate.Page
 		if _, err := d.readCollection(r, caller, collectionKey(page.Namespace, page.Collection)); err != nil {
 			return err
 		}
+
 		var size int64
 		for rec, err := range r.page(ctx, collectionKey(page.Namespace, page.Collection), page.Offset) {
 			if err != nil {
@@ -64,6 +66,7 @@ func (d *Data) Documents(ctx context.Context, caller string, page hoststate.Page
 	if err != nil {
 		return nil, err
 	}
+
 	docs := make([]*resource.Document, len(recs))
 	for i, rec := range recs {
 		docs[i], err = decode[*resource.Document](rec)
@@ -80,6 +83,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 	if err != nil {
 		return nil, err
 	}
+
 	storeChanges := make([]change.Change, len(changes))
 	view := overlay.ViewOf(ctx)
 	seen := make(map[resource.Key]bool, len(changes))
@@ -89,6 +93,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 			return nil, resource.Errorf(resource.BadRequest, "two of the changes target %s", key)
 		}
 		seen[key] = true
+
 		view.Use(key, collectionKey(c.Namespace, c.Collection))
 		storeChanges[i] = change.Change{Key: key, Increment: c.Increment, If: condition(c.If)}
 		if !c.Delete {
@@ -98,13 +103,16 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 			}
 		}
 	}
+
 	if run := rehearsal.Of(ctx); run != nil {
 		return d.simulate(ctx, run, storeChanges)
 	}
+
 	results, err := w.Apply(ctx, storeChanges...)
 	if err != nil {
 		return nil, err
 	}
+
 	docs := make([]*resource.Document, len(changes))
 	for i, r := range results.Each {
 		d.noteUse(collectionKey(changes[i].Namespace, changes[i].Collection))
@@ -122,9 +130,10 @@ func (d *Data) DeleteDocument(ctx context.Context, key hoststate.Key, cond *host
 	if err != nil {
 		return err
 	}
+
 	_, err = d.ChangeDocuments(ctx, []hoststate.Change{{Key: key, Delete: true, If: cond}})
 	if cond == nil && resource.CodeOf(err) == resource.NotFound {
-		return nil // as it was to be
+		return nil // the document is gone, as requested
 	}
 	return err
 }

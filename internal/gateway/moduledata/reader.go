@@ -64,6 +64,8 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 	if len(patches) == 0 && err == nil {
 		return r.stored.Page(ctx, "document", collection.Namespace, prefix, offset)
 	}
+
+	// The patches are merged into the stored documents by name. A nil patch is a deletion.
 	keys := slices.SortedFunc(maps.Keys(patches), func(a, b resource.Key) int {
 		return strings.Compare(a.Name, b.Name)
 	})
@@ -75,10 +77,12 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 			offset--
 			return offset >= 0 || yield(*rec, nil)
 		}
+
 		if err != nil {
 			yield(state.Record{}, err)
 			return
 		}
+
 		for rec, err := range r.stored.Page(ctx, "document", collection.Namespace, prefix, 0) {
 			if err != nil {
 				yield(rec, err)
@@ -93,6 +97,7 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 				return
 			}
 		}
+
 		for _, key := range keys {
 			if !emit(patches[key]) {
 				return
@@ -111,6 +116,7 @@ func (r reader) patches(collection resource.Key, prefix string) (patches map[res
 	if len(changed) == 0 && r.run == nil {
 		return nil, nil
 	}
+
 	patches = map[resource.Key]*state.Record{}
 	for _, key := range changed {
 		rec, found, err := r.view.Get(r.stored, key)
@@ -122,6 +128,7 @@ func (r reader) patches(collection resource.Key, prefix string) (patches map[res
 			patches[key] = &rec
 		}
 	}
+
 	if r.run != nil {
 		maps.Copy(patches, r.replayed(func(k resource.Key) bool {
 			return k.Kind == "document" && k.Namespace == collection.Namespace && strings.HasPrefix(k.Name, prefix)

@@ -39,14 +39,15 @@ func checkNoReplay(ctx context.Context, collection resource.Key) error {
 	return nil
 }
 
-// simulate makes all of some document changes, or none, in the state of a replay. The errors have the codes of real
-// ones.
+// simulate applies document changes to the state of a replay, either all of them or none. Its errors have the same
+// codes as those of real writes.
 func (d *Data) simulate(
 	ctx context.Context, run *rehearsal.Run, changes []change.Change,
 ) ([]*resource.Document, error) {
 	writes := writesOf(run)
 	writes.writeMu.Lock()
 	defer writes.writeMu.Unlock()
+
 	after := make([]*state.Record, len(changes))
 	err := d.view(ctx, func(r reader) (err error) {
 		for i, c := range changes {
@@ -60,6 +61,7 @@ func (d *Data) simulate(
 	if err != nil {
 		return nil, err
 	}
+
 	docs := make([]*resource.Document, len(changes))
 	for i, c := range changes {
 		writes.records.Store(c.Key, after[i])
@@ -77,7 +79,7 @@ func (d *Data) simulate(
 	return docs, nil
 }
 
-// simulate returns what a change leaves of a document, or nil.
+// simulate returns the record of a document after a change, or nil if the change deletes it.
 func (r reader) simulate(c change.Change) (*state.Record, error) {
 	before, found, err := r.get(c.Key)
 	switch {
@@ -93,10 +95,12 @@ func (r reader) simulate(c change.Change) (*state.Record, error) {
 	case c.Object == nil:
 		return nil, nil
 	}
+
 	doc := c.Object.(*resource.Document)
 	if err := doc.Validate(); err != nil {
 		return nil, resource.ValidationError(err)
 	}
+
 	now := r.run.Start.Time.UTC()
 	rec := &state.Record{
 		Key: c.Key, CreatedAt: now, UpdatedAt: now, Version: max(before.Version, r.run.Start.Index) + 1,
@@ -105,6 +109,7 @@ func (r reader) simulate(c change.Change) (*state.Record, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if found {
 		rec.CreatedAt = before.CreatedAt
 	}
@@ -117,8 +122,9 @@ func (r reader) simulate(c change.Change) (*state.Record, error) {
 			return nil, resource.ValidationError(err)
 		}
 	}
+
 	if found && bytes.Equal(rec.Data, before.Data) {
-		rec = &before
+		rec = &before // a write that changes nothing keeps the version
 	}
 	return rec, r.checkSchema(*rec)
 }
@@ -129,6 +135,7 @@ func (r reader) checkSchema(rec state.Record) error {
 	if err != nil {
 		return err
 	}
+
 	stored, found, err := r.get(collectionKey(doc.Namespace, doc.Collection))
 	if err != nil {
 		return err
@@ -136,6 +143,7 @@ func (r reader) checkSchema(rec state.Record) error {
 	if !found {
 		return resource.Errorf(resource.ValidationFailed, "collection not found: %s", doc.Collection)
 	}
+
 	collection, err := decode[*resource.Collection](stored)
 	if err != nil {
 		return err

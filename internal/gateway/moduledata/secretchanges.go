@@ -19,10 +19,11 @@ type secretChanges struct {
 
 // SecretGeneration implements the host module's source.
 func (d *Data) SecretGeneration(ctx context.Context) (uint64, error) {
-	db, err := d.consumers.open(ctx, d) // which keeps the store at hand
+	db, err := d.consumers.open(ctx, d) // the cache keeps the database at hand
 	if err != nil {
 		return 0, err
 	}
+
 	s := &d.secrets
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -30,6 +31,7 @@ func (d *Data) SecretGeneration(ctx context.Context) (uint64, error) {
 		s.feed = db.Subscribe(db.Applied())
 		s.generation = 1
 	}
+
 	changes, resync, err := s.feed.Poll()
 	if err != nil {
 		return 0, err

@@ -14,9 +14,9 @@ func useID(key resource.Key) uint64 { return traffic.KeyID(key.Namespace, key.Ki
 
 func (d *Data) noteUse(key resource.Key) { d.Traffic.KeyUsed(useID(key), clock.Now().Unix()) }
 
-// InUse returns a test of whether this node has used a secret, collection, API key or consumer of a namespace, or of
-// any if that is empty. A document counts with its collection. Unlike statistics, a use does not expire, because a
-// module may keep what it has read. d.Traffic must be set.
+// InUse returns a function that reports whether this node has used a secret, collection, API key or consumer of a
+// namespace, or of any namespace if that is empty. A document counts with its collection. Unlike statistics, a use does
+// not expire, because a module may keep what it has read. d.Traffic must be set.
 func (d *Data) InUse(ctx context.Context, namespace string) (func(resource.Key) bool, error) {
 	used := map[resource.Key]bool{}
 	err := d.view(ctx, func(r reader) error { return d.addUsedKeys(r.stored, namespace, used) })

@@ -30,20 +30,23 @@ func (b *Budget) Exhausted() bool { return *b < 0 }
 // maxStates bounds the memory of one search.
 const maxStates = 20_000
 
-// Find returns a string that is in a and b, and that no other pattern takes first. rival is called with
-// candidates, and returns the set that takes precedence there, or nil to accept the candidate.
+// Find returns a string that is in both a and b, and that no other pattern takes first. rival is called with each
+// candidate, and returns the set that takes precedence there, or nil to accept the candidate. The search is then
+// repeated without the members of that set.
 func Find(a, b *Set, budget *Budget, rival func(candidate string) *Set) (example string, ok bool) {
 	for _, s := range []*Set{a, b} {
 		if s.single {
 			return s.text, rival(s.text) == nil
 		}
 	}
+
 	sets := []*Set{a, b}
 	for {
 		example, ok = search(sets, budget)
 		if !ok {
 			return "", false
 		}
+
 		other := rival(example)
 		if other == nil {
 			return example, true
@@ -67,7 +70,7 @@ func (s *Set) Within(other *Set, budget *Budget) bool {
 // state is a state of the product automaton.
 type state struct {
 	previous *state     // nil at the start
-	input    rune       // the input that led here
+	input    rune       // the rune that led here
 	threads  [][]uint32 // for each set, its active instructions
 }
 
@@ -81,12 +84,15 @@ func search(sets []*Set, budget *Budget) (string, bool) {
 		}
 		start.threads[i] = s.follow(nil, uint32(s.prog.Start), beginning, budget)
 	}
+
+	// This is a breadth-first search, so the first match is a shortest one.
 	seen := map[string]bool{}
 	for queue := []*state{start}; len(queue) > 0 && !budget.Exhausted(); queue = queue[1:] {
 		current := queue[0]
 		if current != start && current.accepts(sets, budget) {
 			return current.matchedText(), true
 		}
+
 		for _, r := range current.alphabet(sets) {
 			next := current.step(sets, r, budget)
 			if next == nil {
@@ -97,6 +103,7 @@ func search(sets []*Set, budget *Budget) (string, bool) {
 				queue = append(queue, next)
 			}
 		}
+
 		if len(seen) > maxStates {
 			*budget = -1
 		}
@@ -109,13 +116,14 @@ const (
 	ending    = syntax.EmptyEndText | syntax.EmptyEndLine
 )
 
-// follow adds an instruction to a sorted list, with those that it reaches without input. Word boundaries are
-// assumed to hold.
+// follow adds the instruction pc to the sorted list threads, with all that it reaches without input. at says whether
+// the position is the beginning or the end of the text. Word boundaries are assumed to hold.
 func (s *Set) follow(threads []uint32, pc uint32, at syntax.EmptyOp, budget *Budget) []uint32 {
 	i, found := slices.BinarySearch(threads, pc)
 	if found || !budget.Spend(1) {
 		return threads
 	}
+
 	threads = slices.Insert(threads, i, pc)
 	switch inst := &s.prog.Inst[pc]; inst.Op {
 	case syntax.InstAlt, syntax.InstAltMatch:
@@ -123,7 +131,7 @@ func (s *Set) follow(threads []uint32, pc uint32, at syntax.EmptyOp, budget *Bud
 	case syntax.InstNop, syntax.InstCapture:
 		return s.follow(threads, inst.Out, at, budget)
 	case syntax.InstEmptyWidth:
-		if syntax.EmptyOp(inst.Arg)&(beginning|ending)&^at == 0 {
+		if syntax.EmptyOp(inst.Arg)&(beginning|ending)&^at == 0 { // all anchors that it needs hold here
 			return s.follow(threads, inst.Out, at, budget)
 		}
 	}
@@ -137,6 +145,7 @@ func (st *state) step(sets []*Set, r rune, budget *Budget) *state {
 		if !budget.Spend(1 + len(st.threads[i])) {
 			return nil
 		}
+
 		var threads []uint32
 		for _, pc := range st.threads[i] {
 			if inst := &s.prog.Inst[pc]; inst.MatchRune(r) {
@@ -151,6 +160,7 @@ func (st *state) step(sets []*Set, r rune, budget *Budget) *state {
 	return &state{previous: st, input: r, threads: all}
 }
 
+// accepts reports whether the input so far is in the first two sets, and in none of the others.
 func (st *state) accepts(sets []*Set, budget *Budget) bool {
 	for i, s := range sets {
 		var final []uint32
@@ -172,6 +182,7 @@ func (st *state) alphabet(sets []*Set) []rune {
 	if sets[0].host {
 		return []rune("xabcdefghijklmnopqrstuvwyz0123456789-._")
 	}
+
 	runes := []rune{'x'}
 	for i, s := range sets {
 		for _, pc := range st.threads[i] {
@@ -180,6 +191,7 @@ func (st *state) alphabet(sets []*Set) []rune {
 			}
 		}
 	}
+
 	slices.SortFunc(runes[1:], func(a, b rune) int { return readability(a) - readability(b) })
 	return slices.Compact(runes)
 }
@@ -192,6 +204,7 @@ func readability(r rune) int {
 	return int(r)
 }
 
+// key encodes the active instructions, so that equal states have equal keys. A zero byte ends those of each set.
 func (st *state) key() string {
 	var key []byte
 	for _, threads := range st.threads {
@@ -203,6 +216,7 @@ func (st *state) key() string {
 	return string(key)
 }
 
+// matchedText returns the input that leads from the start to this state.
 func (st *state) matchedText() string {
 	var runes []rune
 	for ; st.previous != nil; st = st.previous {

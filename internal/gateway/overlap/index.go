@@ -26,7 +26,8 @@ func RouteKey(buf Key, host string, suffix bool, p resource.Pattern) Key {
 	if suffix {
 		key = append(key, anySegment)
 	}
-	inVariable := false
+
+	inVariable := false // the current segment has a parameter, so anySegment covers the rest of it
 	for i := 0; i < len(p.Text); i++ {
 		switch c := p.Text[i]; {
 		case !p.Fixed && (c == '*' || c == '%' || (c == '{' && maySpan(p.Text[i:]))): // an escape may stand for { or *
@@ -41,7 +42,7 @@ func RouteKey(buf Key, host string, suffix bool, p resource.Pattern) Key {
 			}
 			i += resource.VariableLen(p.Text[i:]) - 1
 		case c == '/' || !inVariable:
-			key = append(key, max(c, firstLiteral))
+			key = append(key, max(c, firstLiteral)) // a literal must not look like anySegment or anyRest
 			inVariable = false
 		}
 	}
@@ -69,7 +70,7 @@ func HostKey(buf Key, p resource.HostPattern) Key {
 
 // Index is a trie of keys. The zero value is empty.
 type Index[T any] struct {
-	labels   []byte
+	labels   []byte // the first byte of each child's keys
 	children []*Index[T]
 	values   []T
 }
@@ -93,9 +94,11 @@ func (x *Index[T]) Overlapping(found []T, key Key, budget *Budget) []T {
 	if !budget.Spend(1) {
 		return found
 	}
+
 	if len(key) == 0 || (len(key) == 1 && key[0] < firstLiteral) {
 		found = x.collect(found, budget)
 	}
+
 	for i, label := range x.labels {
 		switch child := x.children[i]; {
 		case label == anyRest:
@@ -105,7 +108,7 @@ func (x *Index[T]) Overlapping(found []T, key Key, budget *Budget) []T {
 			found = child.Overlapping(found, key, budget)
 		case key[0] == anySegment:
 			if len(key) > 1 {
-				found = child.Overlapping(found, key[2:], budget)
+				found = child.Overlapping(found, key[2:], budget) // skips the wildcard and the slash
 			}
 		case label == anySegment:
 			found = child.Overlapping(found, key.afterSegment(), budget)
@@ -124,6 +127,7 @@ func (x *Index[T]) collect(found []T, budget *Budget) []T {
 	return append(found, x.values...)
 }
 
+// afterSegment returns the rest of a key from the end of its first segment.
 func (k Key) afterSegment() Key {
 	for len(k) > 0 && k[0] != '/' && k[0] != anyRest {
 		k = k[1:]

@@ -57,6 +57,7 @@ func (s *Set) compile() error {
 	if s.prog != nil {
 		return nil
 	}
+
 	flags := syntax.Perl | syntax.DotNL
 	if s.single {
 		flags = syntax.Literal
@@ -78,8 +79,9 @@ func Template(rw resource.Rewrite) *Set {
 			strings.Contains(literal, "//") {
 			return nil
 		}
+
 		switch rest, startsWithSlash := strings.CutPrefix(literal, "/"); {
-		case i == 0:
+		case i == 0: // no parameter precedes the first literal
 		case startsWithSlash && strings.HasSuffix(b.String(), "/"): // the slashes around the parameter may be merged
 			literal = rest
 			b.WriteString("(?:.*/)?")
@@ -91,7 +93,7 @@ func Template(rw resource.Rewrite) *Set {
 	return &Set{text: b.String()}
 }
 
-// Lax returns the paths of s in any letter case, and with a further trailing slash.
+// Lax returns the paths of s in any letter case, with or without a further trailing slash.
 func (s *Set) Lax() *Set {
 	text := s.text
 	if s.single {
