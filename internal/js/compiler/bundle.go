@@ -28,12 +28,12 @@ const runtimeParam = "__dgate__"
 // bundler turns sources into one script.
 type bundler struct {
 	Options
-	byName map[string]Source
-	entry  Source
-	async  bool // a module uses top-level await
-	whole  bool // keep all exports of the entry module
-	absent bool // resolve missing import() and require() targets to modules that throw; see notFound
-	tsx    bool // parse TypeScript with JSX, which rules out <T>x casts
+	byName         map[string]Source
+	entry          Source
+	async          bool // a module uses top-level await
+	keepAllExports bool // keep all exports of the entry module
+	allowAbsent    bool // resolve missing import() and require() targets to modules that throw; see notFound
+	tsx            bool // parse TypeScript with JSX, which rules out <T>x casts
 
 	// esbuild resolves and loads modules concurrently, so stubbed is atomic and mu guards the maps below.
 	stubbed  atomic.Bool
@@ -74,10 +74,10 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 		return b.bundle()
 	}
 	if len(result.Errors) > 0 {
-		return nil, b.errors(result.Errors)
+		return nil, b.convertErrors(result.Errors)
 	}
-	if !b.absent && len(b.unresolved) > 0 {
-		b.absent = true
+	if !b.allowAbsent && len(b.unresolved) > 0 {
+		b.allowAbsent = true
 		return b.bundle()
 	}
 	out := &bundleOutput{files: map[string]string{}, original: originalOf(b.loaded[b.entry.Name])}
@@ -154,18 +154,18 @@ func (b *bundler) entryCode() string {
 	for _, name := range slices.Concat(b.Hooks, b.Data) {
 		fmt.Fprintf(&s, "%s: entry.%[1]s, ", name)
 	}
-	if b.whole {
+	if b.keepAllExports {
 		s.WriteString("entry, ")
 	}
 	s.WriteString("default: entry.default};\n")
 	return s.String()
 }
 
-// declared returns code that passes the entry module's unexported hooks to the runtime. The code is appended to the
-// entry module. It contains no import or export, which would make esbuild treat a CommonJS module as an ES module. A
-// hook name that does not occur in the entry module is omitted: esbuild would take it for a global, and rename other
-// modules' variables of that name.
-func (b *bundler) declared(entry *loaded) string {
+// declaredHooksCode returns code that passes the entry module's unexported hooks to the runtime. The code is appended
+// to the entry module. It contains no import or export, which would make esbuild treat a CommonJS module as an ES
+// module. A hook name that does not occur in the entry module is omitted: esbuild would take it for a global, and
+// rename other modules' variables of that name.
+func (b *bundler) declaredHooksCode(entry *loaded) string {
 	text := string(entry.script)
 	var s strings.Builder
 	for _, name := range b.Hooks {
@@ -197,7 +197,7 @@ func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 		return api.OnResolveResult{Path: b.entry.Name, Namespace: nsUser}, nil
 	}
 	spec := strings.TrimPrefix(args.Path, "node:")
-	if m, ok := b.Host[spec]; ok && (reserved(spec) || !b.has(spec)) {
+	if m, ok := b.Host[spec]; ok && (isReserved(spec) || !b.hasSource(spec)) {
 		if m.Unavailable != "" {
 			return api.OnResolveResult{
 				Errors: []api.Message{{Text: fmt.Sprintf("module %q: %s", spec, m.Unavailable)}},
@@ -211,26 +211,26 @@ func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 	if name, ok := b.lookup(args.Path, args.Importer); ok {
 		return api.OnResolveResult{Path: name, Namespace: nsUser}, nil
 	}
-	if b.StubMissing && !reserved(spec) {
+	if b.StubMissing && !isReserved(spec) {
 		b.stubbed.Store(true)
 		return api.OnResolveResult{Path: spec, Namespace: nsStub}, nil
 	}
 	if runtime, ok := strings.CutSuffix(spec, jsxRuntime); ok {
-		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(noRuntime, runtime)}}}, nil
+		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(noJSXRuntimeFormat, runtime)}}}, nil
 	}
 	return b.notFound(args), nil
 }
 
 const (
 	// jsxRuntime is the suffix that esbuild appends to the JSX import source.
-	jsxRuntime = "/jsx-runtime"
-	noRuntime  = `module %q not found; it is the JSX runtime. Choose another with /** @jsxImportSource preact */, or a factory with /** @jsx h */`
+	jsxRuntime         = "/jsx-runtime"
+	noJSXRuntimeFormat = `module %q not found; it is the JSX runtime. Choose another with /** @jsxImportSource preact */, or a factory with /** @jsx h */`
 )
 
-// reserved reports whether name is reserved for DGate's built-in modules, so that a user module cannot shadow it.
-func reserved(name string) bool { return name == "dgate" || strings.HasPrefix(name, "dgate/") }
+// isReserved reports whether name is reserved for DGate's built-in modules, so that a user module cannot shadow it.
+func isReserved(name string) bool { return name == "dgate" || strings.HasPrefix(name, "dgate/") }
 
-func (b *bundler) has(name string) bool {
+func (b *bundler) hasSource(name string) bool {
 	_, ok := b.byName[name]
 	return ok
 }
@@ -246,19 +246,19 @@ func (b *bundler) lookup(spec, importer string) (string, bool) {
 		names = append(names, path.Join(path.Dir(importer), spec))
 	}
 	// a user module may be its own JSX runtime
-	if runtime, ok := strings.CutSuffix(spec, jsxRuntime); ok && !b.has(spec) {
+	if runtime, ok := strings.CutSuffix(spec, jsxRuntime); ok && !b.hasSource(spec) {
 		return b.lookup(runtime, importer)
 	}
 	for _, name := range names {
-		if b.has(name) {
+		if b.hasSource(name) {
 			return name, true
 		}
 		base := strings.TrimSuffix(name, sourceExt(name))
-		if b.has(base) {
+		if b.hasSource(base) {
 			return base, true
 		}
 		for _, ext := range [...]string{".ts", ".js", ".mts", ".mjs", ".tsx", ".jsx"} {
-			if b.has(base + ext) {
+			if b.hasSource(base + ext) {
 				return base + ext, true
 			}
 		}

@@ -33,7 +33,7 @@ const shortLiteral = 64
 // untagged template literals with calls of templateParam. It reports whether it changed any expression.
 func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guarded bool) {
 	exempt := map[ast.Expression]bool{}
-	consumed := func(operands ...ast.Expression) {
+	exemptSums := func(operands ...ast.Expression) {
 		for _, e := range operands {
 			if sum, ok := e.(*ast.BinaryExpression); ok && sum.Operator == jstoken.PLUS {
 				exempt[e] = true
@@ -44,13 +44,13 @@ func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guard
 		switch node := node.(type) {
 		case *ast.BinaryExpression:
 			if !isLogical(node.Operator) { // in nested sums, only the outermost result is checked
-				consumed(node.Left, node.Right)
+				exemptSums(node.Left, node.Right)
 			}
 		case *ast.BracketExpression:
-			consumed(node.Member)
+			exemptSums(node.Member)
 		case *ast.AssignExpression:
 			if node.Operator == jstoken.PLUS {
-				consumed(node.Right)
+				exemptSums(node.Right)
 			}
 		case *ast.Expression:
 			e := *node

@@ -51,8 +51,8 @@ func (b *bundler) displayName(source string) string {
 	return source
 }
 
-// errors converts esbuild's messages to [*Error] values.
-func (b *bundler) errors(msgs []api.Message) error {
+// convertErrors converts esbuild's messages to [*Error] values.
+func (b *bundler) convertErrors(msgs []api.Message) error {
 	var errs []error
 	for _, m := range msgs {
 		e := &Error{Module: b.entry.Name, Kind: Syntax, Message: m.Text}
@@ -63,15 +63,15 @@ func (b *bundler) errors(msgs []api.Message) error {
 			e.Message = strings.ReplaceAll(e.Message, `"`+nsHost+":", `"`)
 			e.Message = strings.ReplaceAll(e.Message, `"`+nsUser+":", `"`)
 		}
-		if l := m.Location; l != nil {
-			if message, ok := b.unresolved[importSite{l.File, m.Text}]; ok {
+		if location := m.Location; location != nil {
+			if message, ok := b.unresolved[importSite{location.File, m.Text}]; ok {
 				e.Kind = Import
 				e.Message = message
 			}
-			if name, ok := strings.CutPrefix(l.File, nsUser+":"); ok {
+			if name, ok := strings.CutPrefix(location.File, nsUser+":"); ok {
 				e.Module = name
 				e.File = b.byName[name].File()
-				e.Line, e.Column = b.clamp(name, l)
+				e.Line, e.Column = b.clamp(name, location)
 				b.byName[name].applySourceMap(e)
 			}
 		}

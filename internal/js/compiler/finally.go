@@ -18,9 +18,9 @@ func correctFinally(program *ast.Program, code string) {
 		return
 	}
 	saved := map[*ast.TryStatement]*ast.Identifier{}
-	eachReturn(program, func(_ *ast.ReturnStatement, around []tryBlock) {
-		for i, b := range around {
-			if i < len(around)-1 && b.block == b.try.Finally && saved[b.try] == nil {
+	eachReturn(program, func(_ *ast.ReturnStatement, enclosing []tryBlock) {
+		for i, b := range enclosing {
+			if i < len(enclosing)-1 && b.block == b.try.Finally && saved[b.try] == nil {
 				saved[b.try] = &ast.Identifier{
 					Idx: b.block.RightBrace, Name: unistring.String(fmt.Sprint("result ", len(saved))),
 				}
@@ -40,8 +40,8 @@ func correctFinally(program *ast.Program, code string) {
 			Finally: block(v, &ast.BranchStatement{Idx: v.Idx, Token: jstoken.BREAK, Label: v}),
 		}})
 	}
-	eachReturn(program, func(n *ast.ReturnStatement, around []tryBlock) {
-		for _, b := range around {
+	eachReturn(program, func(n *ast.ReturnStatement, enclosing []tryBlock) {
+		for _, b := range enclosing {
 			if v := saved[b.try]; v != nil && b.block != b.try.Finally {
 				values := []ast.Expression{&ast.UnaryExpression{Operator: jstoken.VOID, Idx: n.Return, Operand: v}}
 				if n.Argument != nil { // in a sequence, an anonymous function does not get the variable's name

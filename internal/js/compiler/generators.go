@@ -52,10 +52,10 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 			if helper == nil || len(n.ArgumentList) != 4 || n.LeftParenthesis >= helper.Initializer.Idx1() {
 				return
 			}
-			how, _ := n.ArgumentList[0].(*ast.ConditionalExpression)
-			if value, ok := n.ArgumentList[1].(*ast.ConditionalExpression); ok && how != nil {
+			resumeMethod, _ := n.ArgumentList[0].(*ast.ConditionalExpression)
+			if value, ok := n.ArgumentList[1].(*ast.ConditionalExpression); ok && resumeMethod != nil {
 				delegated := equal(value.Test, &ast.NumberLiteral{Idx: n.LeftParenthesis, Value: int64(1)})
-				how.Test = &ast.BinaryExpression{Operator: jstoken.LOGICAL_AND, Left: how.Test, Right: delegated}
+				resumeMethod.Test = &ast.BinaryExpression{Operator: jstoken.LOGICAL_AND, Left: resumeMethod.Test, Right: delegated}
 				awaits[helper.Target.(*ast.Identifier).Name] = await
 			}
 		}

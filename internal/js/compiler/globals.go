@@ -21,9 +21,9 @@ type globals struct {
 	*tree
 	exists func(string) bool
 
-	known map[string]bool // names that the bundle declares or assigns
-	uses  []mention
-	tests []mention // feature tests: typeof x, "x" in globalThis and globalThis.x
+	defined map[string]bool // names that the bundle declares or assigns
+	uses    []mention
+	tests   []mention // feature tests: typeof x, "x" in globalThis and globalThis.x
 	// conditions holds the condition of each branch in the bundle, with the end position of the code that it controls.
 	conditions []condition
 }
@@ -71,12 +71,13 @@ func (g *globals) collect(node any) {
 			g.declareKeys(n.ArgumentList[1])
 		}
 	default:
-		g.collectGuard(node)
+		g.collectFeatureTest(node)
 	}
 }
 
-// collectGuard records node if it is a feature test, such as typeof x, or a branch that may depend on such a test.
-func (g *globals) collectGuard(node any) {
+// collectFeatureTest records node if it is a feature test, such as typeof x, or a branch that may depend on such a
+// test.
+func (g *globals) collectFeatureTest(node any) {
 	switch n := node.(type) {
 	case *ast.UnaryExpression:
 		if id, ok := n.Operand.(*ast.Identifier); ok && n.Operator == jstoken.TYPEOF {
@@ -99,20 +100,20 @@ func (g *globals) collectGuard(node any) {
 		g.conditions = append(g.conditions, condition{n.Test, n.Idx1()})
 	case *ast.BlockStatement:
 		for _, statement := range n.List {
-			if s, ok := statement.(*ast.IfStatement); ok && exits(s.Consequent) {
+			if s, ok := statement.(*ast.IfStatement); ok && alwaysExits(s.Consequent) {
 				g.conditions = append(g.conditions, condition{s.Test, n.RightBrace})
 			}
 		}
 	}
 }
 
-// exits reports whether a statement ends with return or throw.
-func exits(s ast.Statement) bool {
+// alwaysExits reports whether a statement ends with return or throw.
+func alwaysExits(s ast.Statement) bool {
 	switch s := s.(type) {
 	case *ast.ReturnStatement, *ast.ThrowStatement:
 		return true
 	case *ast.BlockStatement:
-		return len(s.List) > 0 && exits(s.List[len(s.List)-1])
+		return len(s.List) > 0 && alwaysExits(s.List[len(s.List)-1])
 	}
 	return false
 }
@@ -123,14 +124,14 @@ func isGlobalObject(e ast.Expression) bool {
 
 // declare records the names that a binding target declares.
 func (g *globals) declare(target ast.Node) {
-	eachBound(target, func(id *ast.Identifier) { g.known[id.Name.String()] = true })
+	eachBound(target, func(id *ast.Identifier) { g.defined[id.Name.String()] = true })
 }
 
 // declareKeys marks names as defined globals: the value of a string literal, or the keys of an object literal.
 func (g *globals) declareKeys(e ast.Expression) {
 	switch e := e.(type) {
 	case *ast.StringLiteral:
-		g.known[e.Value.String()] = true
+		g.defined[e.Value.String()] = true
 	case *ast.PropertyKeyed:
 		g.declareKeys(e.Key)
 	case *ast.ObjectLiteral:
@@ -143,7 +144,7 @@ func (g *globals) declareKeys(e ast.Expression) {
 // locate returns the source position of m. It returns false if m needs no warning: the bundle or the runtime defines
 // the name, or m is in a third-party package.
 func (g *globals) locate(m mention) (Reference, bool) {
-	if g.known[m.name] || g.exists(m.name) {
+	if g.defined[m.name] || g.exists(m.name) {
 		return Reference{}, false
 	}
 	p := g.position(m.at)
@@ -165,12 +166,12 @@ func (g *globals) unguarded(limit int) (found []Reference) {
 	}
 	slices.Sort(tests)
 	guardedUntil := make([]file.Idx, len(tests)) // element i is the end of the code guarded by tests[:i+1]
-	for _, b := range g.conditions {
+	for _, cond := range g.conditions {
 		if len(tests) == 0 {
 			break
 		}
-		if i, _ := slices.BinarySearch(tests, b.test.Idx0()); i < len(tests) && tests[i] < b.test.Idx1() {
-			guardedUntil[i] = max(guardedUntil[i], b.end)
+		if i, _ := slices.BinarySearch(tests, cond.test.Idx0()); i < len(tests) && tests[i] < cond.test.Idx1() {
+			guardedUntil[i] = max(guardedUntil[i], cond.end)
 		}
 	}
 	for i := 1; i < len(tests); i++ {
@@ -184,7 +185,7 @@ func (g *globals) unguarded(limit int) (found []Reference) {
 		if i, _ := slices.BinarySearch(tests, m.at); i > 0 && m.at < guardedUntil[i-1] {
 			continue
 		}
-		g.known[m.name] = true // skip later uses, so that each global is reported once
+		g.defined[m.name] = true // skip later uses, so that each global is reported once
 		found = append(found, r)
 		if len(found) == limit {
 			break

@@ -38,7 +38,7 @@ func OnlyEditsHeaders(src Source) (requestHeaders []string, ok bool) {
 		return nil, false
 	}
 	c := headerCheck{types: map[unistring.String]string{"console": "console", "crypto": "crypto", "Date": "Date"}}
-	ok = c.statements(program.Body)
+	ok = c.acceptStatements(program.Body)
 	isHost := func(name string) bool { return strings.EqualFold(name, "Host") }
 	if src.StandardObjects && slices.ContainsFunc(c.edited, isHost) { // that sets request.host
 		return nil, false
@@ -69,11 +69,11 @@ type headerCheck struct {
 	edited []string
 }
 
-func (c *headerCheck) statements(list []ast.Statement) bool {
-	return !slices.ContainsFunc(list, func(s ast.Statement) bool { return !c.statement(s) })
+func (c *headerCheck) acceptStatements(list []ast.Statement) bool {
+	return !slices.ContainsFunc(list, func(s ast.Statement) bool { return !c.acceptStatement(s) })
 }
 
-func (c *headerCheck) statement(s ast.Statement) bool {
+func (c *headerCheck) acceptStatement(s ast.Statement) bool {
 	switch s := s.(type) {
 	case *ast.ExpressionStatement:
 		return c.typeOf(s.Expression) != ""
@@ -113,11 +113,11 @@ func (c *headerCheck) typeOf(e ast.Expression) string {
 	case *ast.DotExpression:
 		return harmlessMembers[c.typeOf(e.Left)+"."+string(e.Identifier.Name)]
 	case *ast.CallExpression:
-		return c.call(e)
+		return c.typeOfCall(e)
 	case *ast.FunctionLiteral:
-		return c.function(e.ParameterList, e.Body)
+		return c.typeOfFunction(e.ParameterList, e.Body)
 	case *ast.ArrowFunctionLiteral:
-		return c.function(e.ParameterList, e.Body)
+		return c.typeOfFunction(e.ParameterList, e.Body)
 	}
 	return ""
 }
@@ -126,7 +126,7 @@ func (c *headerCheck) areValues(list ...ast.Expression) bool {
 	return !slices.ContainsFunc(list, func(e ast.Expression) bool { return c.typeOf(e) != "value" })
 }
 
-func (c *headerCheck) call(e *ast.CallExpression) string {
+func (c *headerCheck) typeOfCall(e *ast.CallExpression) string {
 	method, ok := e.Callee.(*ast.DotExpression)
 	if !ok || !c.areValues(e.ArgumentList...) {
 		return ""
@@ -142,7 +142,7 @@ func (c *headerCheck) call(e *ast.CallExpression) string {
 	return result
 }
 
-func (c *headerCheck) function(params *ast.ParameterList, body ast.ConciseBody) string {
+func (c *headerCheck) typeOfFunction(params *ast.ParameterList, body ast.ConciseBody) string {
 	arguments := []string{"ctx", "response"}
 	ok := params.Rest == nil && len(params.List) <= len(arguments)
 	for i, param := range params.List {
@@ -150,7 +150,7 @@ func (c *headerCheck) function(params *ast.ParameterList, body ast.ConciseBody) 
 	}
 	switch body := body.(type) {
 	case *ast.BlockStatement:
-		ok = ok && c.statements(body.List)
+		ok = ok && c.acceptStatements(body.List)
 	case *ast.ExpressionBody:
 		ok = ok && slices.Contains([]string{"value", "edit"}, c.typeOf(body.Expression))
 	}

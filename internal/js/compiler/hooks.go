@@ -37,7 +37,7 @@ type Helper struct {
 
 // findHooks sets p.ESModule, p.Unexported and p.Helpers. The runtime uses them to distinguish hooks from unrelated
 // functions with the same names.
-func (p *Script) findHooks(t *tree, hooks []string) {
+func (s *Script) findHooks(t *tree, hooks []string) {
 	f := &hookFinder{
 		tree: t, hooks: hooks, ignored: map[ast.Expression]bool{}, definitions: map[string][]span{},
 		uses: map[string][]file.Idx{}, imports: map[string][]file.Idx{}, owners: map[string][]span{},
@@ -46,15 +46,15 @@ func (p *Script) findHooks(t *tree, hooks []string) {
 	}
 	walk(t.Program, f.visit)
 	_, wrapped := f.exported["default"].(*ast.DotExpression)
-	p.ESModule = !wrapped
-	p.Unexported = map[string]Unexported{}
-	p.Helpers = map[string]Helper{}
+	s.ESModule = !wrapped
+	s.Unexported = map[string]Unexported{}
+	s.Helpers = map[string]Helper{}
 	for _, name := range hooks {
 		if u, ok := f.unexported(name); ok {
-			p.Unexported[name] = u
+			s.Unexported[name] = u
 		}
 		if h, ok := f.helper(name); ok {
-			p.Helpers[name] = h
+			s.Helpers[name] = h
 		}
 	}
 }
@@ -78,20 +78,20 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 		}
 		return u, value != nil
 	}
-	all := f.definitions[string(id.Name)]
-	i := slices.IndexFunc(all, func(s span) bool { return u.Bundled || f.isOwn(s.from) })
+	definitions := f.definitions[string(id.Name)]
+	i := slices.IndexFunc(definitions, func(s span) bool { return u.Bundled || f.isOwn(s.from) })
 	if i < 0 {
-		u.Foreign, u.Used = len(all) > 0, len(f.uses[string(id.Name)]) > 0
+		u.Foreign, u.Used = len(definitions) > 0, len(f.uses[string(id.Name)]) > 0
 		return u, true
 	}
-	u.Position = f.editable(all[i].from)
+	u.Position = f.editable(definitions[i].from)
 	for other, e := range f.exported {
 		u.Used = u.Used || (other != name && isNamed(e, id.Name))
 	}
 	for _, at := range f.uses[string(id.Name)] {
-		j, _ := slices.BinarySearchFunc(all, at, func(s span, at file.Idx) int { return int(s.from - at - 1) })
+		j, _ := slices.BinarySearchFunc(definitions, at, func(s span, at file.Idx) int { return int(s.from - at - 1) })
 		// A use inside the variable's own definition does not count. Examples are recursion and hook = wrap(hook).
-		inside := j > 0 && all[j-1].has(at)
+		inside := j > 0 && definitions[j-1].has(at)
 		u.Used = u.Used || (!inside && (u.Bundled || f.isOwn(at)))
 	}
 	return u, true

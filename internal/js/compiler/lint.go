@@ -18,8 +18,8 @@ type Findings struct {
 	// Globals lists the first use of each undefined global. A use is omitted if the code defines the global itself, or
 	// if a feature test such as typeof x guards the use.
 	Globals []Reference
-	// Patterns holds warnings about regular expressions, Cloudflare Workers features and [habits]. Each warning
-	// includes its source position.
+	// Patterns holds warnings about regular expressions, Cloudflare Workers features and [constantTestFinder]. Each
+	// warning includes its source position.
 	Patterns lint.Findings
 	// ContentHooks names the hooks that return a successful response, which is a bug if they run before a guard.
 	ContentHooks []string
@@ -27,9 +27,9 @@ type Findings struct {
 
 // Lint returns the findings for all of src. It also checks the exports that tree shaking removed from p, because other
 // modules may import them. If there are such exports, Lint bundles src again. p must have been compiled from src alone.
-func (p *Script) Lint(src Source, o Options) Findings {
-	p.linting.Do(func() {
-		p.whole = p.Findings
+func (s *Script) Lint(src Source, o Options) Findings {
+	s.lintOnce.Do(func() {
+		s.fullFindings = s.Findings
 		omitted := func(name string) bool {
 			return name != "default" && !slices.Contains(o.Data, name) && !slices.Contains(o.Hooks, name)
 		}
@@ -38,22 +38,22 @@ func (p *Script) Lint(src Source, o Options) Findings {
 		}
 		o.StubMissing = true
 		b := newBundler([]Source{src}, o)
-		b.whole = true
-		b.tsx = p.tsx
+		b.keepAllExports = true
+		b.tsx = s.tsx
 		if out, err := b.bundle(); err == nil {
 			if t, err := out.parse(); err == nil {
-				p.whole = t.lint(src, o)
+				s.fullFindings = t.lint(src, o)
 			}
 		}
 	})
-	return p.whole
+	return s.fullFindings
 }
 
 func (t *tree) lint(entry Source, o Options) (found Findings) {
 	g := &globals{
-		tree:   t,
-		exists: o.HasGlobal,
-		known:  map[string]bool{"arguments": true, "require": true, "module": true, "exports": true},
+		tree:    t,
+		exists:  o.HasGlobal,
+		defined: map[string]bool{"arguments": true, "require": true, "module": true, "exports": true},
 	}
 	worker := workerOf(t)
 	add := func(rule lint.Rule, node ast.Node, warning string) {
@@ -65,7 +65,7 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 	}
 	walk(t.Program, func(node any) {
 		g.collect(node)
-		findHabits(node, entry.StandardObjects, add)
+		findConstantTests(node, entry.StandardObjects, add)
 		if hook, ok := contentHook(node); ok {
 			found.ContentHooks = append(found.ContentHooks, hook)
 		}

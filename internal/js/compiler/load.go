@@ -35,7 +35,7 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	}
 	code += jsx.Runtime(code)
 	if args.Path == b.entry.Name {
-		code += b.declared(src)
+		code += b.declaredHooksCode(src)
 	}
 	code += comment
 	loader := api.LoaderTS

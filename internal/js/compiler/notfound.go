@@ -27,11 +27,11 @@ func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	url := strings.Contains(strings.TrimPrefix(args.Path, "node:"), ":") || strings.HasPrefix(args.Path, "//")
 	safeForResolver := !url && args.ResolveDir == ""
 	switch {
-	case !call || !safeForResolver || reserved(args.Path):
+	case !call || !safeForResolver || isReserved(args.Path):
 		return api.OnResolveResult{Errors: []api.Message{{Text: message}}}
-	case b.absent && args.Kind == api.ResolveJSRequireCall:
+	case b.allowAbsent && args.Kind == api.ResolveJSRequireCall:
 		return api.OnResolveResult{Path: "MODULE_NOT_FOUND:" + args.Path, Namespace: nsAbsent}
-	case b.absent:
+	case b.allowAbsent:
 		return api.OnResolveResult{Path: "ERR_MODULE_NOT_FOUND:" + args.Path, Namespace: nsAbsent}
 	}
 	b.mu.Lock()
@@ -55,7 +55,7 @@ func (b *bundler) notFoundMessage(spec, importer string) string {
 			"%s: list its file as a module named %s, and add %[2]s to the imports of the module", msg, name,
 		)
 	}
-	if names := b.dependencyNames(); len(names) > 0 && !reserved(spec) {
+	if names := b.dependencyNames(); len(names) > 0 && !isReserved(spec) {
 		msg += "; modules: " + strings.Join(names, ", ")
 	}
 	host := slices.DeleteFunc(slices.Sorted(maps.Keys(b.Host)), func(name string) bool {
@@ -64,7 +64,7 @@ func (b *bundler) notFoundMessage(spec, importer string) string {
 	if len(host) > 0 {
 		msg += "; built in: " + strings.Join(host, ", ")
 	}
-	if !reserved(spec) {
+	if !isReserved(spec) {
 		msg += "; other imports must be listed in the module's imports, or be npm packages installed next to the file"
 	}
 	return msg

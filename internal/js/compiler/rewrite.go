@@ -14,7 +14,7 @@ import (
 )
 
 // translateRegexes rewrites regular expression literals to the syntax that goja supports.
-func (p *Script) translateRegexes(program *ast.Program) (err error) {
+func (s *Script) translateRegexes(program *ast.Program) (err error) {
 	walk(program, func(node any) {
 		if s, ok := node.(*ast.ExpressionStatement); ok {
 			// goja does not validate a literal whose value is unused. Wrap the literal in an array to force validation.
@@ -28,7 +28,7 @@ func (p *Script) translateRegexes(program *ast.Program) (err error) {
 		if !ok || err != nil {
 			return
 		}
-		p.UsesRegex = true
+		s.UsesRegex = true
 		source, flags, failed := regex.Translate(regex.Written{Source: literal.Pattern, Flags: literal.Flags})
 		if failed != nil {
 			err = errorAt(program, literal.Idx, "regular expression: "+failed.Error())
@@ -37,7 +37,7 @@ func (p *Script) translateRegexes(program *ast.Program) (err error) {
 		if source != literal.Pattern {
 			literal.Pattern = source
 			literal.Flags = flags
-			p.UsesTranslatedRegex = true
+			s.UsesTranslatedRegex = true
 		}
 	})
 	return err
@@ -52,7 +52,7 @@ func errorAt(program *ast.Program, at file.Idx, message string) error {
 
 // guardBigInts adds size checks to shifts and exponentiation, which can produce a huge BigInt in one step. esbuild has
 // already rewritten exponentiation to calls of __pow.
-func (p *Script) guardBigInts(program *ast.Program) {
+func (s *Script) guardBigInts(program *ast.Program) {
 	guard := func(name string) ast.Expression {
 		return &ast.DotExpression{
 			Left: &ast.Identifier{Name: runtimeParam}, Identifier: ast.Identifier{Name: unistring.String(name)},
@@ -63,7 +63,7 @@ func (p *Script) guardBigInts(program *ast.Program) {
 		if isNumber(left) || isNumber(right) {
 			return right
 		}
-		p.UsesShift = true
+		s.UsesShift = true
 		at := right.Idx0()
 		call := &ast.CallExpression{
 			Callee: guard("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right}, RightParenthesis: at,
@@ -86,7 +86,7 @@ func (p *Script) guardBigInts(program *ast.Program) {
 	walk(program, func(node any) {
 		switch node := node.(type) {
 		case *ast.NumberLiteral:
-			p.UsesBigInt = p.UsesBigInt || isBigInt(node)
+			s.UsesBigInt = s.UsesBigInt || isBigInt(node)
 		case *ast.BinaryExpression:
 			if node.Operator == jstoken.SHIFT_LEFT || node.Operator == jstoken.SHIFT_RIGHT {
 				node.Right = shift(node.Left, node.Right)
@@ -99,7 +99,7 @@ func (p *Script) guardBigInts(program *ast.Program) {
 			if id, ok := node.Target.(*ast.Identifier); ok && strings.HasPrefix(id.Name.String(), "__pow") &&
 				isMathPow(node.Initializer) {
 				node.Initializer = guard("pow")
-				p.UsesPow = true
+				s.UsesPow = true
 			}
 		}
 	})
