@@ -55,7 +55,8 @@ func newBundler(sources []Source, o Options) *bundler {
 	b := &bundler{
 		Options: o, byName: make(map[string]Source, len(sources)), entry: sources[0], imported: map[string]bool{},
 	}
-	b.unresolved, b.loaded = map[importSite]string{}, map[string]*loaded{}
+	b.unresolved = map[importSite]string{}
+	b.loaded = map[string]*loaded{}
 	for _, s := range sources {
 		b.byName[s.Name] = s
 	}
@@ -66,10 +67,12 @@ func newBundler(sources []Source, o Options) *bundler {
 // also transpile classes and spread syntax, which then run four times slower.
 func (b *bundler) bundle() (*bundleOutput, error) {
 	result := api.Build(b.options())
-	if !b.async &&
-		slices.ContainsFunc(result.Errors, func(m api.Message) bool {
-			return strings.HasPrefix(m.Text, topLevelAwait)
-		}) {
+
+	// Features that change the output are enabled only if a first build shows that they are needed.
+	needsAsync := slices.ContainsFunc(result.Errors, func(m api.Message) bool {
+		return strings.HasPrefix(m.Text, topLevelAwait)
+	})
+	if !b.async && needsAsync {
 		b.async = true
 		return b.bundle()
 	}

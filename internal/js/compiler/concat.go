@@ -55,9 +55,11 @@ func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guard
 		case *ast.Expression:
 			e := *node
 			if t, ok := e.(*ast.TemplateLiteral); ok && t.Tag == nil && len(t.Expressions) > 0 {
-				*node, guarded = templateCall(t), true
+				*node = templateCall(t)
+				guarded = true
 			} else if isSum(e) && !exempt[e] && longOperands(e) > 1 {
-				exempt[e], guarded = true, true
+				exempt[e] = true
+				guarded = true
 				*node = callParam(concatParam, e.Idx0(), e)
 			}
 		}

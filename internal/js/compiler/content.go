@@ -45,7 +45,11 @@ func describesContent(args []ast.Expression) bool {
 	}
 	_, empty := args[0].(*ast.NullLiteral) // as for a CORS preflight
 	options, ok := args[1].(*ast.ObjectLiteral)
-	return ok && !empty && !slices.ContainsFunc(options.Value, func(property ast.Property) bool {
+	if !ok || empty {
+		return false
+	}
+
+	mayBeFailure := func(property ast.Property) bool {
 		keyed, ok := property.(*ast.PropertyKeyed)
 		if !ok {
 			return true
@@ -53,5 +57,6 @@ func describesContent(args []ast.Expression) bool {
 		status, ok := keyed.Value.(*ast.NumberLiteral)
 		succeeds := ok && strings.HasPrefix(status.Literal, "2")
 		return keyName(keyed.Key) == "status" && !succeeds
-	})
+	}
+	return !slices.ContainsFunc(options.Value, mayBeFailure)
 }

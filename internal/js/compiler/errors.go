@@ -56,9 +56,8 @@ func (b *bundler) convertErrors(msgs []api.Message) error {
 	var errs []error
 	for _, m := range msgs {
 		e := &Error{Module: b.entry.Name, Kind: Syntax, Message: m.Text}
-		switch {
-		case (strings.HasPrefix(m.Text, "module \"") && m.PluginName != "") ||
-			strings.HasPrefix(m.Text, "No matching export"):
+		fromResolver := strings.HasPrefix(m.Text, "module \"") && m.PluginName != ""
+		if fromResolver || strings.HasPrefix(m.Text, "No matching export") {
 			e.Kind = Import
 			e.Message = strings.ReplaceAll(e.Message, `"`+nsHost+":", `"`)
 			e.Message = strings.ReplaceAll(e.Message, `"`+nsUser+":", `"`)
@@ -106,7 +105,8 @@ func syntaxError(entry Source, files map[string]string, err error) *Error {
 	if m := compilerPosition.FindStringSubmatch(e.Message); m != nil {
 		e.Message = m[1]
 		if name, ok := files[m[2]]; ok {
-			e.Module, e.File = name, m[2]
+			e.Module = name
+			e.File = m[2]
 			e.Line, _ = strconv.Atoi(m[3])
 			e.Column, _ = strconv.Atoi(m[4])
 		}

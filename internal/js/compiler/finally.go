@@ -84,13 +84,14 @@ func eachReturn(program *ast.Program, f func(*ast.ReturnStatement, []tryBlock)) 
 		case *ast.ArrowFunctionLiteral:
 			owners[n.Body] = nil
 		case *ast.TryStatement:
-			owners[n.Body], owners[n.Finally] = n, n
+			owners[n.Body] = n
+			owners[n.Finally] = n
 			if n.Catch != nil {
 				owners[n.Catch.Body] = n
 			}
 		case *ast.BlockStatement:
 			if try, ok := owners[n]; ok {
-				open = append(enclosing(n), tryBlock{n, try})
+				open = append(enclosing(n), tryBlock{block: n, try: try})
 			}
 		case *ast.ReturnStatement:
 			for i, b := range slices.Backward(enclosing(n)) {

@@ -148,7 +148,8 @@ func (g *globals) locate(m mention) (Reference, bool) {
 		return Reference{}, false
 	}
 	p := g.position(m.at)
-	return Reference{strings.Clone(m.name), p.Filename, p.Line, p.Column}, g.files[p.Filename] != ""
+	ref := Reference{Name: strings.Clone(m.name), File: p.Filename, Line: p.Line, Column: p.Column}
+	return ref, g.files[p.Filename] != ""
 }
 
 // unguarded returns the first use of each undefined global, up to limit, skipping uses that a feature test guards. A

@@ -87,7 +87,7 @@ func findConstantTests(node any, standard bool, report func(lint.Rule, ast.Node,
 	default:
 		return
 	}
-	finder := constantTestFinder{memberKinds, map[unistring.String]valueKind{}, report}
+	finder := constantTestFinder{members: memberKinds, variables: map[unistring.String]valueKind{}, report: report}
 	if standard {
 		finder.members = standardMembers
 	}

@@ -73,15 +73,16 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 	id, ok := value.(*ast.Identifier)
 	if !ok { // an import from a CommonJS module, or a constant
 		if dot, ok := value.(*ast.DotExpression); ok {
-			u.Foreign, u.Used = true, len(f.imports[string(dot.Identifier.Name)]) > 0 ||
-				!f.relevant(dot.Identifier.Name)
+			u.Foreign = true
+			u.Used = len(f.imports[string(dot.Identifier.Name)]) > 0 || !f.relevant(dot.Identifier.Name)
 		}
 		return u, value != nil
 	}
 	definitions := f.definitions[string(id.Name)]
 	i := slices.IndexFunc(definitions, func(s span) bool { return u.Bundled || f.isOwn(s.from) })
 	if i < 0 {
-		u.Foreign, u.Used = len(definitions) > 0, len(f.uses[string(id.Name)]) > 0
+		u.Foreign = len(definitions) > 0
+		u.Used = len(f.uses[string(id.Name)]) > 0
 		return u, true
 	}
 	u.Position = f.editable(definitions[i].from)
@@ -89,6 +90,7 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 		u.Used = u.Used || (other != name && isNamed(e, id.Name))
 	}
 	for _, at := range f.uses[string(id.Name)] {
+		// Find the first definition that begins after this use.
 		j, _ := slices.BinarySearchFunc(definitions, at, func(s span, at file.Idx) int { return int(s.from - at - 1) })
 		// A use inside the variable's own definition does not count. Examples are recursion and hook = wrap(hook).
 		inside := j > 0 && definitions[j-1].has(at)
