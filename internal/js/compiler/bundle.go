@@ -57,6 +57,7 @@ func newBundler(sources []Source, o Options) *bundler {
 	}
 	b.unresolved = map[importSite]string{}
 	b.loaded = map[string]*loaded{}
+
 	for _, s := range sources {
 		b.byName[s.Name] = s
 	}
@@ -76,6 +77,7 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 		b.async = true
 		return b.bundle()
 	}
+
 	if len(result.Errors) > 0 {
 		return nil, b.convertErrors(result.Errors)
 	}
@@ -83,6 +85,7 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 		b.allowAbsent = true
 		return b.bundle()
 	}
+
 	out := &bundleOutput{files: map[string]string{}, original: originalOf(b.loaded[b.entry.Name])}
 	for _, f := range result.OutputFiles {
 		if strings.HasSuffix(f.Path, ".map") {
@@ -91,11 +94,13 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 			out.code = f.Contents
 		}
 	}
+
 	for name, s := range b.loaded {
 		for _, file := range s.files() {
 			out.files[file] = name
 		}
 	}
+
 	var err error
 	out.srcMap, err = fixSourceMap(out.srcMap, b.displayName)
 	return out, err
@@ -104,10 +109,12 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 // topLevelAwait is the prefix of esbuild's error for an unsupported top-level await.
 const topLevelAwait = "Top-level await"
 
+// options returns esbuild's options for the current attempt.
 func (b *bundler) options() api.BuildOptions {
 	format := api.FormatIIFE
 	banner := "(function(" + runtimeParam + "){"
 	footer := "})"
+
 	// esbuild allows top-level await only in the ES module format. Wrap that output in an async function, so that it
 	// has the same shape as the IIFE format.
 	if b.async {
@@ -115,6 +122,7 @@ func (b *bundler) options() api.BuildOptions {
 		banner = banner + "return (async () => {"
 		footer = "})()" + footer
 	}
+
 	return api.BuildOptions{
 		Stdin:    &api.StdinOptions{Contents: b.entryCode(), Sourcefile: "entry", Loader: api.LoaderJS},
 		Plugins:  []api.Plugin{{Name: "modules", Setup: b.setup}},
@@ -157,6 +165,7 @@ func (b *bundler) entryCode() string {
 	for _, name := range slices.Concat(b.Hooks, b.Data) {
 		fmt.Fprintf(&s, "%s: entry.%[1]s, ", name)
 	}
+
 	if b.keepAllExports {
 		s.WriteString("entry, ")
 	}
@@ -171,11 +180,13 @@ func (b *bundler) entryCode() string {
 func (b *bundler) declaredHooksCode(entry *loaded) string {
 	text := string(entry.script)
 	var s strings.Builder
+
 	for _, name := range b.Hooks {
 		if strings.Contains(text, name) {
 			fmt.Fprintf(&s, "%s: typeof %[1]s === \"undefined\" ? undefined : %[1]s, ", name)
 		}
 	}
+
 	if s.Len() == 0 {
 		return ""
 	}
@@ -186,6 +197,7 @@ func (b *bundler) declaredHooksCode(entry *loaded) string {
 	return fmt.Sprintf("\n;%s.declared = {%s%s};", runtimeParam, s.String(), extra)
 }
 
+// setup registers the esbuild plugin's callbacks, which resolve and load all modules.
 func (b *bundler) setup(build api.PluginBuild) {
 	build.OnResolve(api.OnResolveOptions{Filter: ".*"}, b.resolve)
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsUser}, b.loadUser)
@@ -195,10 +207,12 @@ func (b *bundler) setup(build api.PluginBuild) {
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsAbsent}, loadAbsent)
 }
 
+// resolve maps an import to a host module, a user module or a stub, or reports that it is missing.
 func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 	if args.Namespace == "file" || args.Namespace == "" { // the import in the generated entryCode
 		return api.OnResolveResult{Path: b.entry.Name, Namespace: nsUser}, nil
 	}
+
 	spec := strings.TrimPrefix(args.Path, "node:")
 	if m, ok := b.Host[spec]; ok && (isReserved(spec) || !b.hasSource(spec)) {
 		if m.Unavailable != "" {
@@ -211,9 +225,11 @@ func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 		}
 		return api.OnResolveResult{Path: spec, Namespace: nsHostCJS, SideEffects: api.SideEffectsFalse}, nil
 	}
+
 	if name, ok := b.lookup(args.Path, args.Importer); ok {
 		return api.OnResolveResult{Path: name, Namespace: nsUser}, nil
 	}
+
 	if b.StubMissing && !isReserved(spec) {
 		b.stubbed.Store(true)
 		return api.OnResolveResult{Path: spec, Namespace: nsStub}, nil
@@ -248,10 +264,12 @@ func (b *bundler) lookup(spec, importer string) (string, bool) {
 	if strings.HasPrefix(spec, ".") && strings.Contains(importer, "/") {
 		names = append(names, path.Join(path.Dir(importer), spec))
 	}
-	// a user module may be its own JSX runtime
+
+	// A user module may be its own JSX runtime.
 	if runtime, ok := strings.CutSuffix(spec, jsxRuntime); ok && !b.hasSource(spec) {
 		return b.lookup(runtime, importer)
 	}
+
 	for _, name := range names {
 		if b.hasSource(name) {
 			return name, true

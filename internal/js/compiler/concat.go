@@ -40,6 +40,7 @@ func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guard
 			}
 		}
 	}
+
 	walk(program, func(node any) {
 		switch node := node.(type) {
 		case *ast.BinaryExpression:
@@ -64,6 +65,7 @@ func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guard
 			}
 		}
 	})
+
 	if guarded {
 		outer.ParameterList.List = append(
 			outer.ParameterList.List,

@@ -8,12 +8,14 @@ import (
 )
 
 // contentHook returns the name of the hook that node defines, if that hook can run before a guard and returns a
-// successful response with a body. It does not follow variables or calls, because a false alarm stops a deployment.
+// successful response with a body. It does not follow variables or calls, because a false positive would stop a
+// deployment.
 func contentHook(node any) (hook string, found bool) {
 	name, definition := definitionOf(node)
 	if name != "authenticate" && name != "requestModifier" {
 		return "", false
 	}
+
 	visitor(func(node any) {
 		switch n := node.(type) {
 		case *ast.ReturnStatement:
@@ -25,6 +27,7 @@ func contentHook(node any) (hook string, found bool) {
 	return name.String(), found
 }
 
+// isContent reports whether e may evaluate to a new Response that has a body and a 2xx status.
 func isContent(e ast.Expression) bool {
 	switch e := e.(type) {
 	case *ast.ConditionalExpression:
@@ -43,6 +46,7 @@ func describesContent(args []ast.Expression) bool {
 	if len(args) < 2 {
 		return len(args) == 1
 	}
+
 	_, empty := args[0].(*ast.NullLiteral) // as for a CORS preflight
 	options, ok := args[1].(*ast.ObjectLiteral)
 	if !ok || empty {

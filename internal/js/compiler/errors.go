@@ -51,7 +51,7 @@ func (b *bundler) displayName(source string) string {
 	return source
 }
 
-// convertErrors converts esbuild's messages to [*Error] values.
+// convertErrors converts up to 20 of esbuild's messages to [*Error] values.
 func (b *bundler) convertErrors(msgs []api.Message) error {
 	var errs []error
 	for _, m := range msgs {
@@ -62,6 +62,7 @@ func (b *bundler) convertErrors(msgs []api.Message) error {
 			e.Message = strings.ReplaceAll(e.Message, `"`+nsHost+":", `"`)
 			e.Message = strings.ReplaceAll(e.Message, `"`+nsUser+":", `"`)
 		}
+
 		if location := m.Location; location != nil {
 			if message, ok := b.unresolved[importSite{location.File, m.Text}]; ok {
 				e.Kind = Import
@@ -74,6 +75,7 @@ func (b *bundler) convertErrors(msgs []api.Message) error {
 				b.byName[name].applySourceMap(e)
 			}
 		}
+
 		errs = append(errs, e)
 		if len(errs) == 20 {
 			break
@@ -111,6 +113,7 @@ func syntaxError(entry Source, files map[string]string, err error) *Error {
 			e.Column, _ = strconv.Atoi(m[4])
 		}
 	}
+
 	if m := regexMessage.FindStringSubmatch(e.Message); m != nil {
 		e.Message = "regular expression: " + m[1]
 	}

@@ -17,6 +17,9 @@ func correctFinally(program *ast.Program, code string) {
 	if !strings.Contains(code, "finally") {
 		return
 	}
+
+	// Name a variable for each try statement whose finally block has a return inside another try statement. The space
+	// in the name keeps it from colliding with the user's variables.
 	saved := map[*ast.TryStatement]*ast.Identifier{}
 	eachReturn(program, func(_ *ast.ReturnStatement, enclosing []tryBlock) {
 		for i, b := range enclosing {
@@ -30,16 +33,21 @@ func correctFinally(program *ast.Program, code string) {
 	if len(saved) == 0 {
 		return
 	}
+
 	block := func(at ast.Node, list ...ast.Statement) *ast.BlockStatement {
 		return &ast.BlockStatement{LeftBrace: at.Idx0(), List: list, RightBrace: at.Idx0()}
 	}
-	for try, v := range saved { // "v: try { return v } finally { break v }" does nothing but set the register
+
+	// End each such finally block with "v: try { return v } finally { break v }", which only sets the register.
+	for try, v := range saved {
 		try.Finally.List = append(try.Finally.List, &ast.LabelledStatement{Label: v, Statement: &ast.TryStatement{
 			Try:     v.Idx,
 			Body:    block(v, &ast.ReturnStatement{Return: v.Idx, Argument: v}),
 			Finally: block(v, &ast.BranchStatement{Idx: v.Idx, Token: jstoken.BREAK, Label: v}),
 		}})
 	}
+
+	// Make the returns in the try and catch blocks store their value in the variable.
 	eachReturn(program, func(n *ast.ReturnStatement, enclosing []tryBlock) {
 		for _, b := range enclosing {
 			if v := saved[b.try]; v != nil && b.block != b.try.Finally {
@@ -53,7 +61,9 @@ func correctFinally(program *ast.Program, code string) {
 			}
 		}
 	})
-	// "try { let v; … } finally {}" declares the variable without a change to the parent node
+
+	// Wrap the statement in "try { let v; … } finally {}", which declares the variable without changing the parent
+	// node.
 	for try, v := range saved {
 		inner := *try
 		let := &ast.LexicalDeclaration{Idx: try.Try, Token: jstoken.LET, List: []*ast.Binding{{Target: v}}}
@@ -70,6 +80,7 @@ type tryBlock struct {
 // eachReturn calls f with every return statement and the blocks that enclose it in its function, outermost first.
 func eachReturn(program *ast.Program, f func(*ast.ReturnStatement, []tryBlock)) {
 	owners := map[ast.Node]*ast.TryStatement{}
+	// walk has no callback for leaving a node, so enclosing pops the blocks that do not contain n.
 	var open []tryBlock
 	enclosing := func(n ast.Node) []tryBlock {
 		for len(open) > 0 && !spanOf(open[len(open)-1].block).has(n.Idx0()) {
@@ -77,6 +88,7 @@ func eachReturn(program *ast.Program, f func(*ast.ReturnStatement, []tryBlock)) 
 		}
 		return open
 	}
+
 	walk(program, func(node any) {
 		switch n := node.(type) {
 		case *ast.FunctionLiteral:

@@ -16,13 +16,16 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 	if !strings.Contains(code, "__asyncGenerator") {
 		return
 	}
+
 	equal := func(a, b ast.Expression) ast.Expression {
 		return &ast.BinaryExpression{Operator: jstoken.STRICT_EQUAL, Left: a, Right: b, Comparison: true}
 	}
+
 	awaits := map[unistring.String]unistring.String{} // the name of __await for each copy of __asyncGenerator
 	var await unistring.String
 	var helper *ast.Binding
 	var method ast.Expression // k in the latest "it[k] = …"
+
 	walk(program, func(node any) {
 		switch n := node.(type) {
 		case *ast.Binding:
@@ -60,6 +63,7 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 			}
 		}
 	})
+
 	correctGeneratorBodies(program, awaits)
 }
 
@@ -69,12 +73,14 @@ func correctGeneratorBodies(program *ast.Program, awaits map[unistring.String]un
 	methods := map[ast.Node]bool{}
 	bodies := map[ast.Node]unistring.String{}
 	var functions []ast.Node
+
 	enclosing := func(n ast.Node) ast.Node {
 		for len(functions) > 1 && !spanOf(functions[len(functions)-1]).has(n.Idx0()) {
 			functions = functions[:len(functions)-1]
 		}
 		return functions[len(functions)-1]
 	}
+
 	var withSuper []*ast.Expression
 	walk(program, func(node any) {
 		switch n := node.(type) {
@@ -108,6 +114,7 @@ func correctGeneratorBodies(program *ast.Program, awaits map[unistring.String]un
 			}
 		}
 	})
+
 	for _, body := range withSuper {
 		*body = asMethod(*body)
 	}

@@ -28,6 +28,7 @@ type globals struct {
 	conditions []condition
 }
 
+// mention is an occurrence of a name in the bundle.
 type mention struct {
 	name string
 	at   file.Idx
@@ -147,6 +148,7 @@ func (g *globals) locate(m mention) (Reference, bool) {
 	if g.defined[m.name] || g.exists(m.name) {
 		return Reference{}, false
 	}
+
 	p := g.position(m.at)
 	ref := Reference{Name: strings.Clone(m.name), File: p.Filename, Line: p.Line, Column: p.Column}
 	return ref, g.files[p.Filename] != ""
@@ -166,6 +168,7 @@ func (g *globals) unguarded(limit int) (found []Reference) {
 		}
 	}
 	slices.Sort(tests)
+
 	guardedUntil := make([]file.Idx, len(tests)) // element i is the end of the code guarded by tests[:i+1]
 	for _, cond := range g.conditions {
 		if len(tests) == 0 {
@@ -178,6 +181,7 @@ func (g *globals) unguarded(limit int) (found []Reference) {
 	for i := 1; i < len(tests); i++ {
 		guardedUntil[i] = max(guardedUntil[i], guardedUntil[i-1])
 	}
+
 	for _, m := range g.uses {
 		r, ok := g.locate(m)
 		if !ok || tested[Reference{Name: r.Name, File: r.File}] {

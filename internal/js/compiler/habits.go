@@ -11,11 +11,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// The objects of hooks resemble those of the Fetch API, but differ in released ways that turn a common test into
-// a constant. Nothing shows that at run time, so the code of each hook is searched for such tests. Only values that
-// come from the hook's parameters through variables count, so a real Response or Headers is never reported.
+// The objects that hooks receive resemble those of the Fetch API, but differ in ways that cannot change any more, and
+// that make some common tests always true or always false. Nothing reveals that at run time, so the code of each hook
+// is searched for such tests. Only values that come from the hook's parameters through variables count, so a real
+// Response or Headers is never reported.
 
-// valueKind is what an expression is known to be.
+// valueKind is what an expression in a hook is known to evaluate to.
 type valueKind uint8
 
 const (
@@ -23,19 +24,20 @@ const (
 	kindCtx
 	kindRequest
 	kindUpstream
-	kindHeaders // also its entries
+	kindHeaders // headers, or their entries
 	kindQuery
 	kindGet         // the method get of headers or a query
-	kindGetResult   // its result
+	kindGetResult   // the result of get
 	kindHeaderNames // a list of header names
-	kindHeaderName  // one of them
+	kindHeaderName  // one header name
 	kindStatus      // the method upstream.status
 	kindResponse
-	kindGetCookie // its method getCookie
-	kindCookie    // the result of that
+	kindGetCookie // the method getCookie of a response
+	kindCookie    // the result of getCookie
 	kindForEach   // the method forEach of headers
 )
 
+// memberKinds gives the kind of each known member, by the kind of its object and its name.
 var memberKinds = map[valueKind]map[unistring.String]valueKind{
 	kindCtx:      {"request": kindRequest, "upstream": kindUpstream, "query": kindQuery, "response": kindResponse},
 	kindResponse: {"getCookie": kindGetCookie},
@@ -45,14 +47,15 @@ var memberKinds = map[valueKind]map[unistring.String]valueKind{
 	kindQuery:    {"get": kindGet},
 }
 
-// standardMembers replaces memberKinds for a module with standard objects, in which only getCookie is peculiar.
+// standardMembers replaces memberKinds for a module with standard objects, in which only getCookie behaves
+// unexpectedly.
 var standardMembers = map[valueKind]map[unistring.String]valueKind{
 	kindCtx:      {"response": kindResponse},
 	kindResponse: memberKinds[kindResponse],
 }
 
-// constantTestFinder searches one hook. It needs no scopes, because esbuild renames a variable that shadows another.
-// One that has the name of a variable in an earlier block replaces that.
+// constantTestFinder searches one hook for tests whose result is constant. It needs no scopes, because esbuild renames
+// a variable that shadows another. A variable with the same name as one in an earlier block replaces it.
 type constantTestFinder struct {
 	members   map[valueKind]map[unistring.String]valueKind
 	variables map[unistring.String]valueKind
@@ -76,7 +79,8 @@ func definitionOf(node any) (name unistring.String, definition ast.Node) {
 	return name, definition
 }
 
-// findConstantTests reports the tests that cannot work, if node defines a hook.
+// findConstantTests reports the tests whose result is constant, if node defines a hook. standard is true for a module
+// with standard objects.
 func findConstantTests(node any, standard bool, report func(lint.Rule, ast.Node, string)) {
 	name, definition := definitionOf(node)
 	paramKinds := []valueKind{kindCtx}
@@ -87,6 +91,7 @@ func findConstantTests(node any, standard bool, report func(lint.Rule, ast.Node,
 	default:
 		return
 	}
+
 	finder := constantTestFinder{members: memberKinds, variables: map[unistring.String]valueKind{}, report: report}
 	if standard {
 		finder.members = standardMembers
@@ -95,10 +100,12 @@ func findConstantTests(node any, standard bool, report func(lint.Rule, ast.Node,
 	visitor(finder.visit).node(definition)
 }
 
+// bindParameters records that the parameters of the function fn have the given kinds, in order.
 func (f constantTestFinder) bindParameters(fn ast.Node, kinds ...valueKind) {
 	if call, ok := fn.(*ast.CallExpression); ok && nameBegins(call.Callee, "__name") && len(call.ArgumentList) > 0 {
 		fn = call.ArgumentList[0] // see keepNames
 	}
+
 	var params []*ast.Binding
 	switch fn := fn.(type) {
 	case *ast.FunctionLiteral:
@@ -106,6 +113,7 @@ func (f constantTestFinder) bindParameters(fn ast.Node, kinds ...valueKind) {
 	case *ast.ArrowFunctionLiteral:
 		params = fn.ParameterList.List
 	}
+
 	for i, param := range params[:min(len(params), len(kinds))] {
 		f.bind(param.Target, kinds[i])
 	}
@@ -125,13 +133,14 @@ func (f constantTestFinder) bind(target ast.Node, kind valueKind) {
 	}
 }
 
+// kindOf infers the kind of an expression.
 func (f constantTestFinder) kindOf(e ast.Expression) valueKind {
 	switch e := e.(type) {
 	case *ast.Identifier:
 		return f.variables[e.Name]
 	case *ast.DotExpression:
 		return f.members[f.kindOf(e.Left)][e.Identifier.Name]
-	case *ast.ArrayLiteral: // a copy, for a loop that deletes
+	case *ast.ArrayLiteral: // [...list], the copy that a loop makes in order to delete from the list
 		if len(e.Value) == 1 {
 			if spread, ok := e.Value[0].(*ast.SpreadElement); ok {
 				return f.kindOf(spread.Expression)
@@ -150,6 +159,7 @@ func (f constantTestFinder) kindOf(e ast.Expression) valueKind {
 	return kindUnknown
 }
 
+// visit tracks the variables that node binds, and reports node if it is a constant test.
 func (f constantTestFinder) visit(node any) {
 	switch n := node.(type) {
 	case *ast.LexicalDeclaration:
@@ -195,6 +205,7 @@ func (f constantTestFinder) bindItem(target ast.Node, list valueKind) {
 	f.bind(target, item)
 }
 
+// checkComparison reports the comparison at if e can never equal other.
 func (f constantTestFinder) checkComparison(at ast.Node, e, other ast.Expression) {
 	_, isNull := other.(*ast.NullLiteral)
 	_, isString := other.(*ast.StringLiteral)
@@ -210,7 +221,7 @@ func (f constantTestFinder) checkComparison(at ast.Node, e, other ast.Expression
 	}
 }
 
-// checkName reports a header name that is tested for a string which it cannot have.
+// checkName reports a header name that is compared with a lower-case string, although names are in canonical form.
 func (f constantTestFinder) checkName(at ast.Node, name, other ast.Expression) {
 	if literal, ok := other.(*ast.StringLiteral); ok && f.kindOf(name) == kindHeaderName {
 		text := literal.Value.String()

@@ -28,6 +28,7 @@ func OnlyEditsHeaders(src Source) (requestHeaders []string, ok bool) {
 	if len(src.Code) > maxHeaderOnly || Precheck(src) != nil {
 		return nil, false
 	}
+
 	options := api.TransformOptions{Loader: api.LoaderTS, Format: api.FormatESModule}
 	if src.Lang == JavaScript {
 		options.Loader = api.LoaderJS
@@ -37,16 +38,18 @@ func OnlyEditsHeaders(src Source) (requestHeaders []string, ok bool) {
 	if err != nil || len(out.Errors) > 0 {
 		return nil, false
 	}
+
 	c := headerCheck{types: map[unistring.String]string{"console": "console", "crypto": "crypto", "Date": "Date"}}
 	ok = c.acceptStatements(program.Body)
 	isHost := func(name string) bool { return strings.EqualFold(name, "Host") }
-	if src.StandardObjects && slices.ContainsFunc(c.edited, isHost) { // that sets request.host
+	if src.StandardObjects && slices.ContainsFunc(c.edited, isHost) { // editing that header sets request.host
 		return nil, false
 	}
 	return c.edited, ok
 }
 
-// harmlessMembers maps the members that may be used, as "type.name", to the type of their result.
+// harmlessMembers maps the members that may be used, as "type.name", to the type of their result. The type "value" is a
+// plain value, and "edit" marks a call that changes a request header.
 var harmlessMembers = map[string]string{
 	"ctx.request()": "request", "ctx.response()": "response", "ctx.upstream()": "response",
 	"ctx.id": "value", "ctx.pathParam()": "value",
@@ -62,11 +65,11 @@ var harmlessMembers = map[string]string{
 	"console.log()": "value", "console.info()": "value", "crypto.randomUUID()": "value", "Date.now()": "value",
 }
 
-// headerCheck infers the types of harmlessMembers. The type "" stands for anything else. It needs no scopes, because
-// esbuild renames a variable that shadows another.
+// headerCheck infers the types of expressions from harmlessMembers. The type "" stands for anything that is not
+// accepted. It needs no scopes, because esbuild renames a variable that shadows another.
 type headerCheck struct {
 	types  map[unistring.String]string // by variable
-	edited []string
+	edited []string                    // names of the request headers that are changed
 }
 
 func (c *headerCheck) acceptStatements(list []ast.Statement) bool {
@@ -87,6 +90,7 @@ func (c *headerCheck) acceptStatement(s ast.Statement) bool {
 	return false
 }
 
+// declare records the type of a variable, and reports whether the declaration is accepted.
 func (c *headerCheck) declare(target ast.Node, typ string) bool {
 	id, ok := target.(*ast.Identifier)
 	if ok {
@@ -95,6 +99,7 @@ func (c *headerCheck) declare(target ast.Node, typ string) bool {
 	return ok && typ != ""
 }
 
+// typeOf returns the type of an expression, or "" if it is not accepted.
 func (c *headerCheck) typeOf(e ast.Expression) string {
 	switch e := e.(type) {
 	case *ast.StringLiteral, *ast.NumberLiteral:
@@ -126,11 +131,13 @@ func (c *headerCheck) areValues(list ...ast.Expression) bool {
 	return !slices.ContainsFunc(list, func(e ast.Expression) bool { return c.typeOf(e) != "value" })
 }
 
+// typeOfCall is typeOf for a call. It also records the name of an edited request header, which must be a literal.
 func (c *headerCheck) typeOfCall(e *ast.CallExpression) string {
 	method, ok := e.Callee.(*ast.DotExpression)
 	if !ok || !c.areValues(e.ArgumentList...) {
 		return ""
 	}
+
 	result := harmlessMembers[c.typeOf(method.Left)+"."+string(method.Identifier.Name)+"()"]
 	if result == "edit" && len(e.ArgumentList) > 0 {
 		name, ok := e.ArgumentList[0].(*ast.StringLiteral)
@@ -142,18 +149,21 @@ func (c *headerCheck) typeOfCall(e *ast.CallExpression) string {
 	return result
 }
 
+// typeOfFunction returns "function" if the function is accepted as a hook, and otherwise "".
 func (c *headerCheck) typeOfFunction(params *ast.ParameterList, body ast.ConciseBody) string {
 	arguments := []string{"ctx", "response"}
 	ok := params.Rest == nil && len(params.List) <= len(arguments)
 	for i, param := range params.List {
 		ok = ok && param.Initializer == nil && c.declare(param.Target, arguments[i])
 	}
+
 	switch body := body.(type) {
 	case *ast.BlockStatement:
 		ok = ok && c.acceptStatements(body.List)
 	case *ast.ExpressionBody:
 		ok = ok && slices.Contains([]string{"value", "edit"}, c.typeOf(body.Expression))
 	}
+
 	if !ok {
 		return ""
 	}

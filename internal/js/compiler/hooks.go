@@ -35,7 +35,7 @@ type Helper struct {
 	InLiteral bool
 }
 
-// findHooks sets p.ESModule, p.Unexported and p.Helpers. The runtime uses them to distinguish hooks from unrelated
+// findHooks sets s.ESModule, s.Unexported and s.Helpers. The runtime uses them to distinguish hooks from unrelated
 // functions with the same names.
 func (s *Script) findHooks(t *tree, hooks []string) {
 	f := &hookFinder{
@@ -44,9 +44,11 @@ func (s *Script) findHooks(t *tree, hooks []string) {
 		selfReads: map[string][]file.Idx{},
 		literals:  map[span]bool{}, assigned: map[unistring.String]span{}, objects: map[unistring.String]span{},
 	}
+
 	walk(t.Program, f.visit)
 	_, wrapped := f.exported["default"].(*ast.DotExpression)
 	s.ESModule = !wrapped
+
 	s.Unexported = map[string]Unexported{}
 	s.Helpers = map[string]Helper{}
 	for _, name := range hooks {
@@ -70,6 +72,7 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 		value = id
 		u.Bundled = true
 	}
+
 	id, ok := value.(*ast.Identifier)
 	if !ok { // an import from a CommonJS module, or a constant
 		if dot, ok := value.(*ast.DotExpression); ok {
@@ -78,6 +81,7 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 		}
 		return u, value != nil
 	}
+
 	definitions := f.definitions[string(id.Name)]
 	i := slices.IndexFunc(definitions, func(s span) bool { return u.Bundled || f.isOwn(s.from) })
 	if i < 0 {
@@ -85,10 +89,12 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 		u.Used = len(f.uses[string(id.Name)]) > 0
 		return u, true
 	}
+
 	u.Position = f.editable(definitions[i].from)
 	for other, e := range f.exported {
 		u.Used = u.Used || (other != name && isNamed(e, id.Name))
 	}
+
 	for _, at := range f.uses[string(id.Name)] {
 		// Find the first definition that begins after this use.
 		j, _ := slices.BinarySearchFunc(definitions, at, func(s span, at file.Idx) int { return int(s.from - at - 1) })
