@@ -81,13 +81,13 @@ func anchor(expr string) string {
 func (p *Pattern) Folded() *Pattern {
 	folded := *p
 	folded.prefix, folded.params = fold(p.prefix), slices.Clone(p.params)
-	for i, each := range p.params {
-		folded.params[i].suffix = fold(each.suffix)
-		if each.expr == nil {
+	for i, param := range p.params {
+		folded.params[i].suffix = fold(param.suffix)
+		if param.expr == nil {
 			continue
 		}
 		// The flag alone would narrow a negated class such as [^A-Z].
-		if expr, err := regexp.Compile("(?i:" + each.expr.String() + ")|" + each.expr.String()); err == nil {
+		if expr, err := regexp.Compile("(?i:" + param.expr.String() + ")|" + param.expr.String()); err == nil {
 			folded.params[i].expr = expr
 		}
 	}
@@ -109,8 +109,8 @@ func (p *Pattern) Name(i int) string {
 // Offset returns where the i-th of the values of [Pattern.Match] begins in the path.
 func (p *Pattern) Offset(values []string, i int) int {
 	offset := len(p.prefix)
-	for j, each := range p.params[:i] {
-		offset += len(values[j]) + len(each.suffix)
+	for j, param := range p.params[:i] {
+		offset += len(values[j]) + len(param.suffix)
 	}
 	return offset
 }
@@ -132,13 +132,13 @@ func (p *Pattern) Match(path string, values []string) ([]string, bool) {
 // scan matches without backtracking. That is enough for plain parameters: the earliest end of one leaves the
 // most room for the others.
 func (p *Pattern) scan(rest string, values []string) ([]string, bool) {
-	for i, each := range p.params {
+	for i, param := range p.params {
 		end := p.valueEnd(i, rest)
-		if rest == "" || end < 0 || !strings.HasPrefix(rest[end:], each.suffix) || !each.accepts(rest[:end]) {
+		if rest == "" || end < 0 || !strings.HasPrefix(rest[end:], param.suffix) || !param.accepts(rest[:end]) {
 			return values, false
 		}
 		values = append(values, rest[:end])
-		rest = rest[end+len(each.suffix):]
+		rest = rest[end+len(param.suffix):]
 	}
 	if p.wildcard {
 		return append(values, rest), true
@@ -194,12 +194,12 @@ func Compare(a, b *Pattern) int { return strings.Compare(a.rank, b.rank) }
 
 func (p *Pattern) newRank() string {
 	rank := appendLiteralRank(nil, p.prefix)
-	for _, each := range p.params {
+	for _, param := range p.params {
 		kind := rankParam
-		if each.expr != nil {
+		if param.expr != nil {
 			kind = rankRegexp
 		}
-		rank = appendLiteralRank(append(rank, kind), each.suffix)
+		rank = appendLiteralRank(append(rank, kind), param.suffix)
 	}
 	if p.wildcard {
 		return string(append(rank, rankWildcard))
@@ -224,21 +224,21 @@ func (p *Pattern) Expr() string {
 	quote := func(literal string) string { return regexp.QuoteMeta(string([]rune(literal))) }
 	var b strings.Builder
 	b.WriteString(quote(p.prefix))
-	for i, each := range p.params {
+	for i, param := range p.params {
 		switch {
-		case each.expr != nil:
-			tree := pad(pad(parse(each.expr), syntax.OpBeginText), syntax.OpEndText)
-			embed(tree)
+		case param.expr != nil:
+			tree := padUnanchored(padUnanchored(parse(param.expr), syntax.OpBeginText), syntax.OpEndText)
+			makeEmbeddable(tree)
 			if p.endsSegment(i) {
 				excludeSlash(tree)
 			}
 			b.WriteString("(?:" + tree.String() + ")")
-		case each.suffix == "", p.endsSegment(i) && strings.HasSuffix(b.String(), "/"):
+		case param.suffix == "", p.endsSegment(i) && strings.HasSuffix(b.String(), "/"):
 			b.WriteString(`[^/]+`)
 		default:
 			b.WriteString(`[^/]*`)
 		}
-		b.WriteString(quote(each.suffix))
+		b.WriteString(quote(param.suffix))
 	}
 	if p.wildcard {
 		b.WriteString(`(?s:.*)`)
@@ -246,8 +246,9 @@ func (p *Pattern) Expr() string {
 	return b.String()
 }
 
-// pad lets any text stand at one end of the alternatives that lack the anchor for that end: ^a|b$ matches "ax".
-func pad(tree *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
+// padUnanchored lets any text stand at one end of the alternatives that lack the anchor for that end: ^a|b$ matches
+// "ax".
+func padUnanchored(tree *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
 	anything := &syntax.Regexp{Op: syntax.OpStar, Sub: []*syntax.Regexp{{Op: syntax.OpAnyChar}}}
 	padded := []*syntax.Regexp{anything, tree}
 	edge := 0
@@ -259,10 +260,10 @@ func pad(tree *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
 	case anchor:
 	case syntax.OpAlternate:
 		for i, sub := range tree.Sub {
-			tree.Sub[i] = pad(sub, anchor)
+			tree.Sub[i] = padUnanchored(sub, anchor)
 		}
 	case syntax.OpConcat, syntax.OpCapture:
-		tree.Sub[edge] = pad(tree.Sub[edge], anchor)
+		tree.Sub[edge] = padUnanchored(tree.Sub[edge], anchor)
 	default:
 		return &syntax.Regexp{Op: syntax.OpConcat, Sub: padded}
 	}

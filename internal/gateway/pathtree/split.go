@@ -16,20 +16,20 @@ func (p *Pattern) newSplitter() *regexp.Regexp {
 		return nil
 	}
 	var b strings.Builder
-	for i, each := range p.params {
+	for i, param := range p.params {
 		value := `[^/]*?`
 		switch {
-		case each.expr != nil:
-			tree := parse(each.expr)
-			embed(tree)
+		case param.expr != nil:
+			tree := parse(param.expr)
+			makeEmbeddable(tree)
 			if p.endsSegment(i) {
 				excludeSlash(tree)
 			}
 			value = tree.String()
-		case each.suffix == "":
+		case param.suffix == "":
 			value = `[^/]+`
 		}
-		b.WriteString("(" + value + ")" + regexp.QuoteMeta(string([]rune(each.suffix))))
+		b.WriteString("(" + value + ")" + regexp.QuoteMeta(string([]rune(param.suffix))))
 	}
 	if p.wildcard {
 		b.WriteString(`((?s:.*))`)
@@ -42,15 +42,15 @@ func (p *Pattern) newSplitter() *regexp.Regexp {
 }
 
 func (p *Pattern) needsSplitter() bool {
-	shared := false // whether an earlier parameter is in the same segment
-	for i, each := range p.params {
+	sharesSegment := false // whether an earlier parameter is in the same segment
+	for i, param := range p.params {
 		inner := !p.endsSegment(i)
-		undelimited := inner && each.suffix == "" // as a is in {a}{b}
-		hasNeighbor := shared || (inner && !p.isLast(i))
-		if undelimited || (each.expr != nil && hasNeighbor) {
+		undelimited := inner && param.suffix == "" // as a is in {a}{b}
+		hasNeighbor := sharesSegment || (inner && !p.isLast(i))
+		if undelimited || (param.expr != nil && hasNeighbor) {
 			return true
 		}
-		shared = !strings.Contains(each.suffix, "/")
+		sharesSegment = !strings.Contains(param.suffix, "/")
 	}
 	return false
 }
@@ -61,8 +61,8 @@ func (p *Pattern) split(rest string, values []string) ([]string, bool) {
 	if groups == nil {
 		return values, false
 	}
-	for i, each := range p.params {
-		if !each.accepts(groups[i+1]) { // embed has removed its assertions
+	for i, param := range p.params {
+		if !param.accepts(groups[i+1]) { // embed has removed its assertions
 			return values, false
 		}
 	}
@@ -85,10 +85,10 @@ func parse(expr *regexp.Regexp) *syntax.Regexp {
 	return tree
 }
 
-// embed removes groups and assertions, which would have another meaning inside a larger expression.
-func embed(tree *syntax.Regexp) {
+// makeEmbeddable removes groups and assertions, which would have another meaning inside a larger expression.
+func makeEmbeddable(tree *syntax.Regexp) {
 	for _, sub := range tree.Sub {
-		embed(sub)
+		makeEmbeddable(sub)
 	}
 	switch tree.Op {
 	case syntax.OpCapture:

@@ -27,13 +27,13 @@ type key struct {
 
 func (p *Pattern) key() key {
 	k := key{literals: []string{fold(p.prefix)}, open: p.wildcard}
-	for i, each := range p.params {
+	for i, param := range p.params {
 		if p.spansSegments(i) {
 			k.open = true
 			break
 		}
-		if slash := strings.IndexByte(each.suffix, '/'); slash >= 0 {
-			k.literals = append(k.literals, fold(each.suffix[slash:]))
+		if slash := strings.IndexByte(param.suffix, '/'); slash >= 0 {
+			k.literals = append(k.literals, fold(param.suffix[slash:]))
 		} else if p.isLast(i) {
 			k.literals = append(k.literals, "")
 		}

@@ -69,29 +69,29 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 	}
 	rt.hosts = maps.Clone(rt.hosts)
 	rt.strict = strict
-	moved := false
+	requestsChange := false
 	methodsChange := false
-	gained := map[Guard]int{}
-	count := func(p *Route, n int) {
-		for _, g := range p.checks {
-			gained[g] += n
+	guardDelta := map[Guard]int{}
+	countRoute := func(route *Route, n int) {
+		for _, g := range route.checks {
+			guardDelta[g] += n
 		}
-		methodsChange = methodsChange || unusualMethods(p.Resource) != nil
+		methodsChange = methodsChange || unusualMethods(route.Resource) != nil
 	}
 	deleted := len(before)
-	for name, p := range routes {
+	for name, route := range routes {
 		old, known := before[name]
 		if known {
 			deleted--
-			if p == old || p.self() == old.self() {
+			if route == old || route.self() == old.self() {
 				continue
 			}
 			rt.remove(old.self())
-			count(old.self(), -1)
+			countRoute(old.self(), -1)
 		}
-		rt.add(p.self())
-		count(p.self(), 1)
-		moved = moved || !known || !SameRequests(p.self().Resource, old.self().Resource)
+		rt.add(route.self())
+		countRoute(route.self(), 1)
+		requestsChange = requestsChange || !known || !SameRequests(route.self().Resource, old.self().Resource)
 	}
 	for name, old := range before {
 		if deleted == 0 {
@@ -99,13 +99,13 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 		}
 		if _, kept := routes[name]; !kept {
 			rt.remove(old.self())
-			count(old.self(), -1)
-			moved = true
+			countRoute(old.self(), -1)
+			requestsChange = true
 			deleted = deleted - 1
 		}
 	}
-	rt.countGuards(gained)
-	if moved && rt.respelled {
+	rt.countGuards(guardDelta)
+	if requestsChange && rt.respelled {
 		rt.Clashes = clashes(routes)
 	}
 	if methodsChange {
@@ -134,30 +134,30 @@ func (rt *Router) HasGuard(policy string) bool {
 	return false
 }
 
-func (rt *Router) add(p *Route) {
-	for i, path := range p.Resource.Paths {
+func (rt *Router) add(route *Route) {
+	for i, path := range route.Resource.Paths {
 		matcher := pathtree.Compile(path)
-		rt.respelled = rt.respelled || p.Patterns[i].Respelled
+		rt.respelled = rt.respelled || route.Patterns[i].Respelled
 		var folded func() *pathtree.Pattern
-		if len(p.checks) > 0 {
+		if len(route.checks) > 0 {
 			folded = sync.OnceValue(matcher.Folded)
 		}
-		for _, host := range p.HostKeys() {
-			c := &Entry{Route: p, Index: i, Host: host, matcher: matcher, folded: folded}
+		for _, host := range route.HostKeys() {
+			entry := &Entry{Route: route, Index: i, Host: host, matcher: matcher, folded: folded}
 			rt.update(host, matcher, func(entries []*Entry) []*Entry {
-				at, _ := slices.BinarySearchFunc(entries, c, compareEntries)
-				return slices.Insert(entries, at, c)
+				at, _ := slices.BinarySearchFunc(entries, entry, compareEntries)
+				return slices.Insert(entries, at, entry)
 			})
 		}
 	}
 }
 
-func (rt *Router) remove(p *Route) {
-	for _, path := range p.Resource.Paths {
+func (rt *Router) remove(route *Route) {
+	for _, path := range route.Resource.Paths {
 		matcher := pathtree.Compile(path)
-		for _, host := range p.HostKeys() {
+		for _, host := range route.HostKeys() {
 			rt.update(host, matcher, func(entries []*Entry) []*Entry {
-				return slices.DeleteFunc(entries, func(c *Entry) bool { return c.Route == p })
+				return slices.DeleteFunc(entries, func(entry *Entry) bool { return entry.Route == route })
 			})
 		}
 	}
@@ -194,12 +194,12 @@ func (rt *Router) trees(host string) iter.Seq[*pathtree.Tree[*Entry]] {
 }
 
 // countGuards adds to the number of routes with each guard. The previous router shares the counts until one changes.
-func (rt *Router) countGuards(gained map[Guard]int) {
-	maps.DeleteFunc(gained, func(_ Guard, n int) bool { return n == 0 })
-	if len(gained) > 0 {
+func (rt *Router) countGuards(guardDelta map[Guard]int) {
+	maps.DeleteFunc(guardDelta, func(_ Guard, n int) bool { return n == 0 })
+	if len(guardDelta) > 0 {
 		rt.guards = maps.Clone(rt.guards)
 	}
-	for g, n := range gained {
+	for g, n := range guardDelta {
 		rt.guards[g] += n
 		if rt.guards[g] == 0 {
 			delete(rt.guards, g)

@@ -71,18 +71,18 @@ func (s *search) matches(p *pathtree.Pattern, path string) (ok bool) {
 func (s *search) lookup(method, path string) *Entry {
 	s.folded = pathtree.AppendFolded(s.folded[:0], path)
 	s.pathConditions = s.pathConditions[:0]
-	c := s.best(method, path)
+	entry := s.best(method, path)
 	if method != http.MethodHead {
-		return c
+		return entry
 	}
 	get := s.best(http.MethodGet, path)
-	if c == nil {
+	if entry == nil {
 		return get
 	}
-	if getPrecedes := get != nil && Compare(get, c) < 0; getPrecedes && lacksGuard(c.Route, get.Route) {
+	if getPrecedes := get != nil && Compare(get, entry) < 0; getPrecedes && lacksGuard(entry.Route, get.Route) {
 		return get
 	}
-	return c
+	return entry
 }
 
 // best returns the entry that takes precedence for exactly one method. s.folded must hold the folded path.
@@ -90,14 +90,14 @@ func (s *search) best(method, path string) *Entry {
 	for tree := range s.trees(s.host) {
 		var best *Entry
 		s.conditional = s.conditional[:0]
-		tree.Visit(s.folded, func(c *Entry) {
-			if c.Route.condition != nil {
-				s.conditional = append(s.conditional, c)
+		tree.Visit(s.folded, func(entry *Entry) {
+			if entry.Route.condition != nil {
+				s.conditional = append(s.conditional, entry)
 				return
 			}
-			better := best == nil || c.precedes(best)
-			if better && c.serves(method) && s.matches(c.matcher, path) {
-				best = c
+			better := best == nil || entry.precedes(best)
+			if better && entry.serves(method) && s.matches(entry.matcher, path) {
+				best = entry
 			}
 		})
 		if len(s.conditional) > 0 {
@@ -117,46 +117,46 @@ func (s *search) best(method, path string) *Entry {
 // with a condition on headers gets it.
 func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 	slices.SortFunc(s.conditional, Compare)
-	for _, c := range s.conditional {
-		if fallback != nil && compareReach(fallback, c) < 0 {
+	for _, entry := range s.conditional {
+		if fallback != nil && compareReach(fallback, entry) < 0 {
 			break
 		}
-		if !c.serves(method) || !s.matches(c.matcher, path) {
+		if !entry.serves(method) || !s.matches(entry.matcher, path) {
 			continue
 		}
-		when := c.Route.condition
+		when := entry.Route.condition
 		s.testedPath = s.testedPath || when.path != nil
 		if s.strict && when.path != nil {
 			s.pathConditions = append(s.pathConditions, when.path)
 		}
-		switch holds, err := s.holds(c, method, path); {
+		switch holds, err := s.holds(entry, method, path); {
 		case holds:
-			return c
+			return entry
 		case s.preflight && when.readsHeaders:
-			if fallback == nil || compareReach(c, fallback) < 0 {
-				fallback = c
+			if fallback == nil || compareReach(entry, fallback) < 0 {
+				fallback = entry
 			}
 		case err != nil:
 			if s.err == nil {
-				s.err = conditionFailure(c.Route.Resource, err)
+				s.err = conditionFailure(entry.Route.Resource, err)
 			}
-			return c
+			return entry
 		}
 	}
 	return fallback
 }
 
 // holds evaluates the condition of an entry as if the request had the given method.
-func (s *search) holds(c *Entry, method, path string) (bool, error) {
-	as := Reading{Path: s.reading, Nth: s.nth}
+func (s *search) holds(entry *Entry, method, path string) (bool, error) {
+	reading := Reading{Path: s.reading, Nth: s.nth}
 	if s.request != nil && method != httpmsg.Method(s.request) {
-		as.Method = method
+		reading.Method = method
 	}
-	if c.Route.condition.readsParams &&
-		((s.reading != "" && s.matches(c.matcher, s.reading)) || s.matches(c.matcher, path)) {
-		as.Params = paramsOf(c.matcher, s.values)
+	if entry.Route.condition.readsParams &&
+		((s.reading != "" && s.matches(entry.matcher, s.reading)) || s.matches(entry.matcher, path)) {
+		reading.Params = paramsOf(entry.matcher, s.values)
 	}
-	holds, repeats, err := s.conditions.Holds(c.Route, s.request, as)
+	holds, repeats, err := s.conditions.Holds(entry.Route, s.request, reading)
 	s.repeats = max(s.repeats, repeats)
 	return holds, err
 }

@@ -11,26 +11,26 @@ import (
 // spelling of its paths must meet the steps of each.
 func NewSplit(route *resource.Route, shares []*Route) *Route {
 	first := shares[0]
-	p := &Route{
+	split := &Route{
 		Resource: route, Shares: shares, Patterns: first.Patterns, hosts: first.hosts, condition: first.condition,
 		template: first.template, denyByDefault: first.denyByDefault, RewriteKey: first.RewriteKey,
 		Guarded: true, LiteralPaths: true, keepsDots: true, preflights: true,
 	}
 	var headers []Guard
 	for _, share := range shares {
-		p.Guarded = p.Guarded && share.Guarded
-		p.preflights = p.preflights && share.preflights
-		p.LiteralPaths = p.LiteralPaths && share.LiteralPaths
-		p.keepsDots = p.keepsDots && share.keepsDots
-		p.NeedsParams = p.NeedsParams || share.NeedsParams
-		p.judgesParams = p.judgesParams || share.judgesParams
-		p.Steps = append(p.Steps, share.Steps...)
-		p.RewriteKey = max(p.RewriteKey, share.RewriteKey)
-		p.Guards, p.checks = union(p.Guards, share.Guards), union(p.checks, share.checks)
-		p.access, headers = union(p.access, share.access), union(headers, share.Protections[len(share.Guards):])
+		split.Guarded = split.Guarded && share.Guarded
+		split.preflights = split.preflights && share.preflights
+		split.LiteralPaths = split.LiteralPaths && share.LiteralPaths
+		split.keepsDots = split.keepsDots && share.keepsDots
+		split.NeedsParams = split.NeedsParams || share.NeedsParams
+		split.judgesParams = split.judgesParams || share.judgesParams
+		split.Steps = append(split.Steps, share.Steps...)
+		split.RewriteKey = max(split.RewriteKey, share.RewriteKey)
+		split.Guards, split.checks = union(split.Guards, share.Guards), union(split.checks, share.checks)
+		split.access, headers = union(split.access, share.access), union(headers, share.Protections[len(share.Guards):])
 	}
-	p.Protections = slices.Concat(p.Guards, headers)
-	return p
+	split.Protections = slices.Concat(split.Guards, headers)
+	return split
 }
 
 func union(all, more []Guard) []Guard {

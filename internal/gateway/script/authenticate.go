@@ -10,26 +10,26 @@ import (
 )
 
 // Authenticate runs the hook authenticate, and no other. An error is a *StatusError, and nothing has been written to w.
-func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.Info) (verdict hook.Verdict, _ error) {
-	v, err := s.start(w, r, info)
+func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.Info) (result hook.Verdict, _ error) {
+	runner, err := s.start(w, r, info)
 	if err != nil {
-		return verdict, err
+		return result, err
 	}
-	defer v.finish()
+	defer runner.finish()
 	host := r.Host
-	err = v.run(hook.Authenticate, func(vm *js.VM) (err error) {
-		verdict, err = v.scope.Authenticate(vm)
+	err = runner.run(hook.Authenticate, func(vm *js.VM) (err error) {
+		result, err = runner.scope.Authenticate(vm)
 		return err
 	})
-	if err == nil && !verdict.Responded {
-		v.decide(host)
+	if err == nil && !result.Responded {
+		runner.decide(host)
 	}
-	if err == nil || verdict.Responded {
-		v.report(zapcore.ErrorLevel, tooLate)
-		return verdict, nil
+	if err == nil || result.Responded {
+		runner.logFailures(zapcore.ErrorLevel, msgFailedAfterResponse)
+		return result, nil
 	}
-	v.forget()
-	status := hookFailure(r.Context(), err)
-	status.Logged = v.report(zapcore.ErrorLevel, hookFailed)
-	return verdict, status
+	runner.discardHeaders()
+	statusErr := hookFailure(r.Context(), err)
+	statusErr.Logged = runner.logFailures(zapcore.ErrorLevel, msgHookFailed)
+	return result, statusErr
 }

@@ -10,52 +10,52 @@ import (
 type backgroundTasks struct {
 	mu      sync.Mutex
 	running int
-	none    chan struct{} // closed when running reaches 0; nil without a waiter
+	idle    chan struct{} // closed when running reaches 0; nil without a waiter
 }
 
 // start runs fn, which ends by itself when the time of its hook is up.
-func (c *backgroundTasks) start(fn func()) {
-	c.began()
+func (t *backgroundTasks) start(fn func()) {
+	t.add()
 	go func() {
-		defer c.ended()
+		defer t.done()
 		fn()
 	}()
 }
 
-func (c *backgroundTasks) began() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.running++
+func (t *backgroundTasks) add() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.running++
 }
 
-func (c *backgroundTasks) ended() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.running--
-	if c.running == 0 && c.none != nil {
-		close(c.none)
-		c.none = nil
+func (t *backgroundTasks) done() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.running--
+	if t.running == 0 && t.idle != nil {
+		close(t.idle)
+		t.idle = nil
 	}
 }
 
 // wait returns how many still run when ctx ends.
-func (c *backgroundTasks) wait(ctx context.Context) int {
-	c.mu.Lock()
-	if c.running == 0 {
-		c.mu.Unlock()
+func (t *backgroundTasks) wait(ctx context.Context) int {
+	t.mu.Lock()
+	if t.running == 0 {
+		t.mu.Unlock()
 		return 0
 	}
-	if c.none == nil {
-		c.none = make(chan struct{})
+	if t.idle == nil {
+		t.idle = make(chan struct{})
 	}
-	none := c.none
-	c.mu.Unlock()
+	idle := t.idle
+	t.mu.Unlock()
 	select {
-	case <-none:
+	case <-idle:
 		return 0
 	case <-ctx.Done():
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.running
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.running
 }

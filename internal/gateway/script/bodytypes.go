@@ -33,8 +33,8 @@ func readsLikeFetch(source []byte) bool {
 	})
 }
 
-// waitsUntil reports whether the modules may use ctx.waitUntil.
-func waitsUntil(modules []*resource.Module) bool {
+// mentionsWaitUntil reports whether the modules may use ctx.waitUntil.
+func mentionsWaitUntil(modules []*resource.Module) bool {
 	return slices.ContainsFunc(modules, func(m *resource.Module) bool {
 		return bytes.Contains(m.Payload, []byte("waitUntil"))
 	})
@@ -71,12 +71,14 @@ func checkBodies(prog *js.Program) lint.Findings {
 	return nil
 }
 
-// reads reports whether the program is allowed to read the body of a response.
-func (u *program) reads() bool { return u.prog.Has(hook.ResponseModifier) && !u.bodies.None() }
+// readsResponseBody reports whether the program is allowed to read the body of a response.
+func (p *program) readsResponseBody() bool {
+	return p.prog.Has(hook.ResponseModifier) && !p.bodies.None()
+}
 
 // MayRepeat reports whether responseModifier may need more of the response than the client asks for. If so, the caller
 // must call RepeatWith.
-func (s *Runner) MayRepeat() bool { return s.reads() && httpmsg.AsksPart(s.r) }
+func (s *Runner) MayRepeat() bool { return s.readsResponseBody() && httpmsg.AsksPart(s.r) }
 
 // RepeatWith sets the handler that gets the request a second time, if the hook turns out to need that.
 func (s *Runner) RepeatWith(next Next) {

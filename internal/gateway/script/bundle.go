@@ -25,17 +25,17 @@ type bundleKey [sha256.Size]byte
 // keyOf is the key of a list of modules.
 func keyOf(modules []*resource.Module) bundleKey {
 	h := sha256.New()
-	part := func(b []byte) {
+	writePart := func(b []byte) {
 		h.Write(binary.AppendUvarint(nil, uint64(len(b))))
 		h.Write(b)
 	}
 	for _, m := range modules {
-		part([]byte(m.Namespace))
-		part([]byte(m.Name))
-		part([]byte(m.Type))
-		part(strconv.AppendBool(nil, m.StandardObjects()))
-		part(m.Payload)
-		part(m.Limits)
+		writePart([]byte(m.Namespace))
+		writePart([]byte(m.Name))
+		writePart([]byte(m.Type))
+		writePart(strconv.AppendBool(nil, m.StandardObjects()))
+		writePart(m.Payload)
+		writePart(m.Limits)
 	}
 	return bundleKey(h.Sum(nil))
 }
@@ -43,11 +43,11 @@ func keyOf(modules []*resource.Module) bundleKey {
 // Bundle is a bundle of modules and its VMs. It is compiled by [Bundle.Precompile] or for its first request, and
 // shared by all routes that list the same modules in the same order.
 type Bundle struct {
-	runtime *Runtime
-	Modules []*resource.Module
-	own     *js.Limits            // of a site; nil: those of the gateway
-	wanted  resource.ModuleLimits // of the entry
-	stats   *moduleStats
+	runtime      *Runtime
+	Modules      []*resource.Module
+	siteLimits   *js.Limits            // of a site; nil: those of the gateway
+	moduleLimits resource.ModuleLimits // of the entry
+	stats        *moduleStats
 
 	current atomic.Pointer[program]
 	failed  atomic.Pointer[loadFailure]
@@ -56,26 +56,26 @@ type Bundle struct {
 }
 
 // newBundle returns the bundle of modules. own are the limits of a site, or nil. The caller must call close.
-func (rt *Runtime) newBundle(modules []*resource.Module, own *js.Limits) *Bundle {
-	c := &Bundle{runtime: rt, Modules: modules, own: own, wanted: resource.LimitsOf(modules[0])}
-	c.stats = rt.modules.use(c.name())
-	return c
+func (rt *Runtime) newBundle(modules []*resource.Module, siteLimits *js.Limits) *Bundle {
+	b := &Bundle{runtime: rt, Modules: modules, siteLimits: siteLimits, moduleLimits: resource.LimitsOf(modules[0])}
+	b.stats = rt.modules.use(b.name())
+	return b
 }
 
 // name is that of the entry.
-func (c *Bundle) name() telemetry.Names {
-	return telemetry.Names{Namespace: c.Modules[0].Namespace, Module: c.Modules[0].Name}
+func (b *Bundle) name() telemetry.Names {
+	return telemetry.Names{Namespace: b.Modules[0].Namespace, Module: b.Modules[0].Name}
 }
 
 // program is a compiled bundle under certain settings.
 type program struct {
-	prog   *js.Program
-	pools  *pools
-	limits js.Limits
-	env    string
-	stats  *moduleStats
-	bodies hook.BodyTypes
-	late   bool // there may be something to do after the hooks
+	prog          *js.Program
+	pools         *pools
+	limits        js.Limits
+	env           string
+	stats         *moduleStats
+	bodies        hook.BodyTypes
+	usesWaitUntil bool // there may be something to do after the hooks
 
 	warnedOfRefusal, warnedOfTarget atomic.Bool // see [Runner.warnOnce]
 	warnedOfAddress                 atomic.Bool // likewise
@@ -83,66 +83,66 @@ type program struct {
 }
 
 // maxBody is how much of a body a script may buffer.
-func (u *program) maxBody() int64 { return cmp.Or(u.limits.Body, js.DefaultBody) }
+func (p *program) maxBody() int64 { return cmp.Or(p.limits.Body, js.DefaultBody) }
 
-// fits reports whether the program, which may be nil, was compiled with these settings.
-func (u *program) fits(limits js.Limits, env string) bool {
-	return u != nil && u.limits == limits && u.env == env
+// hasSettings reports whether the program, which may be nil, was compiled with these settings.
+func (p *program) hasSettings(limits js.Limits, env string) bool {
+	return p != nil && p.limits == limits && p.env == env
 }
 
 // limits returns the limits of the bundle under the given settings.
-func (c *Bundle) limits(opts *Options) js.Limits {
-	if c.own != nil {
-		return *c.own
+func (b *Bundle) limits(opts *Options) js.Limits {
+	if b.siteLimits != nil {
+		return *b.siteLimits
 	}
-	return opts.MaxLimits.Apply(opts.Limits, c.wanted)
+	return opts.MaxLimits.Apply(opts.Limits, b.moduleLimits)
 }
 
 // load returns the program for the current settings.
-func (c *Bundle) load(ctx context.Context) (*program, error) {
-	opts := c.runtime.options.Load()
-	limits := c.limits(opts)
+func (b *Bundle) load(ctx context.Context) (*program, error) {
+	opts := b.runtime.options.Load()
+	limits := b.limits(opts)
 	env := opts.Env
-	if u := c.current.Load(); u.fits(limits, env) {
-		return u, nil
+	if current := b.current.Load(); current.hasSettings(limits, env) {
+		return current, nil
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	before := c.current.Load()
-	if before.fits(limits, env) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	before := b.current.Load()
+	if before.hasSettings(limits, env) {
 		return before, nil
 	}
-	if err := opts.MaxLimits.Check(c.wanted); err != nil {
-		c.runtime.logger(c.name()).Warn("the module's limits are lowered to this node's maximum", zap.Error(err))
+	if err := opts.MaxLimits.Check(b.moduleLimits); err != nil {
+		b.runtime.logger(b.name()).Warn("the module's limits are lowered to this node's maximum", zap.Error(err))
 	}
-	prog, err := c.runtime.Engine.Compile(context.WithoutCancel(ctx), Sources(c.Modules), limits)
+	prog, err := b.runtime.Engine.Compile(context.WithoutCancel(ctx), Sources(b.Modules), limits)
 	if err != nil {
-		c.failed.Store(&loadFailure{opts, err})
+		b.failed.Store(&loadFailure{opts, err})
 		return nil, err
 	}
 	if before == nil { // a module that an earlier release has stored was never checked for these
 		for _, warning := range prog.Warnings() {
-			c.runtime.logger(c.name()).Warn(warning.Message, zap.String("rule", string(warning.Rule)))
+			b.runtime.logger(b.name()).Warn(warning.Message, zap.String("rule", string(warning.Rule)))
 		}
 	}
-	u := &program{
-		prog: prog, limits: limits, env: env, stats: c.stats, bodies: bodyTypes(prog, c.Modules),
-		late: waitsUntil(c.Modules),
+	compiled := &program{
+		prog: prog, limits: limits, env: env, stats: b.stats, bodies: bodyTypes(prog, b.Modules),
+		usesWaitUntil: mentionsWaitUntil(b.Modules),
 		pools: newPools(func() *js.Pool {
-			pool := c.runtime.Engine.NewPool(prog, limits, c.runtime.logger(c.name()))
-			pool.Lost = c.reportLost
+			pool := b.runtime.Engine.NewPool(prog, limits, b.runtime.logger(b.name()))
+			pool.Lost = b.reportLost
 			return pool
 		}),
 	}
-	c.current.Store(u)
-	c.failed.Store(nil)
+	b.current.Store(compiled)
+	b.failed.Store(nil)
 	if before != nil {
 		before.pools.close() // requests that have it already finish on it
 	}
-	if c.closed {
-		u.pools.close()
+	if b.closed {
+		compiled.pools.close()
 	}
-	return u, nil
+	return compiled, nil
 }
 
 // loadFailure is why a bundle did not load under some settings.
@@ -153,42 +153,42 @@ type loadFailure struct {
 
 // Loaded reports whether a bundle of the routing table was compiled with the current settings, and the error of that.
 // It does not wait.
-func (c *Bundle) Loaded() (tried bool, err error) {
-	opts := c.runtime.options.Load()
-	if c.current.Load().fits(c.limits(opts), opts.Env) {
+func (b *Bundle) Loaded() (tried bool, err error) {
+	opts := b.runtime.options.Load()
+	if b.current.Load().hasSettings(b.limits(opts), opts.Env) {
 		return true, nil
 	}
-	if f := c.failed.Load(); f != nil {
+	if f := b.failed.Load(); f != nil {
 		return f.options == opts, f.err
 	}
 	return false, nil
 }
 
 // Precompile compiles the bundle unless it is closed, and logs the first failure.
-func (c *Bundle) Precompile(ctx context.Context) {
-	c.mu.Lock()
-	closed := c.closed
-	c.mu.Unlock()
+func (b *Bundle) Precompile(ctx context.Context) {
+	b.mu.Lock()
+	closed := b.closed
+	b.mu.Unlock()
 	if closed {
 		return
 	}
-	tried, _ := c.Loaded()
-	if _, err := c.load(ctx); err != nil && !tried {
-		_ = c.runtime.unloaded(ctx, c.name(), err) // there is no request to fail
+	tried, _ := b.Loaded()
+	if _, err := b.load(ctx); err != nil && !tried {
+		_ = b.runtime.reportLoadFailure(ctx, b.name(), err) // there is no request to fail
 	}
 }
 
 // close releases the idle VMs. Requests in flight finish on the bundle.
-func (c *Bundle) close() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
+func (b *Bundle) close() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.closed {
 		return
 	}
-	c.closed = true
-	c.runtime.modules.drop(c.name())
-	if u := c.current.Load(); u != nil {
-		u.pools.close()
+	b.closed = true
+	b.runtime.modules.drop(b.name())
+	if current := b.current.Load(); current != nil {
+		current.pools.close()
 	}
 }
 
@@ -210,13 +210,13 @@ func Source(m *resource.Module) js.Source {
 }
 
 // Hooks names the hooks of the bundle, which it compiles if necessary.
-func (c *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
-	u, err := c.load(ctx)
+func (b *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
+	compiled, err := b.load(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for i, name := range hook.Names() {
-		if u.prog.Has(i) {
+		if compiled.prog.Has(i) {
 			names = append(names, name)
 		}
 	}
@@ -224,9 +224,9 @@ func (c *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
 }
 
 // Has reports whether the bundle, which it compiles if necessary, has a hook of [hook.Hooks].
-func (c *Bundle) Has(ctx context.Context, index int) bool {
-	u, err := c.load(ctx)
-	return err == nil && u.prog.Has(index)
+func (b *Bundle) Has(ctx context.Context, index int) bool {
+	compiled, err := b.load(ctx)
+	return err == nil && compiled.prog.Has(index)
 }
 
 // Bundles shares one bundle among all users of the same modules. It is not safe for concurrent use.
@@ -249,18 +249,18 @@ func (b Bundles) Get(modules []*resource.Module) *Bundle {
 
 // Keep closes all bundles but the used ones.
 func (b Bundles) Keep(used map[*Bundle]bool) {
-	for key, c := range b.byKey {
-		if !used[c] {
+	for key, bundle := range b.byKey {
+		if !used[bundle] {
 			delete(b.byKey, key)
-			c.close()
+			bundle.close()
 		}
 	}
 }
 
 // Imports reports whether the entry module compiles, and imports the named one, directly or indirectly.
-func (c *Bundle) Imports(ctx context.Context, module string) bool {
-	u, err := c.load(ctx)
-	return err == nil && u.prog.Imports(module)
+func (b *Bundle) Imports(ctx context.Context, module string) bool {
+	compiled, err := b.load(ctx)
+	return err == nil && compiled.prog.Imports(module)
 }
 
 // WithOthers is a module with all others of its namespace behind it.

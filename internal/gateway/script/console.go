@@ -14,60 +14,60 @@ import (
 // logger returns the logger of a module's console.
 func (rt *Runtime) logger(entry telemetry.Names) *zap.Logger {
 	name := rt.options.Load().Logger.Name()
-	return zap.New(currentLog{runtime: rt}).Named(name).Named("module." + entry.Namespace + "." + entry.Module)
+	return zap.New(currentCore{runtime: rt}).Named(name).Named("module." + entry.Namespace + "." + entry.Module)
 }
 
-// currentLog writes to the logger of the configuration that holds now: VMs outlive configurations,
+// currentCore writes to the logger of the configuration that holds now: VMs outlive configurations,
 // and the files that a logger writes to do not.
-type currentLog struct {
+type currentCore struct {
 	runtime *Runtime
 	fields  []zapcore.Field
 }
 
-func (l currentLog) core() zapcore.Core { return l.runtime.options.Load().Logger.Core() }
+func (l currentCore) core() zapcore.Core { return l.runtime.options.Load().Logger.Core() }
 
 // Enabled implements [zapcore.Core].
-func (l currentLog) Enabled(level zapcore.Level) bool { return l.core().Enabled(level) }
+func (l currentCore) Enabled(level zapcore.Level) bool { return l.core().Enabled(level) }
 
 // With implements [zapcore.Core].
-func (l currentLog) With(fields []zapcore.Field) zapcore.Core {
-	return currentLog{l.runtime, append(slices.Clip(l.fields), fields...)}
+func (l currentCore) With(fields []zapcore.Field) zapcore.Core {
+	return currentCore{l.runtime, append(slices.Clip(l.fields), fields...)}
 }
 
 // Check implements [zapcore.Core].
-func (l currentLog) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+func (l currentCore) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	core := l.core()
 	if len(l.fields) > 0 {
 		core = core.With(l.fields)
 	}
 	if l.runtime.Tail.Watched() {
-		checked = checked.AddCore(entry, watchedLog{l, l.runtime.Tail})
+		checked = checked.AddCore(entry, tailCore{l, l.runtime.Tail})
 	}
 	return core.Check(entry, checked)
 }
 
 // Write implements [zapcore.Core].
-func (l currentLog) Write(entry zapcore.Entry, fields []zapcore.Field) error {
+func (l currentCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 	return l.core().Write(entry, append(slices.Clip(l.fields), fields...))
 }
 
 // Sync implements [zapcore.Core].
-func (l currentLog) Sync() error { return l.core().Sync() }
+func (l currentCore) Sync() error { return l.core().Sync() }
 
-// watchedLog copies log entries to tail.
-type watchedLog struct {
-	currentLog
+// tailCore copies log entries to tail.
+type tailCore struct {
+	currentCore
 	tail *tail.Hub
 }
 
 // Write implements [zapcore.Core].
-func (l watchedLog) Write(entry zapcore.Entry, fields []zapcore.Field) error {
+func (l tailCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 	e := tail.Event{Time: entry.Time, Level: entry.Level.String(), Message: entry.Message}
 	_, module, _ := strings.Cut(entry.LoggerName, ".module.")
 	e.Namespace, e.Module, _ = strings.Cut(module, ".")
 	for _, f := range fields {
-		switch cause, failed := f.Interface.(error); {
-		case failed && f.Key == "error":
+		switch cause, isError := f.Interface.(error); {
+		case isError && f.Key == "error":
 			e.Message += ": " + cause.Error()
 		case f.Key == "route":
 			e.Route = f.String

@@ -23,25 +23,25 @@ type failure struct {
 
 // Log messages.
 const (
-	hookFailed       = "a hook failed"
-	rescued          = "a hook failed, and errorHandler responded"
-	backgroundFailed = "a ctx.waitUntil promise was rejected"
-	tooLate          = "a hook failed after responding"
-	requestRescued   = "a request failed, and a hook responded"
-	brokenOff        = "response aborted; the client received only part of it"
+	msgHookFailed          = "a hook failed"
+	msgHookRescued         = "a hook failed, and errorHandler responded"
+	msgBackgroundFailed    = "a ctx.waitUntil promise was rejected"
+	msgFailedAfterResponse = "a hook failed after responding"
+	msgRequestRescued      = "a request failed, and a hook responded"
+	msgResponseAborted     = "response aborted; the client received only part of it"
 )
 
-// unloaded logs that a module failed to load, and returns the error of its request.
-func (rt *Runtime) unloaded(ctx context.Context, names telemetry.Names, err error) *httpmsg.StatusError {
+// reportLoadFailure logs that a module failed to load, and returns the error of its request.
+func (rt *Runtime) reportLoadFailure(ctx context.Context, names telemetry.Names, err error) *httpmsg.StatusError {
 	rt.logFailure(zapcore.ErrorLevel, "a module failed to load", names, "", err)
-	status := hookFailure(ctx, err)
-	status.Logged = true
-	return status
+	statusErr := hookFailure(ctx, err)
+	statusErr.Logged = true
+	return statusErr
 }
 
-// failed records the failure of a hook, unless the client or the upstream has caused it by leaving, or with a body that
-// is too large or broken.
-func (s *Runner) failed(err error) {
+// recordFailure records the failure of a hook, unless the client or the upstream has caused it by leaving, or with a
+// body that is too large or broken.
+func (s *Runner) recordFailure(err error) {
 	tooLarge := errors.Is(err, hook.ErrBodyTooLarge) && s.hook != hook.ResponseModifier
 	broken := errors.Is(err, hook.ErrRequestBody) || errors.Is(err, hook.ErrUpstreamBody)
 	if s.r.Context().Err() == nil && !tooLarge && !broken {
@@ -57,22 +57,22 @@ func (s *Runner) noteFailure(err error) {
 	}
 }
 
-// report logs the recorded failures, because the handler that responds in the end may not, and reports whether there
-// were any.
-func (s *Runner) report(level zapcore.Level, what string) (some bool) {
-	some = len(s.failures) > 0
+// logFailures logs the recorded failures, because the handler that responds in the end may not, and reports whether
+// there were any.
+func (s *Runner) logFailures(level zapcore.Level, message string) (hadFailures bool) {
+	hadFailures = len(s.failures) > 0
 	for _, f := range s.failures {
 		if f.err == s.scope.Broken() { //nolint:errorlint // finish logs this very error
 			continue
 		}
-		if what == rescued && f.hook == hook.ErrorHandler {
+		if message == msgHookRescued && f.hook == hook.ErrorHandler {
 			level = zapcore.ErrorLevel
-			what = tooLate
+			message = msgFailedAfterResponse
 		}
-		s.runtime.logFailure(level, what, s.names, hook.Hooks[f.hook].Name, f.err)
+		s.runtime.logFailure(level, message, s.names, hook.Hooks[f.hook].Name, f.err)
 	}
 	s.failures = nil
-	return some
+	return hadFailures
 }
 
 // reportBackground records the result of a hook's ctx.waitUntil work, which no client sees, in the node's events.
@@ -80,8 +80,8 @@ func (s *Runner) reportBackground(err error) {
 	if errors.Is(err, context.Canceled) {
 		return
 	}
-	if failed, ok := errors.AsType[*js.Error](err); ok {
-		err = errors.New(Reason(failed, s.modules))
+	if scriptErr, ok := errors.AsType[*js.Error](err); ok {
+		err = errors.New(Reason(scriptErr, s.modules))
 	}
 	s.runtime.Events.Attempted(
 		event.Subject{Namespace: s.names.Namespace, Task: "waitUntil", Name: s.names.Module},
@@ -90,25 +90,25 @@ func (s *Runner) reportBackground(err error) {
 }
 
 // reportLost records an event for [js.Pool.Lost], because the call itself counts as a success.
-func (c *Bundle) reportLost(cause *js.Error) {
-	subject := event.Subject{Namespace: c.name().Namespace, Task: "module", Name: c.name().Module}
+func (b *Bundle) reportLost(cause *js.Error) {
+	subject := event.Subject{Namespace: b.name().Namespace, Task: "module", Name: b.name().Module}
 	if cause == nil {
-		c.runtime.Events.Warn(subject, "work that it did not await was canceled", "")
+		b.runtime.Events.Warn(subject, "work that it did not await was canceled", "")
 		return
 	}
-	c.runtime.Events.Warn(subject, "work that it did not await has failed", Reason(cause, c.Modules))
+	b.runtime.Events.Warn(subject, "work that it did not await has failed", Reason(cause, b.Modules))
 }
 
 // warnOnce logs a warning about the running hook, unless the flag of the program says that it has been logged.
-func (s *Runner) warnOnce(warned *atomic.Bool, what string, err error) {
+func (s *Runner) warnOnce(warned *atomic.Bool, message string, err error) {
 	if !warned.Swap(true) {
-		s.runtime.logFailure(zapcore.WarnLevel, what, s.names, hook.Hooks[s.hook].Name, err)
+		s.runtime.logFailure(zapcore.WarnLevel, message, s.names, hook.Hooks[s.hook].Name, err)
 	}
 }
 
-// logRequest logs a failure that no script has caused, and that the client does not see.
-func (s *Runner) logRequest(err error) {
-	s.runtime.logFailure(zapcore.WarnLevel, requestRescued, s.names, "", err)
+// logRescuedRequest logs a failure that no script has caused, and that the client does not see.
+func (s *Runner) logRescuedRequest(err error) {
+	s.runtime.logFailure(zapcore.WarnLevel, msgRequestRescued, s.names, "", err)
 }
 
 // logBroken logs that the rest of a response could not be produced or sent.
@@ -117,11 +117,11 @@ func (s *Runner) logBroken(err error) {
 	if js.KindOf(err) != 0 {
 		level = zapcore.ErrorLevel
 	}
-	s.runtime.logFailure(level, brokenOff, s.names, hook.Hooks[s.hook].Name, err)
+	s.runtime.logFailure(level, msgResponseAborted, s.names, hook.Hooks[s.hook].Name, err)
 }
 
 // logFailure writes to the logger of a module's console.
-func (rt *Runtime) logFailure(level zapcore.Level, what string, names telemetry.Names, hook string, err error) {
+func (rt *Runtime) logFailure(level zapcore.Level, message string, names telemetry.Names, hook string, err error) {
 	var fields []zap.Field
 	if hook != "" {
 		fields = append(fields, zap.String("hook", hook))
@@ -129,11 +129,11 @@ func (rt *Runtime) logFailure(level zapcore.Level, what string, names telemetry.
 	if kind := js.KindOf(err); kind != 0 {
 		fields = append(fields, zap.Stringer("kind", kind))
 	}
-	if failed, ok := errors.AsType[*js.Error](err); ok && failed.Stack != "" {
-		fields = append(fields, zap.String("stack", failed.Stack))
+	if scriptErr, ok := errors.AsType[*js.Error](err); ok && scriptErr.Stack != "" {
+		fields = append(fields, zap.String("stack", scriptErr.Stack))
 	}
 	if names.Route != "" {
 		fields = append(fields, zap.String("route", names.Route))
 	}
-	rt.logger(names).Log(level, what, append(fields, zap.Error(err))...)
+	rt.logger(names).Log(level, message, append(fields, zap.Error(err))...)
 }

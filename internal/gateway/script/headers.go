@@ -23,7 +23,7 @@ func (s *Runner) noteHeaders() {
 			continue
 		}
 		s.setHeaders = true
-		replaces := name == "Set-Cookie" || !s.adds(name, before, values)
+		replaces := name == "Set-Cookie" || !s.addsToUpstream(name, before, values)
 		if replaces {
 			s.watchRestriction(name)
 		}
@@ -39,10 +39,10 @@ func (s *Runner) noteHeaders() {
 	}
 }
 
-// adds reports whether the values of a header join the upstream's. They do if a hook has extended those of an earlier
-// step. Outside the field modules, they also do if it has appended them, and for Vary: without the upstream's, a CDN
-// would give one client's response to another.
-func (s *Runner) adds(name string, before, values []string) bool {
+// addsToUpstream reports whether the values of a header join the upstream's. They do if a hook has extended those of an
+// earlier step. Outside the field modules, they also do if it has appended them, and for Vary: without the upstream's,
+// a CDN would give one client's response to another.
+func (s *Runner) addsToUpstream(name string, before, values []string) bool {
 	if len(before) > 0 && hasPrefix(values, before) {
 		return true
 	}
@@ -78,10 +78,10 @@ type headerKeeper struct {
 // themselves.
 func (k *headerKeeper) BeforeHeader(int) {
 	for _, f := range k.set {
-		now := k.Header()[f.name]
-		kept := hasPrefix(now, f.values)
+		current := k.Header()[f.name]
+		kept := hasPrefix(current, f.values)
 		if kept && k.onReplace != nil {
-			k.onReplace(f.name, f.values, now[len(f.values):])
+			k.onReplace(f.name, f.values, current[len(f.values):])
 		}
 		if kept || f.name == "Server" {
 			k.Header()[f.name] = f.values
@@ -93,8 +93,8 @@ func hasPrefix(values, prefix []string) bool {
 	return len(values) >= len(prefix) && slices.Equal(values[:len(prefix)], prefix)
 }
 
-// forget removes the response headers that scripts have set.
-func (s *Runner) forget() {
+// discardHeaders removes the response headers that scripts have set.
+func (s *Runner) discardHeaders() {
 	header := s.w.Header()
 	clear(header)
 	s.before.addTo(header)

@@ -48,8 +48,8 @@ func safeFormat(e *js.FormattedError, modules []*resource.Module) string {
 		case *js.FormattedError:
 			args[i] = safeFormat(arg, modules)
 		case string:
-			function := i == 0 && strings.HasPrefix(e.Format, "%s: ") && !strings.Contains(arg, `"`)
-			if function || typeName.MatchString(arg) || writtenPrefix(arg, modules) == arg {
+			isFunctionName := i == 0 && strings.HasPrefix(e.Format, "%s: ") && !strings.Contains(arg, `"`)
+			if isFunctionName || typeName.MatchString(arg) || writtenPrefix(arg, modules) == arg {
 				args[i] = arg
 			}
 		}

@@ -63,7 +63,7 @@ func (s *Runner) passLast(target hook.Target) error {
 }
 
 // Reads reports whether responseModifier may read the body.
-func (s *Runner) Reads() bool { return s.reads() }
+func (s *Runner) Reads() bool { return s.readsResponseBody() }
 
 // ModifyResponse runs the responseModifier of the last module, if it has one. As in a step, the hook also sees the
 // headers that earlier hooks have set, and can change them.
@@ -127,8 +127,8 @@ func (s *Runner) handleInFront() error {
 	if !s.scope.PassThrough(err) {
 		return err
 	}
-	s.report(zapcore.ErrorLevel, "a Worker failed, and the request was passed to the service")
-	s.forget()
+	s.logFailures(zapcore.ErrorLevel, "a Worker failed, and the request was passed to the service")
+	s.discardHeaders()
 	s.release()
 	return s.last.Forward(s.w, s.r, nil)
 }

@@ -53,12 +53,12 @@ type Runner struct {
 }
 
 // newRunner prepares a program for a request. The caller must call around or finish.
-func (c *Bundle) newRunner(
+func (b *Bundle) newRunner(
 	w http.ResponseWriter, r *http.Request, u *program, names telemetry.Names, info hook.Info,
 ) *Runner {
-	info.Late, info.MaxBody = u.late, u.maxBody()
+	info.Late, info.MaxBody = u.usesWaitUntil, u.maxBody()
 	return &Runner{
-		program: u, runtime: c.runtime, modules: c.Modules,
+		program: u, runtime: b.runtime, modules: b.Modules,
 		names: names, w: w, r: r, traced: telemetry.Traced(r.Context()),
 		scope: hook.NewScope(w, r, info), before: saveHeader(w.Header()), state: info.State,
 		guard: info.Guard, hasService: info.Service != nil,
@@ -119,7 +119,7 @@ func (s *Runner) returned(err error) error {
 		s.record.MarkPersonal()
 	}
 	if failure != nil {
-		s.failed(failure)
+		s.recordFailure(failure)
 	}
 	switch js.KindOf(err) {
 	case 0, js.Throw, js.Reject:
@@ -169,7 +169,7 @@ func (s *Runner) linger(vm *js.VM, finish func() error) {
 		if !counted {
 			s.stats.hooks[index].Failures.Add(1)
 		}
-		s.runtime.logFailure(zapcore.ErrorLevel, backgroundFailed, s.names, hook.Hooks[index].Name, err)
+		s.runtime.logFailure(zapcore.ErrorLevel, msgBackgroundFailed, s.names, hook.Hooks[index].Name, err)
 		return true
 	})
 	s.runtime.tasks.start(func() { failed() })

@@ -14,17 +14,17 @@ import (
 )
 
 // RunScheduled runs the hook scheduled, and waits for its ctx.waitUntil tasks. It also logs its error.
-func (c *Bundle) RunScheduled(ctx context.Context, in *resource.Namespace, schedule string, due time.Time) (err error) {
-	c.runtime.tasks.began()
-	defer c.runtime.tasks.ended()
+func (b *Bundle) RunScheduled(ctx context.Context, in *resource.Namespace, schedule string, due time.Time) (err error) {
+	b.runtime.tasks.add()
+	defer b.runtime.tasks.done()
 	defer func() {
 		if err != nil {
-			c.runtime.logFailure(
-				zapcore.ErrorLevel, "a scheduled run failed", c.name(), hook.Hooks[hook.Scheduled].Name, err,
+			b.runtime.logFailure(
+				zapcore.ErrorLevel, "a scheduled run failed", b.name(), hook.Hooks[hook.Scheduled].Name, err,
 			)
 		}
 	}()
-	u, err := c.load(ctx)
+	u, err := b.load(ctx)
 	if err != nil {
 		return fmt.Errorf("compile: %w", err)
 	}

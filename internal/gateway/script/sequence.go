@@ -118,7 +118,7 @@ func (s *Runner) decide(host string) {
 func (s *Runner) pass(next Next) error {
 	modifies := s.prog.Has(hook.ResponseModifier)
 	switch {
-	case s.reads():
+	case s.readsResponseBody():
 		httpmsg.AcceptReadable(s.r.Header)
 	case modifies:
 	case s.prog.Has(hook.ErrorHandler):
@@ -155,14 +155,14 @@ func (s *Runner) rescue(cause error) error {
 	upstream := len(s.failures) == 0 // or whatever else is no script
 	if s.scope.Answered() {
 		if upstream {
-			s.logRequest(cause)
+			s.logRescuedRequest(cause)
 		}
-		s.report(zapcore.ErrorLevel, tooLate)
+		s.logFailures(zapcore.ErrorLevel, msgFailedAfterResponse)
 		return nil
 	}
-	s.forget()
+	s.discardHeaders()
 	if !s.prog.Has(hook.ErrorHandler) || s.r.Context().Err() != nil || status.Status == http.StatusNotImplemented {
-		status.Logged = s.report(zapcore.ErrorLevel, hookFailed)
+		status.Logged = s.logFailures(zapcore.ErrorLevel, msgHookFailed)
 		return status
 	}
 	var responded bool
@@ -176,14 +176,14 @@ func (s *Runner) rescue(cause error) error {
 	switch {
 	case responded:
 		if upstream {
-			s.logRequest(cause)
+			s.logRescuedRequest(cause)
 		}
-		s.report(zapcore.WarnLevel, rescued)
+		s.logFailures(zapcore.WarnLevel, msgHookRescued)
 		return nil
 	case err != nil && !errors.Is(err, hook.ErrRefused):
 		status = hookFailure(s.r.Context(), errors.Join(err, cause))
 	}
-	status.Logged = s.report(zapcore.ErrorLevel, hookFailed)
-	s.forget()
+	status.Logged = s.logFailures(zapcore.ErrorLevel, msgHookFailed)
+	s.discardHeaders()
 	return status
 }

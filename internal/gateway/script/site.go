@@ -72,18 +72,18 @@ func (s *Site) Replace(ctx context.Context, modules []*resource.Module) error {
 }
 
 // check compiles the modules of a site, and returns an error if they cannot run there.
-func (c *Bundle) check(ctx context.Context) error {
-	u, err := c.load(ctx)
+func (b *Bundle) check(ctx context.Context) error {
+	u, err := b.load(ctx)
 	if err != nil {
 		return err
 	}
 	var errs []error
-	for _, m := range c.Modules[1:] { // load has compiled the entry and its imports
-		_, err := c.runtime.Engine.Check(ctx, Source(m), *c.own) // which logs its warning
+	for _, m := range b.Modules[1:] { // load has compiled the entry and its imports
+		_, err := b.runtime.Engine.Check(ctx, Source(m), *b.siteLimits) // which logs its warning
 		errs = append(errs, err)
 	}
 	if u.prog.Has(hook.Authenticate) {
-		c.runtime.logger(c.name()).Warn(
+		b.runtime.logger(b.name()).Warn(
 			"dgate_js does not run the hook authenticate: call it from requestModifier and do not export it, "+
 				"or use a route with the policy authenticate",
 			zap.String("rule", string(lint.UnusedAuthenticate)),
@@ -134,7 +134,7 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, reco
 	record.Names = c.name()
 	u, err := c.load(r.Context())
 	if err != nil {
-		return c.runtime.unloaded(r.Context(), record.Names, err)
+		return c.runtime.reportLoadFailure(r.Context(), record.Names, err)
 	}
 	info := hook.Info{RemoteAddr: client, State: &record.Script, Namespace: s.view}
 	return c.newRunner(w, r, u, record.Names, info).watch(record).around(

@@ -48,7 +48,7 @@ func (s *Step) start(w http.ResponseWriter, r *http.Request, info hook.Info) (*R
 		info.Options, err = s.optionsFor(u)
 	}
 	if err != nil {
-		return nil, s.Bundle.runtime.unloaded(r.Context(), s.Names, err)
+		return nil, s.Bundle.runtime.reportLoadFailure(r.Context(), s.Names, err)
 	}
 	upstream.RemoveOwnHeaders(r.Header) // a hook could take the client's for the gateway's
 	return s.Bundle.newRunner(w, r, u, s.Names, info), nil
