@@ -45,7 +45,8 @@ func Compile(pattern string) *Pattern {
 		next.suffix, pattern = cutLiteral(pattern[end+1:])
 		p.params = append(p.params, next)
 	}
-	p.rank, p.splitter = p.newRank(), p.newSplitter()
+	p.rank = p.newRank()
+	p.splitter = p.newSplitter()
 	return p
 }
 
@@ -80,7 +81,8 @@ func anchor(expr string) string {
 // Folded returns the pattern that ignores letter case. It takes paths that [AppendFolded] has folded.
 func (p *Pattern) Folded() *Pattern {
 	folded := *p
-	folded.prefix, folded.params = fold(p.prefix), slices.Clone(p.params)
+	folded.prefix = fold(p.prefix)
+	folded.params = slices.Clone(p.params)
 	for i, param := range p.params {
 		folded.params[i].suffix = fold(param.suffix)
 		if param.expr == nil {

@@ -74,7 +74,8 @@ func (t *Tree[T]) updateChild(k key, edit func([]T) []T) {
 	i := strings.IndexByte(t.initials, text[0])
 	if i < 0 {
 		i = len(t.children)
-		t.initials, t.children = t.initials+text[:1], append(t.children, &Tree[T]{label: text})
+		t.initials += text[:1]
+		t.children = append(t.children, &Tree[T]{label: text})
 	}
 	child := t.children[i]
 	common := 0
@@ -89,7 +90,8 @@ func (t *Tree[T]) updateChild(k key, edit func([]T) []T) {
 	k.literals[0] = text[common:]
 	t.children[i] = child.update(k, edit)
 	if t.children[i] == nil {
-		t.initials, t.children = t.initials[:i]+t.initials[i+1:], slices.Delete(t.children, i, i+1)
+		t.initials = t.initials[:i] + t.initials[i+1:]
+		t.children = slices.Delete(t.children, i, i+1)
 	}
 }
 

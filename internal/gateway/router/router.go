@@ -101,7 +101,7 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 			rt.remove(old.self())
 			countRoute(old.self(), -1)
 			requestsChange = true
-			deleted = deleted - 1
+			deleted--
 		}
 	}
 	rt.countGuards(guardDelta)

@@ -37,7 +37,10 @@ var searches = sync.Pool{New: func() any { return new(search) }}
 // searchFor starts the search for a request. The caller must release it.
 func (rt *Router) searchFor(r *http.Request, conditions Evaluator) *search {
 	s := searches.Get().(*search)
-	s.Router, s.request, s.conditions, s.host = rt, r, conditions, ""
+	s.Router = rt
+	s.request = r
+	s.conditions = conditions
+	s.host = ""
 	if len(rt.hosts) > 0 {
 		s.host = resource.CanonicalHost(r.Host)
 	}
@@ -52,7 +55,11 @@ func IsPreflight(r *http.Request) bool {
 }
 
 func (s *search) release() {
-	s.Router, s.request, s.conditions, s.reading, s.err = nil, nil, nil, "", nil
+	s.Router = nil
+	s.request = nil
+	s.conditions = nil
+	s.reading = ""
+	s.err = nil
 	s.nth = 0
 	s.repeats = 0
 	s.testedPath = false
@@ -79,7 +86,8 @@ func (s *search) lookup(method, path string) *Entry {
 	if entry == nil {
 		return get
 	}
-	if getPrecedes := get != nil && Compare(get, entry) < 0; getPrecedes && lacksGuard(entry.Route, get.Route) {
+	getPrecedes := get != nil && Compare(get, entry) < 0
+	if getPrecedes && lacksGuard(entry.Route, get.Route) {
 		return get
 	}
 	return entry

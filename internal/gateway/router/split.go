@@ -12,9 +12,20 @@ import (
 func NewSplit(route *resource.Route, shares []*Route) *Route {
 	first := shares[0]
 	split := &Route{
-		Resource: route, Shares: shares, Patterns: first.Patterns, hosts: first.hosts, condition: first.condition,
-		template: first.template, denyByDefault: first.denyByDefault, RewriteKey: first.RewriteKey,
-		Guarded: true, LiteralPaths: true, keepsDots: true, preflights: true,
+		Resource:      route,
+		Shares:        shares,
+		Patterns:      first.Patterns,
+		hosts:         first.hosts,
+		condition:     first.condition,
+		template:      first.template,
+		denyByDefault: first.denyByDefault,
+		RewriteKey:    first.RewriteKey,
+
+		// These stay true only if they are true for every share.
+		Guarded:      true,
+		LiteralPaths: true,
+		keepsDots:    true,
+		preflights:   true,
 	}
 	var headers []Guard
 	for _, share := range shares {
@@ -26,8 +37,10 @@ func NewSplit(route *resource.Route, shares []*Route) *Route {
 		split.judgesParams = split.judgesParams || share.judgesParams
 		split.Steps = append(split.Steps, share.Steps...)
 		split.RewriteKey = max(split.RewriteKey, share.RewriteKey)
-		split.Guards, split.checks = union(split.Guards, share.Guards), union(split.checks, share.checks)
-		split.access, headers = union(split.access, share.access), union(headers, share.Protections[len(share.Guards):])
+		split.Guards = union(split.Guards, share.Guards)
+		split.checks = union(split.checks, share.checks)
+		split.access = union(split.access, share.access)
+		headers = union(headers, share.Protections[len(share.Guards):])
 	}
 	split.Protections = slices.Concat(split.Guards, headers)
 	return split

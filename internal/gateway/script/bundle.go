@@ -117,7 +117,7 @@ func (b *Bundle) load(ctx context.Context) (*program, error) {
 	}
 	prog, err := b.runtime.Engine.Compile(context.WithoutCancel(ctx), Sources(b.Modules), limits)
 	if err != nil {
-		b.failed.Store(&loadFailure{opts, err})
+		b.failed.Store(&loadFailure{options: opts, err: err})
 		return nil, err
 	}
 	if before == nil { // a module that an earlier release has stored was never checked for these
@@ -126,7 +126,11 @@ func (b *Bundle) load(ctx context.Context) (*program, error) {
 		}
 	}
 	compiled := &program{
-		prog: prog, limits: limits, env: env, stats: b.stats, bodies: bodyTypes(prog, b.Modules),
+		prog:          prog,
+		limits:        limits,
+		env:           env,
+		stats:         b.stats,
+		bodies:        bodyTypes(prog, b.Modules),
 		usesWaitUntil: mentionsWaitUntil(b.Modules),
 		pools: newPools(func() *js.Pool {
 			pool := b.runtime.Engine.NewPool(prog, limits, b.runtime.logger(b.name()))

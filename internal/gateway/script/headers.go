@@ -56,7 +56,8 @@ func KeepHeaders(w http.ResponseWriter, r *http.Request, state *hook.State, next
 		return next(w, r)
 	}
 	keeper := &headerKeeper{onReplace: state.Decisions().OnReplace}
-	keeper.ResponseWriter, keeper.Hook = w, keeper
+	keeper.ResponseWriter = w
+	keeper.Hook = keeper
 	for _, name := range names {
 		if values := w.Header()[name]; len(values) > 0 && name != "Set-Cookie" {
 			keeper.set = append(keeper.set, savedField{name, slices.Clip(values)})
