@@ -35,6 +35,7 @@ func Compile(pattern string) *Pattern {
 	p := new(Pattern)
 	pattern, p.wildcard = strings.CutSuffix(pattern, "*")
 	p.prefix, pattern = cutLiteral(pattern)
+
 	for pattern != "" {
 		end := closingBrace(pattern)
 		name, expr, constrained := strings.Cut(pattern[1:end], ":")
@@ -45,11 +46,13 @@ func Compile(pattern string) *Pattern {
 		next.suffix, pattern = cutLiteral(pattern[end+1:])
 		p.params = append(p.params, next)
 	}
+
 	p.rank = p.newRank()
 	p.splitter = p.newSplitter()
 	return p
 }
 
+// cutLiteral splits a pattern before its first parameter, and returns the literal part in normal form.
 func cutLiteral(pattern string) (literal, rest string) {
 	literal, _, _ = strings.Cut(pattern, "{")
 	return urlpath.Normalize(literal), pattern[len(literal):]
@@ -93,6 +96,7 @@ func (p *Pattern) Folded() *Pattern {
 			folded.params[i].expr = expr
 		}
 	}
+
 	folded.splitter = folded.newSplitter()
 	return &folded
 }
@@ -125,6 +129,7 @@ func (p *Pattern) Match(path string, values []string) ([]string, bool) {
 	if !ok {
 		return values, false
 	}
+
 	if scanned, ok := p.scan(rest, values); ok || p.splitter == nil {
 		return scanned, ok
 	}
@@ -142,6 +147,7 @@ func (p *Pattern) scan(rest string, values []string) ([]string, bool) {
 		values = append(values, rest[:end])
 		rest = rest[end+len(param.suffix):]
 	}
+
 	if p.wildcard {
 		return append(values, rest), true
 	}
@@ -194,6 +200,7 @@ const (
 // trailing slash make no difference.
 func Compare(a, b *Pattern) int { return strings.Compare(a.rank, b.rank) }
 
+// newRank encodes the pattern as a string with one byte for each element, so that [Compare] can compare strings.
 func (p *Pattern) newRank() string {
 	rank := appendLiteralRank(nil, p.prefix)
 	for _, param := range p.params {
@@ -203,6 +210,7 @@ func (p *Pattern) newRank() string {
 		}
 		rank = appendLiteralRank(append(rank, kind), param.suffix)
 	}
+
 	if p.wildcard {
 		return string(append(rank, rankWildcard))
 	}
@@ -223,7 +231,9 @@ func appendLiteralRank(rank []byte, literal string) []byte {
 // Expr returns an unanchored regular expression for the whole paths that match, for comparing patterns with each
 // other. It ignores word boundaries, and paths in which a parameter is an empty segment.
 func (p *Pattern) Expr() string {
+	// The conversion replaces invalid UTF-8, which package regexp would reject.
 	quote := func(literal string) string { return regexp.QuoteMeta(string([]rune(literal))) }
+
 	var b strings.Builder
 	b.WriteString(quote(p.prefix))
 	for i, param := range p.params {
@@ -242,14 +252,14 @@ func (p *Pattern) Expr() string {
 		}
 		b.WriteString(quote(param.suffix))
 	}
+
 	if p.wildcard {
 		b.WriteString(`(?s:.*)`)
 	}
 	return b.String()
 }
 
-// padUnanchored lets any text stand at one end of the alternatives that lack the anchor for that end: ^a|b$ matches
-// "ax".
+// padUnanchored allows any text at one end of the alternatives that lack the anchor for that end: ^a|b$ matches "ax".
 func padUnanchored(tree *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
 	anything := &syntax.Regexp{Op: syntax.OpStar, Sub: []*syntax.Regexp{{Op: syntax.OpAnyChar}}}
 	padded := []*syntax.Regexp{anything, tree}
@@ -258,6 +268,7 @@ func padUnanchored(tree *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
 		padded = []*syntax.Regexp{tree, anything}
 		edge = len(tree.Sub) - 1
 	}
+
 	switch tree.Op {
 	case anchor:
 	case syntax.OpAlternate:

@@ -15,6 +15,7 @@ func (p *Pattern) newSplitter() *regexp.Regexp {
 	if !p.needsSplitter() {
 		return nil
 	}
+
 	var b strings.Builder
 	for i, param := range p.params {
 		value := `[^/]*?`
@@ -31,9 +32,11 @@ func (p *Pattern) newSplitter() *regexp.Regexp {
 		}
 		b.WriteString("(" + value + ")" + regexp.QuoteMeta(string([]rune(param.suffix))))
 	}
+
 	if p.wildcard {
 		b.WriteString(`((?s:.*))`)
 	}
+
 	splitter, err := regexp.Compile("^" + b.String() + "$")
 	if err != nil {
 		return nil // beyond the size limit of package regexp; scan still works
@@ -41,6 +44,8 @@ func (p *Pattern) newSplitter() *regexp.Regexp {
 	return splitter
 }
 
+// needsSplitter reports whether scan can miss a match, because the end of some parameter cannot be found by searching
+// for the text that follows it.
 func (p *Pattern) needsSplitter() bool {
 	sharesSegment := false // whether an earlier parameter is in the same segment
 	for i, param := range p.params {
@@ -62,7 +67,7 @@ func (p *Pattern) split(rest string, values []string) ([]string, bool) {
 		return values, false
 	}
 	for i, param := range p.params {
-		if !param.accepts(groups[i+1]) { // embed has removed its assertions
+		if !param.accepts(groups[i+1]) { // the splitter lacks the expression's assertions
 			return values, false
 		}
 	}
@@ -74,6 +79,7 @@ func (p *Pattern) spansSegments(i int) bool {
 	if p.params[i].expr == nil || p.endsSegment(i) {
 		return false
 	}
+
 	tree := parse(p.params[i].expr)
 	anchored := tree.Op == syntax.OpConcat && tree.Sub[0].Op == syntax.OpBeginText &&
 		tree.Sub[len(tree.Sub)-1].Op == syntax.OpEndText
@@ -81,7 +87,7 @@ func (p *Pattern) spansSegments(i int) bool {
 }
 
 func parse(expr *regexp.Regexp) *syntax.Regexp {
-	tree, _ := syntax.Parse(expr.String(), syntax.Perl) // it has compiled
+	tree, _ := syntax.Parse(expr.String(), syntax.Perl) // it has compiled, so it parses
 	return tree
 }
 
@@ -90,6 +96,7 @@ func makeEmbeddable(tree *syntax.Regexp) {
 	for _, sub := range tree.Sub {
 		makeEmbeddable(sub)
 	}
+
 	switch tree.Op {
 	case syntax.OpCapture:
 		*tree = *tree.Sub[0]
@@ -104,6 +111,7 @@ func excludeSlash(tree *syntax.Regexp) (changed bool) {
 	for _, sub := range tree.Sub {
 		changed = excludeSlash(sub) || changed
 	}
+
 	switch tree.Op {
 	case syntax.OpLiteral:
 		if slices.Contains(tree.Rune, '/') {
@@ -117,9 +125,12 @@ func excludeSlash(tree *syntax.Regexp) (changed bool) {
 		tree.Op = syntax.OpCharClass
 		tree.Rune = []rune{0, '\n' - 1, '\n' + 1, unicode.MaxRune}
 	}
+
 	if tree.Op != syntax.OpCharClass {
 		return changed
 	}
+
+	// tree.Rune has pairs of inclusive bounds. Cut the slash out of each range.
 	var ranges []rune
 	for pair := range slices.Chunk(tree.Rune, 2) {
 		if pair[0] < '/' {

@@ -19,7 +19,7 @@ type Tree[T any] struct {
 	open     []T      // for any remainder
 }
 
-// key is the place of a pattern in a tree.
+// key is the place of a pattern in a tree. Parameters count only as the rest of a segment.
 type key struct {
 	literals []string // folded; the remainder of a segment lies between two of them
 	open     bool     // whether anything may follow
@@ -45,12 +45,14 @@ func (p *Pattern) key() key {
 // a place. edit may modify its argument.
 func (t *Tree[T]) Update(p *Pattern, edit func([]T) []T) *Tree[T] { return t.update(p.key(), edit) }
 
-// update consumes k, which starts after the label of t.
+// update returns a copy of t with the edit applied, or nil if that is empty. k starts after the label of t, and is
+// modified.
 func (t *Tree[T]) update(k key, edit func([]T) []T) *Tree[T] {
 	next := new(Tree[T])
 	if t != nil {
 		*next = *t
 	}
+
 	switch {
 	case k.literals[0] != "":
 		next.updateChild(k, edit)
@@ -61,13 +63,15 @@ func (t *Tree[T]) update(k key, edit func([]T) []T) *Tree[T] {
 	default:
 		next.exact = edit(slices.Clone(next.exact))
 	}
+
 	if next.param == nil && len(next.children)+len(next.exact)+len(next.open) == 0 {
 		return nil
 	}
 	return next
 }
 
-// updateChild modifies t, which must be a fresh copy.
+// updateChild continues the update in the child whose label begins like k, which it adds or splits if necessary. It
+// modifies t, which must be a fresh copy.
 func (t *Tree[T]) updateChild(k key, edit func([]T) []T) {
 	text := k.literals[0]
 	t.children = slices.Clone(t.children)
@@ -77,16 +81,18 @@ func (t *Tree[T]) updateChild(k key, edit func([]T) []T) {
 		t.initials += text[:1]
 		t.children = append(t.children, &Tree[T]{label: text})
 	}
+
 	child := t.children[i]
 	common := 0
 	for common < min(len(text), len(child.label)) && text[common] == child.label[common] {
 		common++
 	}
-	if common < len(child.label) {
+	if common < len(child.label) { // split the child where its label differs
 		lower := *child
 		lower.label = child.label[common:]
 		child = &Tree[T]{label: text[:common], initials: lower.label[:1], children: []*Tree[T]{&lower}}
 	}
+
 	k.literals[0] = text[common:]
 	t.children[i] = child.update(k, edit)
 	if t.children[i] == nil {
@@ -101,6 +107,7 @@ func (t *Tree[T]) Visit(folded []byte, visit func(T)) {
 	if t == nil || len(folded) < len(t.label) || string(folded[:len(t.label)]) != t.label {
 		return
 	}
+
 	folded = folded[len(t.label):]
 	if len(folded) == 0 {
 		for _, value := range t.exact {
@@ -109,6 +116,7 @@ func (t *Tree[T]) Visit(folded []byte, visit func(T)) {
 	} else if i := strings.IndexByte(t.initials, folded[0]); i >= 0 {
 		t.children[i].Visit(folded, visit)
 	}
+
 	if t.param != nil {
 		end := bytes.IndexByte(folded, '/')
 		if end < 0 {
@@ -116,6 +124,7 @@ func (t *Tree[T]) Visit(folded []byte, visit func(T)) {
 		}
 		t.param.Visit(folded[end:], visit)
 	}
+
 	for _, value := range t.open {
 		visit(value)
 	}
@@ -148,11 +157,13 @@ func (t *Tree[T]) visitPrefix(prefix string, visit func(T)) {
 	if t == nil {
 		return
 	}
+
 	common := min(len(prefix), len(t.label))
 	if prefix[:common] != t.label[:common] {
 		return
 	}
 	prefix = prefix[common:]
+
 	if prefix == "" {
 		for _, value := range t.exact {
 			visit(value)
@@ -161,6 +172,7 @@ func (t *Tree[T]) visitPrefix(prefix string, visit func(T)) {
 	for _, value := range t.open {
 		visit(value)
 	}
+
 	for _, child := range t.children {
 		child.visitPrefix(prefix, visit)
 	}

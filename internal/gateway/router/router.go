@@ -36,6 +36,13 @@
 //	/admin%2Fusers  The reading /admin/users belongs to admin. With a valid key, site forwards the request as sent.
 //	                Without one, the response is 400.
 //	/Admin/users    With strictPaths, it needs a key in the same way. Otherwise it is forwarded without one.
+//
+// # Files
+//
+// router.go builds the index of a namespace from route.go, entry.go, hosts.go and split.go. match.go matches a request,
+// with the lookups in search.go and condition.go, and rewrite.go and params.go for its path. Ambiguous paths are
+// checked in ambiguous.go, dots.go, directory.go and pathcondition.go, by the guards in guards.go and effects.go.
+// probe.go has lookups for static analyses, and domains.go finds the namespace of a host.
 package router
 
 import (
@@ -60,8 +67,8 @@ type Router struct {
 	Clashes   []string      // method and pattern pairs that several routes have
 }
 
-// New returns the router of some routes, by name. If prev is not nil, it is the router of before, and only the routes
-// that differ from those are indexed again. strict is the namespace's strictPaths.
+// New returns the router for routes, which are keyed by name. If prev is not nil, it is the router for the routes
+// before, and only the routes that differ from those are indexed again. strict is the namespace's strictPaths.
 func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Router {
 	rt := &Router{guards: map[Guard]int{}}
 	if prev != nil {
@@ -69,6 +76,7 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 	}
 	rt.hosts = maps.Clone(rt.hosts)
 	rt.strict = strict
+
 	requestsChange := false
 	methodsChange := false
 	guardDelta := map[Guard]int{}
@@ -78,6 +86,8 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 		}
 		methodsChange = methodsChange || unusualMethods(route.Resource) != nil
 	}
+
+	// deleted counts the old routes that have not been found again, so that the second loop can stop early.
 	deleted := len(before)
 	for name, route := range routes {
 		old, known := before[name]
@@ -89,10 +99,12 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 			rt.remove(old.self())
 			countRoute(old.self(), -1)
 		}
+
 		rt.add(route.self())
 		countRoute(route.self(), 1)
 		requestsChange = requestsChange || !known || !SameRequests(route.self().Resource, old.self().Resource)
 	}
+
 	for name, old := range before {
 		if deleted == 0 {
 			break
@@ -104,6 +116,7 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 			deleted--
 		}
 	}
+
 	rt.countGuards(guardDelta)
 	if requestsChange && rt.respelled {
 		rt.Clashes = clashes(routes)
@@ -134,6 +147,7 @@ func (rt *Router) HasGuard(policy string) bool {
 	return false
 }
 
+// add indexes each pattern of a route under each of its hosts.
 func (rt *Router) add(route *Route) {
 	for i, path := range route.Resource.Paths {
 		matcher := pathtree.Compile(path)
@@ -142,6 +156,7 @@ func (rt *Router) add(route *Route) {
 		if len(route.checks) > 0 {
 			folded = sync.OnceValue(matcher.Folded)
 		}
+
 		for _, host := range route.HostKeys() {
 			entry := &Entry{Route: route, Index: i, Host: host, matcher: matcher, folded: folded}
 			rt.update(host, matcher, func(entries []*Entry) []*Entry {
@@ -169,6 +184,7 @@ func (rt *Router) update(host HostKey, pattern *pathtree.Pattern, edit func([]*E
 		rt.tree = rt.tree.Update(pattern, edit)
 		return
 	}
+
 	if rt.hosts == nil {
 		rt.hosts = map[HostKey]*pathtree.Tree[*Entry]{}
 	}
@@ -199,6 +215,7 @@ func (rt *Router) countGuards(guardDelta map[Guard]int) {
 	if len(guardDelta) > 0 {
 		rt.guards = maps.Clone(rt.guards)
 	}
+
 	for g, n := range guardDelta {
 		rt.guards[g] += n
 		if rt.guards[g] == 0 {

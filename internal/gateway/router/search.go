@@ -27,9 +27,9 @@ type search struct {
 	pathConditions []*pathCondition     // those that the last lookup has evaluated, with strictPaths
 	testedPath     bool                 // any lookup has evaluated a condition on the path
 
-	folded      []byte
+	folded      []byte   // the case-folded path of the last lookup
 	values      []string // of the last successful call of matches
-	conditional []*Entry
+	conditional []*Entry // scratch space for the entries with a condition
 }
 
 var searches = sync.Pool{New: func() any { return new(search) }}
@@ -54,6 +54,7 @@ func IsPreflight(r *http.Request) bool {
 		r.Header.Get("Access-Control-Request-Method") != ""
 }
 
+// release returns the search to the pool.
 func (s *search) release() {
 	s.Router = nil
 	s.request = nil
@@ -66,6 +67,7 @@ func (s *search) release() {
 	searches.Put(s)
 }
 
+// matches reports whether a pattern matches a path, and leaves the values of its parameters in s.values.
 func (s *search) matches(p *pathtree.Pattern, path string) (ok bool) {
 	s.values, ok = p.Match(path, s.values[:0])
 	return ok
@@ -78,10 +80,12 @@ func (s *search) matches(p *pathtree.Pattern, path string) (ok bool) {
 func (s *search) lookup(method, path string) *Entry {
 	s.folded = pathtree.AppendFolded(s.folded[:0], path)
 	s.pathConditions = s.pathConditions[:0]
+
 	entry := s.best(method, path)
 	if method != http.MethodHead {
 		return entry
 	}
+
 	get := s.best(http.MethodGet, path)
 	if entry == nil {
 		return get
@@ -108,6 +112,7 @@ func (s *search) best(method, path string) *Entry {
 				best = entry
 			}
 		})
+
 		if len(s.conditional) > 0 {
 			best = s.tryConditions(best, method, path)
 		}
@@ -132,11 +137,13 @@ func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 		if !entry.serves(method) || !s.matches(entry.matcher, path) {
 			continue
 		}
+
 		when := entry.Route.condition
 		s.testedPath = s.testedPath || when.path != nil
 		if s.strict && when.path != nil {
 			s.pathConditions = append(s.pathConditions, when.path)
 		}
+
 		switch holds, err := s.holds(entry, method, path); {
 		case holds:
 			return entry
@@ -164,6 +171,7 @@ func (s *search) holds(entry *Entry, method, path string) (bool, error) {
 		((s.reading != "" && s.matches(entry.matcher, s.reading)) || s.matches(entry.matcher, path)) {
 		reading.Params = paramsOf(entry.matcher, s.values)
 	}
+
 	holds, repeats, err := s.conditions.Holds(entry.Route, s.request, reading)
 	s.repeats = max(s.repeats, repeats)
 	return holds, err

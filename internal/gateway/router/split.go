@@ -27,6 +27,7 @@ func NewSplit(route *resource.Route, shares []*Route) *Route {
 		keepsDots:    true,
 		preflights:   true,
 	}
+
 	var headers []Guard
 	for _, share := range shares {
 		split.Guarded = split.Guarded && share.Guarded
@@ -35,6 +36,7 @@ func NewSplit(route *resource.Route, shares []*Route) *Route {
 		split.keepsDots = split.keepsDots && share.keepsDots
 		split.NeedsParams = split.NeedsParams || share.NeedsParams
 		split.judgesParams = split.judgesParams || share.judgesParams
+
 		split.Steps = append(split.Steps, share.Steps...)
 		split.RewriteKey = max(split.RewriteKey, share.RewriteKey)
 		split.Guards = union(split.Guards, share.Guards)
@@ -55,7 +57,8 @@ func union(all, more []Guard) []Guard {
 	return all
 }
 
-// Ways returns the routes by which requests are served: the shares of a split, or else p. It returns nil if p is nil.
+// Ways returns the routes by which requests are served: the shares of a split, or else the route itself. It returns
+// nil for a nil route.
 func (route *Route) Ways() []*Route {
 	switch {
 	case route == nil:
@@ -66,7 +69,7 @@ func (route *Route) Ways() []*Route {
 	return []*Route{route}
 }
 
-// coversServices reports whether p proxies to each service of another route.
+// coversServices reports whether the route proxies to every service of other.
 func (route *Route) coversServices(other *Route) bool {
 	return !other.Resource.HasService(func(name string) bool {
 		return name != "" && !route.Resource.HasService(func(own string) bool { return own == name })

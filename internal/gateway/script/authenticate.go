@@ -16,11 +16,13 @@ func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.In
 		return result, err
 	}
 	defer runner.finish()
+
 	host := r.Host
 	err = runner.run(hook.Authenticate, func(vm *js.VM) (err error) {
 		result, err = runner.scope.Authenticate(vm)
 		return err
 	})
+
 	if err == nil && !result.Responded {
 		runner.decide(host)
 	}
@@ -28,6 +30,7 @@ func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.In
 		runner.logFailures(zapcore.ErrorLevel, msgFailedAfterResponse)
 		return result, nil
 	}
+
 	runner.discardHeaders()
 	statusErr := hookFailure(r.Context(), err)
 	statusErr.Logged = runner.logFailures(zapcore.ErrorLevel, msgHookFailed)

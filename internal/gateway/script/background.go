@@ -13,7 +13,7 @@ type backgroundTasks struct {
 	idle    chan struct{} // closed when running reaches 0; nil without a waiter
 }
 
-// start runs fn, which ends by itself when the time of its hook is up.
+// start runs fn on a new goroutine. fn must end by itself when the time of its hook is up.
 func (t *backgroundTasks) start(fn func()) {
 	t.add()
 	go func() {
@@ -38,7 +38,7 @@ func (t *backgroundTasks) done() {
 	}
 }
 
-// wait returns how many still run when ctx ends.
+// wait blocks until no task runs or ctx ends, and returns the number of tasks that still run.
 func (t *backgroundTasks) wait(ctx context.Context) int {
 	t.mu.Lock()
 	if t.running == 0 {
@@ -50,11 +50,13 @@ func (t *backgroundTasks) wait(ctx context.Context) int {
 	}
 	idle := t.idle
 	t.mu.Unlock()
+
 	select {
 	case <-idle:
 		return 0
 	case <-ctx.Done():
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.running

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// bodyNames are the names by which a responseModifier gets at a body, such as readBody.
+// bodyNames matches the names by which a responseModifier accesses a body, such as readBody.
 var bodyNames = regexp.MustCompile(`\b(?:\w*Body|\w*Json|body|Response|HTMLRewriter)\b`)
 
 // upstreamNames finds the variables that hold the upstream response: the second parameter of responseModifier, and the
@@ -47,9 +47,9 @@ func mentionsBodies(modules []*resource.Module) bool {
 	})
 }
 
-// bodyTypes returns the response bodies that a program reads. Modules without the export `bodies` rely on two things:
-// those that use bodies test for status 200, and the others expect to see 206 and 304. Only their source tells them
-// apart. That decides what the hook sees, but not what is sent to the upstream.
+// bodyTypes returns the response bodies that a program reads. A module without the export `bodies` is one of two kinds:
+// it uses bodies and tests for status 200, or it does not and expects to see 206 and 304. Only its source tells the two
+// apart. The result decides what the hook sees, but not what is sent to the upstream.
 func bodyTypes(prog *js.Program, modules []*resource.Module) hook.BodyTypes {
 	if types, err := hook.ParseBodyTypes(prog.Data("bodies")); err == nil {
 		return types

@@ -22,7 +22,7 @@ import (
 // bundleKey identifies a bundle by the names, languages, editions, sources and limits of its modules, in order.
 type bundleKey [sha256.Size]byte
 
-// keyOf is the key of a list of modules.
+// keyOf returns the key of a list of modules.
 func keyOf(modules []*resource.Module) bundleKey {
 	h := sha256.New()
 	writePart := func(b []byte) {
@@ -40,13 +40,13 @@ func keyOf(modules []*resource.Module) bundleKey {
 	return bundleKey(h.Sum(nil))
 }
 
-// Bundle is a bundle of modules and its VMs. It is compiled by [Bundle.Precompile] or for its first request, and
-// shared by all routes that list the same modules in the same order.
+// Bundle is an entry module with the modules that it can import, and their VMs. It is compiled by [Bundle.Precompile]
+// or for its first request, and shared by all routes that list the same modules in the same order.
 type Bundle struct {
 	runtime      *Runtime
 	Modules      []*resource.Module
-	siteLimits   *js.Limits            // of a site; nil: those of the gateway
-	moduleLimits resource.ModuleLimits // of the entry
+	siteLimits   *js.Limits            // nil if the gateway's limits apply
+	moduleLimits resource.ModuleLimits // those that the entry module asks for
 	stats        *moduleStats
 
 	current atomic.Pointer[program]
@@ -55,14 +55,14 @@ type Bundle struct {
 	closed  bool
 }
 
-// newBundle returns the bundle of modules. own are the limits of a site, or nil. The caller must call close.
+// newBundle returns the bundle of modules. siteLimits is nil unless it belongs to a site. The caller must call close.
 func (rt *Runtime) newBundle(modules []*resource.Module, siteLimits *js.Limits) *Bundle {
 	b := &Bundle{runtime: rt, Modules: modules, siteLimits: siteLimits, moduleLimits: resource.LimitsOf(modules[0])}
 	b.stats = rt.modules.use(b.name())
 	return b
 }
 
-// name is that of the entry.
+// name returns the name of the entry module.
 func (b *Bundle) name() telemetry.Names {
 	return telemetry.Names{Namespace: b.Modules[0].Namespace, Module: b.Modules[0].Name}
 }
@@ -75,7 +75,7 @@ type program struct {
 	env           string
 	stats         *moduleStats
 	bodies        hook.BodyTypes
-	usesWaitUntil bool // there may be something to do after the hooks
+	usesWaitUntil bool // there may be work left after the hooks
 
 	warnedOfRefusal, warnedOfTarget atomic.Bool // see [Runner.warnOnce]
 	warnedOfAddress                 atomic.Bool // likewise
@@ -98,7 +98,7 @@ func (b *Bundle) limits(opts *Options) js.Limits {
 	return opts.MaxLimits.Apply(opts.Limits, b.moduleLimits)
 }
 
-// load returns the program for the current settings.
+// load returns the program for the current settings, and compiles it if there is none.
 func (b *Bundle) load(ctx context.Context) (*program, error) {
 	opts := b.runtime.options.Load()
 	limits := b.limits(opts)
@@ -106,12 +106,14 @@ func (b *Bundle) load(ctx context.Context) (*program, error) {
 	if current := b.current.Load(); current.hasSettings(limits, env) {
 		return current, nil
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	before := b.current.Load()
 	if before.hasSettings(limits, env) {
 		return before, nil
 	}
+
 	if err := opts.MaxLimits.Check(b.moduleLimits); err != nil {
 		b.runtime.logger(b.name()).Warn("the module's limits are lowered to this node's maximum", zap.Error(err))
 	}
@@ -120,11 +122,13 @@ func (b *Bundle) load(ctx context.Context) (*program, error) {
 		b.failed.Store(&loadFailure{options: opts, err: err})
 		return nil, err
 	}
+
 	if before == nil { // a module that an earlier release has stored was never checked for these
 		for _, warning := range prog.Warnings() {
 			b.runtime.logger(b.name()).Warn(warning.Message, zap.String("rule", string(warning.Rule)))
 		}
 	}
+
 	compiled := &program{
 		prog:          prog,
 		limits:        limits,
@@ -138,6 +142,7 @@ func (b *Bundle) load(ctx context.Context) (*program, error) {
 			return pool
 		}),
 	}
+
 	b.current.Store(compiled)
 	b.failed.Store(nil)
 	if before != nil {
@@ -155,8 +160,8 @@ type loadFailure struct {
 	err     error
 }
 
-// Loaded reports whether a bundle of the routing table was compiled with the current settings, and the error of that.
-// It does not wait.
+// Loaded reports whether compiling the bundle with the current settings has been tried, and the error of the last
+// attempt. It does not wait.
 func (b *Bundle) Loaded() (tried bool, err error) {
 	opts := b.runtime.options.Load()
 	if b.current.Load().hasSettings(b.limits(opts), opts.Env) {
@@ -176,6 +181,7 @@ func (b *Bundle) Precompile(ctx context.Context) {
 	if closed {
 		return
 	}
+
 	tried, _ := b.Loaded()
 	if _, err := b.load(ctx); err != nil && !tried {
 		_ = b.runtime.reportLoadFailure(ctx, b.name(), err) // there is no request to fail
@@ -189,6 +195,7 @@ func (b *Bundle) close() {
 	if b.closed {
 		return
 	}
+
 	b.closed = true
 	b.runtime.modules.drop(b.name())
 	if current := b.current.Load(); current != nil {
@@ -196,7 +203,7 @@ func (b *Bundle) close() {
 	}
 }
 
-// Sources are modules as the engine wants them, the entry first.
+// Sources converts modules to the engine's form. The entry stays first.
 func Sources(modules []*resource.Module) []js.Source {
 	out := make([]js.Source, len(modules))
 	for i, m := range modules {
@@ -205,6 +212,7 @@ func Sources(modules []*resource.Module) []js.Source {
 	return out
 }
 
+// Source converts a module to the engine's form.
 func Source(m *resource.Module) js.Source {
 	lang := js.TypeScript
 	if m.Type == resource.JavaScript {
@@ -219,6 +227,7 @@ func (b *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for i, name := range hook.Names() {
 		if compiled.prog.Has(i) {
 			names = append(names, name)
@@ -267,7 +276,7 @@ func (b *Bundle) Imports(ctx context.Context, module string) bool {
 	return err == nil && compiled.prog.Imports(module)
 }
 
-// WithOthers is a module with all others of its namespace behind it.
+// WithOthers returns m followed by all other modules of its namespace, in order of name.
 func WithOthers(m *resource.Module, all map[string]*resource.Module) []*resource.Module {
 	modules := []*resource.Module{m}
 	for _, name := range slices.Sorted(maps.Keys(all)) {

@@ -17,8 +17,8 @@ func (rt *Runtime) logger(entry telemetry.Names) *zap.Logger {
 	return zap.New(currentCore{runtime: rt}).Named(name).Named("module." + entry.Namespace + "." + entry.Module)
 }
 
-// currentCore writes to the logger of the configuration that holds now: VMs outlive configurations,
-// and the files that a logger writes to do not.
+// currentCore writes to the logger of the current configuration. VMs outlive configurations, but the files that a
+// configuration's logger writes to do not.
 type currentCore struct {
 	runtime *Runtime
 	fields  []zapcore.Field
@@ -65,6 +65,7 @@ func (l tailCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 	e := tail.Event{Time: entry.Time, Level: entry.Level.String(), Message: entry.Message}
 	_, module, _ := strings.Cut(entry.LoggerName, ".module.")
 	e.Namespace, e.Module, _ = strings.Cut(module, ".")
+
 	for _, f := range fields {
 		switch cause, isError := f.Interface.(error); {
 		case isError && f.Key == "error":

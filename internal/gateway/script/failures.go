@@ -57,8 +57,8 @@ func (s *Runner) noteFailure(err error) {
 	}
 }
 
-// logFailures logs the recorded failures, because the handler that responds in the end may not, and reports whether
-// there were any.
+// logFailures logs and forgets the recorded failures, and reports whether there were any. They are logged here because
+// the handler that responds in the end may not log them.
 func (s *Runner) logFailures(level zapcore.Level, message string) (hadFailures bool) {
 	hadFailures = len(s.failures) > 0
 	for _, f := range s.failures {
@@ -99,7 +99,7 @@ func (b *Bundle) reportLost(cause *js.Error) {
 	b.runtime.Events.Warn(subject, "work that it did not await has failed", Reason(cause, b.Modules))
 }
 
-// warnOnce logs a warning about the running hook, unless the flag of the program says that it has been logged.
+// warnOnce logs a warning about the running hook, unless warned, a flag of the program, is set already.
 func (s *Runner) warnOnce(warned *atomic.Bool, message string, err error) {
 	if !warned.Swap(true) {
 		s.runtime.logFailure(zapcore.WarnLevel, message, s.names, hook.Hooks[s.hook].Name, err)

@@ -18,6 +18,8 @@ func framingOf(h http.Header) (f framing) {
 	return f
 }
 
+// restore undoes a hook's changes to the framing headers in h. If the hook has replaced the body of res, the headers
+// describe the new body instead.
 func (f framing) restore(h http.Header, res *http.Response, replaced bool) {
 	for i, name := range hook.Framing {
 		describesBody := name == "Content-Length" || name == "Transfer-Encoding" || name == "Trailer"
@@ -28,6 +30,7 @@ func (f framing) restore(h http.Header, res *http.Response, replaced bool) {
 			h[name] = f[i]
 		}
 	}
+
 	hasNewBody := replaced && res.StatusCode != http.StatusNoContent && res.StatusCode != http.StatusNotModified
 	if hasNewBody && res.ContentLength >= 0 {
 		h["Content-Length"] = []string{strconv.FormatInt(res.ContentLength, 10)}

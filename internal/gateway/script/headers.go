@@ -22,11 +22,13 @@ func (s *Runner) noteHeaders() {
 		if slices.Equal(values, before) {
 			continue
 		}
+
 		s.setHeaders = true
 		replaces := name == "Set-Cookie" || !s.addsToUpstream(name, before, values)
 		if replaces {
 			s.watchRestriction(name)
 		}
+
 		switch framing := slices.Contains(hook.Framing[:], name); {
 		case framing && before == nil:
 			delete(header, name)
@@ -39,9 +41,9 @@ func (s *Runner) noteHeaders() {
 	}
 }
 
-// addsToUpstream reports whether the values of a header join the upstream's. They do if a hook has extended those of an
-// earlier step. Outside the field modules, they also do if it has appended them, and for Vary: without the upstream's,
-// a CDN would give one client's response to another.
+// addsToUpstream reports whether the values of a header are added to the upstream's, instead of replacing them. They
+// are if a hook has extended the values of an earlier step. For a module outside the field modules, they also are if it
+// has appended them, and for Vary: without the upstream's Vary, a CDN would give one client's response to another.
 func (s *Runner) addsToUpstream(name string, before, values []string) bool {
 	if len(before) > 0 && hasPrefix(values, before) {
 		return true
@@ -49,12 +51,14 @@ func (s *Runner) addsToUpstream(name string, before, values []string) bool {
 	return s.last == nil && (name == "Vary" || slices.Equal(values, s.scope.Added(name)))
 }
 
-// KeepHeaders calls next, which may respond without the proxy, and removes what that adds to the headers of hooks.
+// KeepHeaders calls next, which may respond without the proxy. It removes any values that next adds to the response
+// headers that hooks have set.
 func KeepHeaders(w http.ResponseWriter, r *http.Request, state *hook.State, next Next) error {
 	names := state.Decisions().Headers
 	if names == nil {
 		return next(w, r)
 	}
+
 	keeper := &headerKeeper{onReplace: state.Decisions().OnReplace}
 	keeper.ResponseWriter = w
 	keeper.Hook = keeper
@@ -63,20 +67,22 @@ func KeepHeaders(w http.ResponseWriter, r *http.Request, state *hook.State, next
 			keeper.set = append(keeper.set, savedField{name, slices.Clip(values)})
 		}
 	}
+
 	// A cache must get the upstream's own values, which may forbid storing, and which other clients are to get.
 	state.Decide().Headers = nil
 	defer func() { state.Decide().Headers = names }()
 	return next(keeper, r)
 }
 
+// headerKeeper is the response writer of [KeepHeaders].
 type headerKeeper struct {
 	httpwriter.Interceptor
 	set       savedHeader
 	onReplace func(name string, kept, dropped []string) // may be nil
 }
 
-// BeforeHeader leaves a header alone that a later step has replaced or removed. Proxies do that to Server by
-// themselves.
+// BeforeHeader restores the values that hooks have set. It leaves a header alone that a later step has replaced or
+// removed, except for Server, which proxies replace by themselves.
 func (k *headerKeeper) BeforeHeader(int) {
 	for _, f := range k.set {
 		current := k.Header()[f.name]
