@@ -44,30 +44,30 @@ func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Fin
 		f.addIf(problem != "", pathSyntax, itemPath("paths", i), "path %s %s", path, problem)
 	}
 	for i, method := range r.Methods {
-		meant := meantMethod(method)
-		f.addIf(meant != "", unknownMethod, itemPath("methods", i),
-			"%s is not a standard method; did you mean %s?", method, meant)
+		intended := intendedMethod(method)
+		f.addIf(intended != "", unknownMethod, itemPath("methods", i),
+			"%s is not a standard method; did you mean %s?", method, intended)
 	}
 	reference := foreignReference.FindString(r.Rewrite)
 	f.addIf(reference != "", rewriteSyntax, "rewrite",
 		"rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", reference)
 
-	f.parameters(r, reads(r.When), "when", "when", "")
+	f.checkParameters(r, reads(r.When), "when", "when", "")
 	for field, step := range resource.ListedSteps(r) {
-		f.parameters(r, reads(step.When), field+".when", field, " in when")
+		f.checkParameters(r, reads(step.When), field+".when", field, " in when")
 		field += "." + step.Policy
 		if options := policyinfo.TraitsOf(step.Policy, step.Options).Reads; step.Policy == "rate-limit" {
-			f.parameters(r, options, field+".by", field, " in by")
+			f.checkParameters(r, options, field+".by", field, " in by")
 		} else if step.Policy != "" {
-			f.parameters(r, options, field, field, "")
+			f.checkParameters(r, options, field, field, "")
 		}
 	}
 	return f.Of(r.Key())
 }
 
-// parameters reports the placeholders in a field that will not have the value of a route's parameter. The message names
-// the field as subject and where, such as "use[0]" and " in when".
-func (fs *Findings) parameters(r *resource.Route, reads policyinfo.Reads, field, subject, where string) {
+// checkParameters reports the placeholders in a field that will not have the value of a route's parameter. The message
+// names the field as subject and where, such as "use[0]" and " in when".
+func (fs *Findings) checkParameters(r *resource.Route, reads policyinfo.Reads, field, subject, where string) {
 	for _, name := range reads.Params {
 		path := r.PathWithout(name)
 		fs.addIf(path != "", missingParameter, field,
@@ -80,8 +80,8 @@ func (fs *Findings) parameters(r *resource.Route, reads policyinfo.Reads, field,
 	}
 }
 
-// meantMethod returns what an unusual method probably stands for, or "".
-func meantMethod(method string) string {
+// intendedMethod returns what an unusual method probably stands for, or "".
+func intendedMethod(method string) string {
 	switch {
 	case method == "*", slices.Contains(resource.Methods, method), slices.Contains(otherMethods, method):
 		return ""
@@ -128,13 +128,13 @@ func pathProblem(pattern string) string {
 			rest = rest[resource.VariableLen(rest):]
 		}
 	}
-	fixed := b.String()
+	skeleton := b.String()
 	switch {
-	case strings.ContainsAny(fixed, "?#"):
+	case strings.ContainsAny(skeleton, "?#"):
 		return "matches no URL with that query or fragment, because only the path is compared"
-	case joinedPaths.MatchString(fixed):
+	case joinedPaths.MatchString(skeleton):
 		return "is a single pattern, not several; make each path an element of the list"
-	case urlpath.HasDots(fixed):
+	case urlpath.HasDots(skeleton):
 		return "matches nothing, because . and .. are resolved before matching"
 	case foreignModifier.MatchString(pattern):
 		return "matches exactly one segment in place of " + foreignModifier.FindString(pattern) +
@@ -142,10 +142,10 @@ func pathProblem(pattern string) string {
 	case foreignType.MatchString(pattern):
 		return "matches only the literal " + foreignType.FindStringSubmatch(pattern)[1] +
 			", because a regular expression follows the colon, as in {id:[0-9]+}"
-	case foreignRegexp.MatchString(fixed):
+	case foreignRegexp.MatchString(skeleton):
 		return "is not read as a regular expression; the rest of a path is written *, and a segment {id} or {id:[0-9]+}"
 	}
-	for segment := range strings.SplitSeq(fixed, "/") {
+	for segment := range strings.SplitSeq(skeleton, "/") {
 		if m := foreignParameter.FindStringSubmatch(segment); m != nil {
 			return fmt.Sprintf(
 				"matches only the literal %s; a parameter is written {%s}", segment, strings.Join(m[1:], ""),

@@ -60,22 +60,22 @@ type Schema struct {
 	Required []string
 }
 
-// alternative matches the end of the path of a subschema that applies to the same value as its parent.
-var alternative = regexp.MustCompile(`\.(all|any|one)Of\[\d+\]$`)
+// alternativeSuffix matches the end of the path of a subschema that applies to the same value as its parent.
+var alternativeSuffix = regexp.MustCompile(`\.(all|any|one)Of\[\d+\]$`)
 
-// capital matches an uppercase letter in a regular expression, other than a class such as \S.
-var capital = regexp.MustCompile(`(^|[^\\])[A-Z]`)
+// uppercaseLetter matches an uppercase letter in a regular expression, other than a class such as \S.
+var uppercaseLetter = regexp.MustCompile(`(^|[^\\])[A-Z]`)
 
 // Findings returns the advice.
 func (v Validate) Findings() (f Findings) {
 	known := slices.Concat(otherKeywords, numberKeywords, v.Nesting)
 	typed := map[string]bool{} // by path
 	for _, s := range v.Schemas {
-		typed[s.Path] = typed[alternative.ReplaceAllString(s.Path, "")] ||
+		typed[s.Path] = typed[alternativeSuffix.ReplaceAllString(s.Path, "")] ||
 			slices.ContainsFunc(typeKeywords, func(k string) bool { return s.Keywords[k] != nil })
 		for keyword := range s.Keywords {
-			why := v.whyIgnored(s, keyword, known, typed[s.Path])
-			f.addIf(why != "", ignoredKeyword, s.Path+"."+keyword, "ignores %s.%s: %s", s.Path, keyword, why)
+			reason := v.whyIgnored(s, keyword, known, typed[s.Path])
+			f.addIf(reason != "", ignoredKeyword, s.Path+"."+keyword, "ignores %s.%s: %s", s.Path, keyword, reason)
 		}
 		if s.Part != "headers" {
 			continue
@@ -83,7 +83,7 @@ func (v Validate) Findings() (f Findings) {
 		f = append(f, droppedHeaders(DroppedHeaderOption, s.Path+".required", s.Required...)...)
 		patterns, _ := s.Keywords["patternProperties"].(map[string]any)
 		for pattern := range patterns {
-			f.addIf(capital.MatchString(pattern), ignoredKeyword, s.Path+".patternProperties",
+			f.addIf(uppercaseLetter.MatchString(pattern), ignoredKeyword, s.Path+".patternProperties",
 				"matches %q in %s.patternProperties against lowercase names: write it in lowercase", pattern, s.Path)
 		}
 	}

@@ -56,12 +56,12 @@ func Service(s *resource.Service) Findings {
 		f.addIf(joinedURLs.MatchString(url), urlSyntax, field,
 			"%s is a single URL, not several; make each URL an element of the list", field)
 	}
-	f.proxy(s)
+	f.checkProxy(s)
 	return f.Of(s.Key())
 }
 
-// proxy reports options of `proxy` that do not have their effect.
-func (fs *Findings) proxy(s *resource.Service) {
+// checkProxy reports options of `proxy` that do not have their effect.
+func (fs *Findings) checkProxy(s *resource.Service) {
 	type selection struct {
 		Policy, Field string
 		Weights       []int
@@ -84,13 +84,13 @@ func (fs *Findings) proxy(s *resource.Service) {
 		return
 	}
 	field := "proxy.load_balancing.selection_policy"
-	for p := &proxy.Balancing.Policy; p != nil; p, field = p.Fallback, field+".fallback" {
-		if p.Policy == "header" {
-			*fs = append(*fs, droppedHeaders(droppedHeader, "field", p.Field).Under(field, field+" ")...)
+	for policy := &proxy.Balancing.Policy; policy != nil; policy, field = policy.Fallback, field+".fallback" {
+		if policy.Policy == "header" {
+			*fs = append(*fs, droppedHeaders(droppedHeader, "field", policy.Field).Under(field, field+" ")...)
 		}
-		if p != &proxy.Balancing.Policy && p.Weights != nil { // validation checks those of the first policy
+		if policy != &proxy.Balancing.Policy && policy.Weights != nil { // validation checks those of the first policy
 			fs.addIf(
-				len(p.Weights) != len(s.URLs) || s.Discovery != "" || s.Instances != "",
+				len(policy.Weights) != len(s.URLs) || s.Discovery != "" || s.Instances != "",
 				fallbackWeights,
 				field+".weights",
 				"the weights of the fallback policy do not match the upstreams; list one for each URL, and do not use discovery",

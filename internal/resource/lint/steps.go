@@ -60,7 +60,7 @@ type Step struct {
 // orderRules lists orders of two steps that are probably wrong.
 var orderRules = []struct {
 	rule    Rule
-	wrong   func(first, later *Step) bool
+	isWrong func(first, later *Step) bool
 	message string // with the names of both
 }{
 	{
@@ -88,18 +88,18 @@ var orderRules = []struct {
 // Steps returns the findings about the steps that requests pass, in their order. onRoute is false for the steps of a
 // namespace or service, which do not know the routes that they will run on.
 func Steps(steps []*Step, onRoute bool) (f Findings) {
-	identified := false
-	for i, st := range steps {
-		st.repeated = st.Exclusive &&
-			slices.ContainsFunc(steps[:i], func(s *Step) bool { return s.Policy == st.Policy })
-		f = append(f, st.locate(st.Policy, st.Advice)...)
-		f = append(f, st.locate("when", stepCondition(st, onRoute, identified))...)
-		identified = identified || st.Authenticates || st.Guard == policyinfo.UnknownGuard
+	mayBeAuthenticated := false
+	for i, step := range steps {
+		step.repeated = step.Exclusive &&
+			slices.ContainsFunc(steps[:i], func(s *Step) bool { return s.Policy == step.Policy })
+		f = append(f, step.attribute(step.Policy, step.Advice)...)
+		f = append(f, step.attribute("when", stepCondition(step, onRoute, mayBeAuthenticated))...)
+		mayBeAuthenticated = mayBeAuthenticated || step.Authenticates || step.Guard == policyinfo.UnknownGuard
 	}
 	for _, order := range orderRules {
 		for i, first := range steps {
 			rest := steps[i+1:]
-			if at := slices.IndexFunc(rest, func(later *Step) bool { return order.wrong(first, later) }); at >= 0 {
+			if at := slices.IndexFunc(rest, func(later *Step) bool { return order.isWrong(first, later) }); at >= 0 {
 				f = append(f, order.rule.At(first.Holder, first.Field, order.message, first.Name, rest[at].Name))
 			}
 		}
@@ -107,11 +107,11 @@ func Steps(steps []*Step, onRoute bool) (f Findings) {
 	return f
 }
 
-// locate turns findings about a member of the step into findings about the resource that lists it.
-func (st *Step) locate(member string, found Findings) Findings {
-	found = found.Under(st.Field+"."+member, st.Name+" ")
-	for i := range found {
-		found[i].Resource = Resource(st.Holder)
+// attribute turns findings about a member of the step into findings about the resource that lists it.
+func (s *Step) attribute(member string, findings Findings) Findings {
+	findings = findings.Under(s.Field+"."+member, s.Name+" ")
+	for i := range findings {
+		findings[i].Resource = Resource(s.Holder)
 	}
-	return found
+	return findings
 }

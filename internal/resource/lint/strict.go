@@ -43,7 +43,7 @@ func CheckIgnore(entry string) error {
 	if strings.Contains(entry, ",") {
 		return fmt.Errorf("%q is a list; name one rule at a time", entry)
 	}
-	name, target, forOne := strings.Cut(entry, ":")
+	name, target, hasTarget := strings.Cut(entry, ":")
 	if _, known := docs[Rule(name)]; !known && !strings.HasPrefix(name, pluginPrefix) {
 		var names []string
 		for _, doc := range Docs() {
@@ -54,10 +54,10 @@ func CheckIgnore(entry string) error {
 		}
 		return fmt.Errorf("%q is not a rule of this release; a warning ends with the name of its rule", name)
 	}
-	kind, path, _ := strings.Cut(target, "/")
-	k, ok := resource.ByName(kind)
-	namesResource := ok && k.Name == kind && path != ""
-	if forOne && !namesResource {
+	kindName, path, _ := strings.Cut(target, "/")
+	kind, ok := resource.ByName(kindName)
+	namesResource := ok && kind.Name == kindName && path != ""
+	if hasTarget && !namesResource {
 		return fmt.Errorf(
 			"%q is not a resource; write it like %s:route/orders or %[2]s:route/shop/orders", target, name,
 		)
@@ -69,17 +69,17 @@ func CheckIgnore(entry string) error {
 // name in all namespaces, because messages do not show the namespace.
 func (o Options) Accepts(f Finding) bool {
 	return slices.ContainsFunc(o.Ignore, func(entry string) bool {
-		rule, target, forOne := strings.Cut(entry, ":")
+		rule, target, hasTarget := strings.Cut(entry, ":")
 		if Rule(rule) != f.Rule {
 			return false
 		}
-		return !forOne || target == f.Resource.String() || target == f.Resource.Kind+"/"+f.Resource.Name
+		return !hasTarget || target == f.Resource.String() || target == f.Resource.Kind+"/"+f.Resource.Name
 	})
 }
 
 // Shown returns the findings that the user has not accepted.
-func (o Options) Shown(found Findings) Findings {
-	return slices.DeleteFunc(slices.Clone(found), o.Accepts)
+func (o Options) Shown(findings Findings) Findings {
+	return slices.DeleteFunc(slices.Clone(findings), o.Accepts)
 }
 
 // Fails reports whether a finding fails a change.
@@ -89,8 +89,8 @@ func (o Options) Fails(f Finding) bool {
 }
 
 // Failing returns the findings that fail a change.
-func (o Options) Failing(found Findings) Findings {
-	return slices.DeleteFunc(slices.Clone(found), func(f Finding) bool { return !o.Fails(f) })
+func (o Options) Failing(findings Findings) Findings {
+	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return !o.Fails(f) })
 }
 
 // FailsStrict reports whether the rule fails --strict, and not only --strict=all. In 0.4.0, that included all warnings

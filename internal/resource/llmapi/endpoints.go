@@ -23,8 +23,8 @@ const (
 	Stored                  // lists, reads, changes or deletes stored completions or responses
 )
 
-// posts has the kinds of POST requests, by the last segment of the path.
-var posts = map[string]Kind{
+// postKinds has the kinds of POST requests, by the last segment of the path.
+var postKinds = map[string]Kind{
 	"completions": Generates, "responses": Generates, "compact": Generates, "messages": Generates, "chat": Generates,
 	"generate": Generates, "interactions": Generates, "generations": Renders, "speech": Renders,
 	"edits": Renders, "variations": Renders, "transcriptions": Transcribes, "translations": Transcribes,
@@ -35,34 +35,34 @@ var posts = map[string]Kind{
 
 // Segments splits a decoded path as the most lenient server would: in lower case, and without path parameters.
 func Segments(path string) []string {
-	all := strings.FieldsFunc(strings.ToLower(path), func(c rune) bool { return c == '/' || c == '\\' })
-	for i := range all {
-		all[i], _, _ = strings.Cut(all[i], ";")
+	segments := strings.FieldsFunc(strings.ToLower(path), func(c rune) bool { return c == '/' || c == '\\' })
+	for i := range segments {
+		segments[i], _, _ = strings.Cut(segments[i], ";")
 	}
-	return all
+	return segments
 }
 
 // KindOf classifies a request by its method and decoded path.
 func KindOf(method, path string) Kind {
-	all := Segments(path)
-	if len(all) == 0 || method == http.MethodOptions {
+	segments := Segments(path)
+	if len(segments) == 0 || method == http.MethodOptions {
 		return Other
 	}
-	last := all[len(all)-1]
-	reads := method == http.MethodGet || method == http.MethodHead
+	last := segments[len(segments)-1]
+	isRead := method == http.MethodGet || method == http.MethodHead
 	switch {
-	case method == http.MethodPost && posts[last] != Other:
-		return posts[last]
-	case reads && last == "models":
+	case method == http.MethodPost && postKinds[last] != Other:
+		return postKinds[last]
+	case isRead && last == "models":
 		return Models
-	case slices.ContainsFunc(all, func(s string) bool {
+	case slices.ContainsFunc(segments, func(s string) bool {
 		return s == "completions" || s == "responses" || s == "interactions"
 	}):
 		return Stored
-	case reads && slices.Contains(all, "models"):
+	case isRead && slices.Contains(segments, "models"):
 		return Models
 	// a fine-tuned model, or Ollama's
-	case method == http.MethodDelete && (slices.Contains(all, "models") || last == "delete"):
+	case method == http.MethodDelete && (slices.Contains(segments, "models") || last == "delete"):
 		return Stored
 	}
 	return Other

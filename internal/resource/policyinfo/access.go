@@ -30,8 +30,8 @@ func WithDefault(a Access, name string, values ...any) Access {
 	return a
 }
 
-// narrowed reports whether an allow list admits no more than before.
-func (a Access) narrowed(name string, before, after any) bool {
+// admitsNoMore reports whether an allow list admits no more than before.
+func (a Access) admitsNoMore(name string, before, after any) bool {
 	implied, ok := a.implied[name]
 	if !ok {
 		return allowsNoMore(before, after)
@@ -51,17 +51,17 @@ func (a Access) Loosened(before, after string) (names []string) {
 	if before == after {
 		return nil
 	}
-	old := decodeOptions(before)
-	current := decodeOptions(after)
-	if old == nil || current == nil {
+	oldOptions := decodeOptions(before)
+	newOptions := decodeOptions(after)
+	if oldOptions == nil || newOptions == nil {
 		return []string{"options"}
 	}
-	all := maps.Clone(old)
-	maps.Copy(all, current)
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		switch was, is := old[name], current[name]; {
+	merged := maps.Clone(oldOptions)
+	maps.Copy(merged, newOptions)
+	for _, name := range slices.Sorted(maps.Keys(merged)) {
+		switch was, is := oldOptions[name], newOptions[name]; {
 		case slices.Contains(a.Neutral, name), reflect.DeepEqual(was, is):
-		case slices.Contains(a.Allow, name) && a.narrowed(name, was, is):
+		case slices.Contains(a.Allow, name) && a.admitsNoMore(name, was, is):
 		case slices.Contains(a.Deny, name) && covers(asList(is), asList(was)):
 		default:
 			names = append(names, name)
@@ -92,9 +92,9 @@ func allowsNoMore(before, after any) bool {
 		}
 		return true
 	}
-	was := asList(before)
-	is := asList(after)
-	return len(was) == 0 || (len(is) > 0 && covers(was, is))
+	oldList := asList(before)
+	newList := asList(after)
+	return len(oldList) == 0 || (len(newList) > 0 && covers(oldList, newList))
 }
 
 func asList(value any) []any {
@@ -106,20 +106,20 @@ func asList(value any) []any {
 
 // covers reports whether each entry of inner is in outer, or is an address or a range within a range of outer.
 func covers(outer, inner []any) bool {
-	has := make(map[any]bool, len(outer))
+	inOuter := make(map[any]bool, len(outer))
 	for _, entry := range outer {
-		has[entryKey(entry)] = true
+		inOuter[entryKey(entry)] = true
 	}
 	return !slices.ContainsFunc(inner, func(entry any) bool {
 		key := entryKey(entry)
 		if prefix, ok := key.(netip.Prefix); ok {
 			for bits := range prefix.Bits() {
-				if has[netip.PrefixFrom(prefix.Addr(), bits).Masked()] {
+				if inOuter[netip.PrefixFrom(prefix.Addr(), bits).Masked()] {
 					return false
 				}
 			}
 		}
-		return !has[key]
+		return !inOuter[key]
 	})
 }
 

@@ -74,8 +74,8 @@ func (t Traits) Declared(guard bool) Traits {
 // TraitsOf returns the traits of a policy with the given options, which it decodes: keep the result.
 // Modules and unregistered policies have the zero value, apart from Reads.
 func TraitsOf(policy string, options json.RawMessage) Traits {
-	if of := registry[policy].Traits; of != nil {
-		return of(options)
+	if traitsOf := registry[policy].Traits; traitsOf != nil {
+		return traitsOf(options)
 	}
 	return Traits{Reads: ReadsOf(string(options))}
 }
