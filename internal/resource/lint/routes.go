@@ -55,8 +55,10 @@ func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Fin
 	f.checkParameters(r, reads(r.When), "when", "when", "")
 	for field, step := range resource.ListedSteps(r) {
 		f.checkParameters(r, reads(step.When), field+".when", field, " in when")
+
 		field += "." + step.Policy
-		if options := policyinfo.TraitsOf(step.Policy, step.Options).Reads; step.Policy == "rate-limit" {
+		options := policyinfo.TraitsOf(step.Policy, step.Options).Reads
+		if step.Policy == "rate-limit" {
 			f.checkParameters(r, options, field+".by", field, " in by")
 		} else if step.Policy != "" {
 			f.checkParameters(r, options, field, field, "")

@@ -71,8 +71,8 @@ func (v Validate) Findings() (f Findings) {
 	known := slices.Concat(otherKeywords, numberKeywords, v.Nesting)
 	typed := map[string]bool{} // by path
 	for _, s := range v.Schemas {
-		typed[s.Path] = typed[alternativeSuffix.ReplaceAllString(s.Path, "")] ||
-			slices.ContainsFunc(typeKeywords, func(k string) bool { return s.Keywords[k] != nil })
+		hasOwnType := slices.ContainsFunc(typeKeywords, func(k string) bool { return s.Keywords[k] != nil })
+		typed[s.Path] = hasOwnType || typed[alternativeSuffix.ReplaceAllString(s.Path, "")]
 		for keyword := range s.Keywords {
 			reason := v.whyIgnored(s, keyword, known, typed[s.Path])
 			f.addIf(reason != "", ignoredKeyword, s.Path+"."+keyword, "ignores %s.%s: %s", s.Path, keyword, reason)

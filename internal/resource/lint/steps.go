@@ -99,7 +99,8 @@ func Steps(steps []*Step, onRoute bool) (f Findings) {
 	for _, order := range orderRules {
 		for i, first := range steps {
 			rest := steps[i+1:]
-			if at := slices.IndexFunc(rest, func(later *Step) bool { return order.isWrong(first, later) }); at >= 0 {
+			at := slices.IndexFunc(rest, func(later *Step) bool { return order.isWrong(first, later) })
+			if at >= 0 {
 				f = append(f, order.rule.At(first.Holder, first.Field, order.message, first.Name, rest[at].Name))
 			}
 		}

@@ -50,14 +50,13 @@ func KindOf(method, path string) Kind {
 	}
 	last := segments[len(segments)-1]
 	isRead := method == http.MethodGet || method == http.MethodHead
+	isStoredCollection := func(s string) bool { return s == "completions" || s == "responses" || s == "interactions" }
 	switch {
 	case method == http.MethodPost && postKinds[last] != Other:
 		return postKinds[last]
 	case isRead && last == "models":
 		return Models
-	case slices.ContainsFunc(segments, func(s string) bool {
-		return s == "completions" || s == "responses" || s == "interactions"
-	}):
+	case slices.ContainsFunc(segments, isStoredCollection):
 		return Stored
 	case isRead && slices.Contains(segments, "models"):
 		return Models

@@ -59,10 +59,12 @@ func (a Access) Loosened(before, after string) (names []string) {
 	merged := maps.Clone(oldOptions)
 	maps.Copy(merged, newOptions)
 	for _, name := range slices.Sorted(maps.Keys(merged)) {
-		switch was, is := oldOptions[name], newOptions[name]; {
-		case slices.Contains(a.Neutral, name), reflect.DeepEqual(was, is):
-		case slices.Contains(a.Allow, name) && a.admitsNoMore(name, was, is):
-		case slices.Contains(a.Deny, name) && covers(asList(is), asList(was)):
+		oldValue := oldOptions[name]
+		newValue := newOptions[name]
+		switch {
+		case slices.Contains(a.Neutral, name), reflect.DeepEqual(oldValue, newValue):
+		case slices.Contains(a.Allow, name) && a.admitsNoMore(name, oldValue, newValue):
+		case slices.Contains(a.Deny, name) && covers(asList(newValue), asList(oldValue)):
 		default:
 			names = append(names, name)
 		}
@@ -110,7 +112,8 @@ func covers(outer, inner []any) bool {
 	for _, entry := range outer {
 		inOuter[entryKey(entry)] = true
 	}
-	return !slices.ContainsFunc(inner, func(entry any) bool {
+
+	isUncovered := func(entry any) bool {
 		key := entryKey(entry)
 		if prefix, ok := key.(netip.Prefix); ok {
 			for bits := range prefix.Bits() {
@@ -120,7 +123,8 @@ func covers(outer, inner []any) bool {
 			}
 		}
 		return !inOuter[key]
-	})
+	}
+	return !slices.ContainsFunc(inner, isUncovered)
 }
 
 func entryKey(entry any) any {
