@@ -39,6 +39,7 @@ func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Fin
 	var f Findings
 	f.addIf(!r.Proxies() && len(r.Modules) == 0 && r.Use == nil, noTarget, "service",
 		"it has neither a service nor modules, so its requests get 501")
+
 	for i, path := range r.Paths {
 		problem := pathProblem(path)
 		f.addIf(problem != "", pathSyntax, itemPath("paths", i), "path %s %s", path, problem)
@@ -48,6 +49,7 @@ func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Fin
 		f.addIf(intended != "", unknownMethod, itemPath("methods", i),
 			"%s is not a standard method; did you mean %s?", method, intended)
 	}
+
 	reference := foreignReference.FindString(r.Rewrite)
 	f.addIf(reference != "", rewriteSyntax, "rewrite",
 		"rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", reference)
@@ -67,14 +69,15 @@ func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Fin
 	return f.Of(r.Key())
 }
 
-// checkParameters reports the placeholders in a field that will not have the value of a route's parameter. The message
-// names the field as subject and where, such as "use[0]" and " in when".
+// checkParameters warns about the placeholders in a field that will not have the value of a route's parameter. The
+// message names the field with subject and where, such as "use[0]" and " in when".
 func (fs *Findings) checkParameters(r *resource.Route, reads policyinfo.Reads, field, subject, where string) {
 	for _, name := range reads.Params {
 		path := r.PathWithout(name)
 		fs.addIf(path != "", missingParameter, field,
 			"%s ignores {path.%s}%s, because path %s has no parameter {%[2]s}", subject, name, where, path)
 	}
+
 	for _, name := range []string{"dir", "file"} {
 		shadowed := slices.Contains(reads.Placeholders, policyinfo.PathPrefix+name) && r.PathWithout(name) == ""
 		fs.addIf(shadowed, shadowedParameter, field,
@@ -95,7 +98,8 @@ func intendedMethod(method string) string {
 	return resource.Nearest(method, resource.Methods)
 }
 
-// otherMethods are known, but look like others that are misspelled: registered ones and those of caches.
+// otherMethods are real methods that could be mistaken for misspellings of the usual ones: registered methods, and
+// those of caches.
 var otherMethods = []string{
 	"ACL", "BAN", "BASELINE-CONTROL", "BIND", "CHECKIN", "CHECKOUT", "COPY", "LABEL", "LINK", "LOCK", "MERGE",
 	"MKACTIVITY", "MKCALENDAR", "MKCOL", "MKREDIRECTREF", "MKWORKSPACE", "MOVE", "NOTIFY", "ORDERPATCH", "PRI",
@@ -115,9 +119,11 @@ var (
 	foreignReference = regexp.MustCompile(`\$\d|\$\{\w+\}|/:\w+`)
 )
 
-// pathProblem completes a sentence that begins with a pattern, or is empty.
+// pathProblem says why a path pattern does not match what it appears to, in words that follow the pattern in a
+// sentence. It returns "" if the pattern is fine.
 func pathProblem(pattern string) string {
-	var b strings.Builder // what is not a parameter
+	// Replace each parameter with {}, so that its regular expression is not mistaken for a foreign syntax.
+	var b strings.Builder
 	for rest := pattern; rest != ""; {
 		end := strings.IndexByte(rest, '{')
 		if end < 0 {
@@ -131,6 +137,7 @@ func pathProblem(pattern string) string {
 		}
 	}
 	skeleton := b.String()
+
 	switch {
 	case strings.ContainsAny(skeleton, "?#"):
 		return "matches no URL with that query or fragment, because only the path is compared"
@@ -147,6 +154,7 @@ func pathProblem(pattern string) string {
 	case foreignRegexp.MatchString(skeleton):
 		return "is not read as a regular expression; the rest of a path is written *, and a segment {id} or {id:[0-9]+}"
 	}
+
 	for segment := range strings.SplitSeq(skeleton, "/") {
 		if m := foreignParameter.FindStringSubmatch(segment); m != nil {
 			return fmt.Sprintf(

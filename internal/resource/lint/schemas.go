@@ -66,10 +66,10 @@ var alternativeSuffix = regexp.MustCompile(`\.(all|any|one)Of\[\d+\]$`)
 // uppercaseLetter matches an uppercase letter in a regular expression, other than a class such as \S.
 var uppercaseLetter = regexp.MustCompile(`(^|[^\\])[A-Z]`)
 
-// Findings returns the advice.
+// Findings returns the warnings about the options.
 func (v Validate) Findings() (f Findings) {
 	known := slices.Concat(otherKeywords, numberKeywords, v.Nesting)
-	typed := map[string]bool{} // by path
+	typed := map[string]bool{} // by path, whether the schema gives its value a type
 	for _, s := range v.Schemas {
 		hasOwnType := slices.ContainsFunc(typeKeywords, func(k string) bool { return s.Keywords[k] != nil })
 		typed[s.Path] = hasOwnType || typed[alternativeSuffix.ReplaceAllString(s.Path, "")]
@@ -77,6 +77,7 @@ func (v Validate) Findings() (f Findings) {
 			reason := v.whyIgnored(s, keyword, known, typed[s.Path])
 			f.addIf(reason != "", ignoredKeyword, s.Path+"."+keyword, "ignores %s.%s: %s", s.Path, keyword, reason)
 		}
+
 		if s.Part != "headers" {
 			continue
 		}
@@ -87,9 +88,11 @@ func (v Validate) Findings() (f Findings) {
 				"matches %q in %s.patternProperties against lowercase names: write it in lowercase", pattern, s.Path)
 		}
 	}
-	slices.SortFunc(f, func(a, b Finding) int { // they come from maps
+
+	slices.SortFunc(f, func(a, b Finding) int { // map iteration has left them in random order
 		return cmp.Or(cmp.Compare(a.Message, b.Message), cmp.Compare(a.Field, b.Field))
 	})
+
 	f.addIf(
 		v.HasBodyOptions && !v.HasBodySchema,
 		bodyWithoutSchema,
@@ -105,7 +108,9 @@ func (v Validate) whyIgnored(s Schema, keyword string, known []string, typed boo
 	forNumbers := slices.Contains(numberKeywords, keyword)
 	switch {
 	case keyword == "id" && s.Keywords["$schema"] != nil, strings.HasPrefix(keyword, "x-") && s.Path != "headers":
+		// These are draft 4's id, and extensions.
 	case v.OpenAPI && (keyword == "nullable" || keyword == "discriminator"):
+		// With openapi, both have an effect.
 	case keyword == "nullable":
 		return `add "null" to type instead, or set openapi: true`
 	case keyword == "discriminator":

@@ -60,7 +60,7 @@ func Service(s *resource.Service) Findings {
 	return f.Of(s.Key())
 }
 
-// checkProxy reports options of `proxy` that do not have their effect.
+// checkProxy warns about options of `proxy` that do not have their intended effect.
 func (fs *Findings) checkProxy(s *resource.Service) {
 	type selection struct {
 		Policy, Field string
@@ -83,6 +83,8 @@ func (fs *Findings) checkProxy(s *resource.Service) {
 	if json.Unmarshal(s.Proxy, &proxy) != nil {
 		return
 	}
+
+	// Walk the selection policy and its chain of fallbacks.
 	field := "proxy.load_balancing.selection_policy"
 	for policy := &proxy.Balancing.Policy; policy != nil; policy, field = policy.Fallback, field+".fallback" {
 		if policy.Policy == "header" {
@@ -97,6 +99,7 @@ func (fs *Findings) checkProxy(s *resource.Service) {
 			)
 		}
 	}
+
 	placeholders := policyinfo.ReadsOf(string(s.Proxy))
 	*fs = append(*fs, droppedHeaders(droppedHeader, "", placeholders.Headers...).Under("proxy", "proxy ")...)
 

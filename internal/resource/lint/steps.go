@@ -32,7 +32,7 @@ const pluginPrefix = "plugin-"
 // PluginRule returns the rule for the warnings of a policy from a plugin.
 func PluginRule(policy string) Rule { return Rule(pluginPrefix + policy) }
 
-// Step is a step of a chain, with what its policy has told about it.
+// Step is a step of a chain, together with what its policy has reported about it.
 type Step struct {
 	resource.Step
 	// Name is what messages call the step, such as "cors of namespace shop".
@@ -61,7 +61,7 @@ type Step struct {
 var orderRules = []struct {
 	rule    Rule
 	isWrong func(first, later *Step) bool
-	message string // with the names of both
+	message string // a format that takes the names of both steps
 }{
 	{
 		cacheBypassed,
@@ -96,6 +96,7 @@ func Steps(steps []*Step, onRoute bool) (f Findings) {
 		f = append(f, step.attribute("when", stepCondition(step, onRoute, mayBeAuthenticated))...)
 		mayBeAuthenticated = mayBeAuthenticated || step.Authenticates || step.Guard == policyinfo.UnknownGuard
 	}
+
 	for _, order := range orderRules {
 		for i, first := range steps {
 			rest := steps[i+1:]

@@ -31,7 +31,7 @@ func ParseStrictness(value string) (Strictness, error) {
 	return Lenient, fmt.Errorf("must be all, true or false, not %q", value)
 }
 
-// Options say what a user wants done about findings.
+// Options say which findings fail a change, and which the user accepts.
 type Options struct {
 	Strictness Strictness
 	// Ignore lists the findings that the user accepts, each in a form that [CheckIgnore] allows.
@@ -43,6 +43,7 @@ func CheckIgnore(entry string) error {
 	if strings.Contains(entry, ",") {
 		return fmt.Errorf("%q is a list; name one rule at a time", entry)
 	}
+
 	name, target, hasTarget := strings.Cut(entry, ":")
 	if _, known := docs[Rule(name)]; !known && !strings.HasPrefix(name, pluginPrefix) {
 		var names []string
@@ -54,6 +55,7 @@ func CheckIgnore(entry string) error {
 		}
 		return fmt.Errorf("%q is not a rule of this release; a warning ends with the name of its rule", name)
 	}
+
 	kindName, path, _ := strings.Cut(target, "/")
 	kind, ok := resource.ByName(kindName)
 	namesResource := ok && kind.Name == kindName && path != ""
@@ -94,7 +96,7 @@ func (o Options) Failing(findings Findings) Findings {
 }
 
 // FailsStrict reports whether the rule fails --strict, and not only --strict=all. In 0.4.0, that included all warnings
-// of plugins. A finding without a rule is from a server of that time.
+// of plugins. A finding without a rule comes from a server of that release or an earlier one.
 func (r Rule) FailsStrict() bool {
 	return r == "" || strings.HasPrefix(string(r), pluginPrefix) || slices.Contains(strictRules, r)
 }
@@ -102,7 +104,7 @@ func (r Rule) FailsStrict() bool {
 // IsNew reports whether the rule is newer than 0.4.0.
 func (r Rule) IsNew() bool { return !r.FailsStrict() && !slices.Contains(toleratedRules, r) }
 
-// toleratedRules had warnings in 0.4.0, but did not fail --strict. This list is final too.
+// toleratedRules had warnings in 0.4.0, but did not fail --strict. Like strictRules, the list is final.
 var toleratedRules = []Rule{
 	RehearsedOwnFiles, FileEditSkipped, FileNotChecked, EmptyBackup, UnreadableBackup,
 	RevivedCredential,

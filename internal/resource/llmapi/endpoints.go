@@ -15,10 +15,10 @@ type Kind int
 const (
 	Other       Kind = iota // unknown; it may read or change what the provider stores
 	Generates               // uses input and output tokens
-	Renders                 // the same, but the output is audio or images
-	Transcribes             // the same as Generates, but the input is audio
+	Renders                 // like Generates, but the output is audio or images
+	Transcribes             // like Generates, but the input is audio
 	Embeds                  // uses only input tokens
-	Counts                  // uses no tokens unless it reports some, such as counting them
+	Counts                  // uses no tokens unless it reports some; counting tokens is an example
 	Models                  // lists the models, or describes one
 	Stored                  // lists, reads, changes or deletes stored completions or responses
 )
@@ -48,6 +48,7 @@ func KindOf(method, path string) Kind {
 	if len(segments) == 0 || method == http.MethodOptions {
 		return Other
 	}
+
 	last := segments[len(segments)-1]
 	isRead := method == http.MethodGet || method == http.MethodHead
 	isStoredCollection := func(s string) bool { return s == "completions" || s == "responses" || s == "interactions" }
@@ -60,7 +61,7 @@ func KindOf(method, path string) Kind {
 		return Stored
 	case isRead && slices.Contains(segments, "models"):
 		return Models
-	// a fine-tuned model, or Ollama's
+		// This deletes a fine-tuned model, or one of Ollama's.
 	case method == http.MethodDelete && (slices.Contains(segments, "models") || last == "delete"):
 		return Stored
 	}

@@ -19,7 +19,7 @@ type Access struct {
 	// Neutral names options that do not affect who is admitted.
 	Neutral []string
 
-	implied map[string][]any // see WithDefault
+	implied map[string][]any // the values of allow lists while they are empty; see [WithDefault]
 }
 
 // WithDefault returns a copy of a in which the list name allows only the given values while it is empty.
@@ -30,12 +30,13 @@ func WithDefault(a Access, name string, values ...any) Access {
 	return a
 }
 
-// admitsNoMore reports whether an allow list admits no more than before.
+// admitsNoMore reports whether the allow list name admits no more clients after a change than before.
 func (a Access) admitsNoMore(name string, before, after any) bool {
 	implied, ok := a.implied[name]
 	if !ok {
 		return allowsNoMore(before, after)
 	}
+
 	effective := func(value any) []any {
 		if list := asList(value); len(list) > 0 {
 			return list
@@ -51,11 +52,13 @@ func (a Access) Loosened(before, after string) (names []string) {
 	if before == after {
 		return nil
 	}
+
 	oldOptions := decodeOptions(before)
 	newOptions := decodeOptions(after)
 	if oldOptions == nil || newOptions == nil {
 		return []string{"options"}
 	}
+
 	merged := maps.Clone(oldOptions)
 	maps.Copy(merged, newOptions)
 	for _, name := range slices.Sorted(maps.Keys(merged)) {
@@ -72,6 +75,7 @@ func (a Access) Loosened(before, after string) (names []string) {
 	return names
 }
 
+// decodeOptions decodes a JSON object. It returns an empty map for "", and nil for anything that is not an object.
 func decodeOptions(data string) (options map[string]any) {
 	if data == "" {
 		return map[string]any{}
@@ -84,6 +88,8 @@ func decodeOptions(data string) (options map[string]any) {
 	return options
 }
 
+// allowsNoMore compares two values of an allow option: lists, of which an empty one allows all, or objects of such
+// lists.
 func allowsNoMore(before, after any) bool {
 	if required, ok := before.(map[string]any); ok {
 		current, _ := after.(map[string]any)
@@ -94,11 +100,13 @@ func allowsNoMore(before, after any) bool {
 		}
 		return true
 	}
+
 	oldList := asList(before)
 	newList := asList(after)
 	return len(oldList) == 0 || (len(newList) > 0 && covers(oldList, newList))
 }
 
+// asList treats a single value as a list of one, and nil as an empty list.
 func asList(value any) []any {
 	if list, ok := value.([]any); ok || value == nil {
 		return list
@@ -116,6 +124,7 @@ func covers(outer, inner []any) bool {
 	isUncovered := func(entry any) bool {
 		key := entryKey(entry)
 		if prefix, ok := key.(netip.Prefix); ok {
+			// Look up each wider range that contains this one.
 			for bits := range prefix.Bits() {
 				if inOuter[netip.PrefixFrom(prefix.Addr(), bits).Masked()] {
 					return false
@@ -127,6 +136,8 @@ func covers(outer, inner []any) bool {
 	return !slices.ContainsFunc(inner, isUncovered)
 }
 
+// entryKey returns a map key for an entry of a list: a [netip.Prefix] for an address or a range, and otherwise its
+// JSON.
 func entryKey(entry any) any {
 	text, _ := entry.(string)
 	if prefix, err := netip.ParsePrefix(text); err == nil {

@@ -9,7 +9,7 @@ import (
 // Placeholder matches a placeholder as Caddy finds it in an expression, or one for a claim such as cognito:groups.
 var Placeholder = regexp.MustCompile(`\{(?:http\.auth\.user\.[\w.:/-]+|[a-zA-Z][\w.-]+)\}`)
 
-// The beginnings of the placeholders that end in a name.
+// The prefixes of the placeholders that end in a name.
 const (
 	PathPrefix   = "http.request.uri.path."
 	QueryPrefix  = "http.request.uri.query."
@@ -19,7 +19,7 @@ const (
 )
 
 // shorthands has the Caddyfile's short placeholders. A name that ends in a dot is followed by the name of a header, a
-// cookie and so on. The router cannot ask Caddy, because it does not link it; a test compares the two.
+// cookie and so on. The list is a copy of Caddy's, because the router does not link Caddy. A test compares the two.
 var shorthands = []struct{ short, full string }{
 	{"method", "http.request.method"},
 	{"scheme", "http.request.scheme"},
@@ -74,8 +74,8 @@ func mayFollow(short, rest string) bool {
 	return rest == "" || (strings.HasSuffix(short, ".") && !strings.Contains(rest, "."))
 }
 
-// FullName returns the one name of a placeholder that is written with its braces, such as http.request.header.X-Id
-// for {header.x-id}.
+// FullName returns the canonical name of a placeholder that is written with its braces, such as
+// http.request.header.X-Id for {header.x-id}.
 func FullName(written string) string {
 	name := strings.Trim(written, "{}")
 	for _, s := range shorthands {
@@ -84,6 +84,7 @@ func FullName(written string) string {
 			break
 		}
 	}
+
 	if header, ok := strings.CutPrefix(name, HeaderPrefix); ok {
 		return HeaderPrefix + http.CanonicalHeaderKey(header)
 	}
@@ -107,6 +108,7 @@ func ParamName(fullName string) (name string, ok bool) {
 	if !ok || name == "" || name == "dir" || name == "file" {
 		return "", false
 	}
+	// A name that starts with a digit selects a segment of the path.
 	return name, name[0] > '9' && !strings.Contains(name, ".")
 }
 
@@ -148,6 +150,7 @@ var placeholderParts = map[string]Parts{
 
 // PartsOf returns what a placeholder reads, or [Unknown].
 func PartsOf(fullName string) Parts {
+	// Drop the last segment of the name until it has an entry.
 	for name := fullName; name != ""; name = name[:max(strings.LastIndexByte(name, '.'), 0)] {
 		if parts, ok := placeholderParts[name]; ok {
 			return parts

@@ -18,7 +18,8 @@ var generated []byte
 type Entry struct {
 	Policy
 	Counters []Counter
-	Traits   func(options json.RawMessage) Traits
+	// Traits classifies a step of the policy with the given options.
+	Traits func(options json.RawMessage) Traits
 	// Replaces is true for a plugin that has the name of a built-in policy.
 	Replaces bool
 }
@@ -42,11 +43,13 @@ func List() ([]Policy, error) {
 	var all []Policy
 	err := json.Unmarshal(generated, &all)
 	all = slices.DeleteFunc(all, func(p Policy) bool { return Replaced(p.Name) })
+
 	for name, e := range registry {
 		if !slices.ContainsFunc(all, func(p Policy) bool { return p.Name == name }) {
 			all = append(all, e.Policy)
 		}
 	}
+
 	slices.SortFunc(all, func(a, b Policy) int { return strings.Compare(a.Name, b.Name) })
 	return all, err
 }

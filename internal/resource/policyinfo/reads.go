@@ -18,7 +18,7 @@ const (
 	Headers          // also cookies
 	Client           // the address and the certificate, which a client cannot choose freely
 	Connection       // the protocol, the local address, and other details of the connection
-	User             // what authentication has found out
+	User             // the identity that authentication has established
 	Route            // the names of the namespace, the route and the service
 	Captures         // the groups of a regular expression, such as {re.1}
 	Unknown          // something that is not recognized, which may depend on anything
@@ -27,9 +27,9 @@ const (
 	URL = Method | Host | Path | Query | Route
 )
 
-// Reads says what a condition, or the options of a policy, read of a request. The cache, the router, the exposure
-// check and the lint rules decide by it, and never look at the text. Spellings that mean the same, such as {path} and
-// {http.request.uri.path}, have equal Reads. All lists are sorted, and callers must not modify them.
+// Reads says which parts of a request a condition, or the options of a policy, read. The cache, the router, the
+// exposure check and the lint rules decide by it, and never look at the text. Spellings that mean the same, such as
+// {path} and {http.request.uri.path}, have equal Reads. All lists are sorted, and callers must not modify them.
 type Reads struct {
 	Parts Parts
 	// Placeholders has the full names of the placeholders, such as http.request.uri.path.
@@ -70,7 +70,7 @@ type Comparison struct {
 	Whole bool
 }
 
-// May reports whether one of the parts may be read. What is not recognized may read anything.
+// May reports whether one of the parts may be read. An input that is not recognized may read any part.
 func (r Reads) May(parts Parts) bool { return r.Parts&(parts|Unknown) != 0 }
 
 // Does reports whether one of the parts is known to be read.
@@ -111,7 +111,7 @@ func withName(names []string, name string) []string {
 }
 
 // ReadsOf returns what the placeholders in the options of a policy read. Options have no syntax tree, so a placeholder
-// counts wherever it stands, and so does the name of a matcher such as path_regexp.
+// counts wherever it appears, and so does the name of a matcher such as path_regexp.
 func ReadsOf(options string) (r Reads) {
 	for _, written := range Placeholder.FindAllString(options, -1) {
 		r.AddPlaceholder(FullName(written))

@@ -16,20 +16,22 @@ const (
 	PartialGuard
 )
 
-// Traits are the one classification of a step, from its effective options. The router, the chain, the cache, exposure
-// warnings and the audit all read it. The zero value is that of a module.
+// Traits classify a step by its effective options. The router, the chain, the cache, exposure warnings and the audit
+// all use this one classification. The zero value describes a module.
 type Traits struct {
 	Guard Guard
 	// Admits is true if a request that passes the step has been accepted by a guard, for denyByDefault.
 	Admits bool
 	// Identifies is true if the step authenticates clients, so that later steps and the upstream can read who they are.
 	Identifies bool
+
 	// NeverRejects is true if the step is known to reject no request, so that avoiding it gains nothing.
 	NeverRejects bool
 	// NeverServes is true if a step that may be a guard is known to end requests only with errors and redirects.
 	NeverServes bool
 	// Serves is true if the step is known to send a successful response to some requests.
 	Serves bool
+
 	// Portable is true if the step can judge a copy of another route's request.
 	Portable bool
 	// OwnCounters is true if equal steps of different resources count separately, so that one cannot replace the other.
@@ -39,24 +41,29 @@ type Traits struct {
 	Delivers bool
 	// Opaque is true if the step may reach an upstream by itself. Under denyByDefault, it fails before a guard.
 	Opaque bool
+
 	// Access says which changes to the options of a guard are harmless.
 	Access Access
 	// Reads is what the placeholders in the options read. It leaves out the step's condition.
 	Reads Reads
+
 	// KeepsRequest is true if the step does not rewrite requests, so that it cannot steer one past a later guard.
 	KeepsRequest bool
 	// RewritesPath is true if the step is known to change the path.
 	RewritesPath bool
 	// Preflights is true if the step responds to CORS preflight requests.
 	Preflights bool
+
 	// IdentityHeaders are the request headers that the step keeps clients from forging.
 	IdentityHeaders []string
 	// RemovedHeaders are the request headers that the step always removes. They may have the wildcard *.
 	RemovedHeaders []string
+
 	// Caches is true if the step serves stored responses.
 	Caches bool
 	// ReportsUsage is true if the step counts tokens, and NeedsUsage if it requires such a step on its routes.
 	ReportsUsage, NeedsUsage bool
+
 	// Level is the feature level that all nodes need for these options, or 0 if the first level with policies is
 	// enough.
 	Level int
@@ -71,8 +78,8 @@ func (t Traits) Declared(guard bool) Traits {
 	return t
 }
 
-// TraitsOf returns the traits of a policy with the given options, which it decodes: keep the result.
-// Modules and unregistered policies have the zero value, apart from Reads.
+// TraitsOf returns the traits of a policy with the given options. It decodes the options, so callers should keep the
+// result. Modules and unregistered policies have the zero value, apart from Reads.
 func TraitsOf(policy string, options json.RawMessage) Traits {
 	if traitsOf := registry[policy].Traits; traitsOf != nil {
 		return traitsOf(options)
