@@ -108,15 +108,15 @@ func (a *assembly) copy(schema any, level int) any {
 		case keyword == "$ref":
 			a.enqueue(value.(*definition), level) //nolint:forcetypeassert // as it was converted
 			to[keyword] = value
-		case slices.Contains(withOne, keyword):
+		case slices.Contains(schemaKeywords, keyword):
 			to[keyword] = a.copy(value, next)
-		case slices.Contains(withList, keyword):
+		case slices.Contains(schemaListKeywords, keyword):
 			copied := make([]any, len(list))
 			for i, each := range list {
 				copied[i] = a.copy(each, next)
 			}
 			to[keyword] = copied
-		case slices.Contains(withMap, keyword):
+		case slices.Contains(schemaMapKeywords, keyword):
 			members, _ := value.(object)
 			copied := make(object, len(members))
 			for name, each := range members {

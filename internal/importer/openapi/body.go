@@ -150,7 +150,7 @@ func (r *reader) addEncoding(c *checks, s source, media string, schema any, enco
 					style = object{"style": "json"}
 				}
 			case media == urlEncoded || encoding.Style != "" || encoding.Explode != nil:
-				_, style = r.style(
+				_, style = r.styleOf(
 					source{place: s.place + ".encoding." + name}, "body", encoding.Style, encoding.Explode, property,
 				)
 			}
@@ -171,7 +171,7 @@ func (r *reader) addSwaggerForm(c *checks, content openapi3.Content, form *opena
 	properties := object{}
 	for _, name := range slices.Sorted(maps.Keys(form.Properties)) {
 		s, _ := r.sourceOf(form.Properties[name].Value.Extensions)
-		schema, style := r.style(s, "body", "", nil, r.convert(s.schema, nil))
+		schema, style := r.styleOf(s, "body", "", nil, r.convert(s.schema, nil))
 		if isBinary(schema) {
 			style = nil
 		}

@@ -36,10 +36,10 @@ func (r *reader) convertDiscriminator(schema node, at *target, to object) {
 				continue
 			}
 			seen[name] = true
-			subtype, where, _ := r.lookup("", r.named(name))
+			subtype, where, _ := r.lookup("", r.refToNamed(name))
 			queue = append(queue, r.schemas.subtypes[where]...)
 			if value := valueOf(subtype, name); mapping[value] == nil {
-				mapping[value] = r.define(subtype, r.named(name), false)
+				mapping[value] = r.define(subtype, r.refToNamed(name), false)
 			}
 		}
 	}
@@ -77,8 +77,8 @@ func (r *reader) mappingOf(schema node) (entries []mappingEntry) {
 	for _, value := range slices.Sorted(maps.Keys(mapping.object())) {
 		entry := mapping.member(value)
 		ref := entry.text()
-		if _, _, err := r.lookup("", r.named(ref)); err == nil || !strings.ContainsAny(ref, "#/.") {
-			ref = r.named(ref)
+		if _, _, err := r.lookup("", r.refToNamed(ref)); err == nil || !strings.ContainsAny(ref, "#/.") {
+			ref = r.refToNamed(ref)
 			entry.file = ""
 		}
 		entries = append(entries, mappingEntry{node: entry, value: value, ref: ref})

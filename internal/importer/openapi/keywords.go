@@ -31,8 +31,8 @@ var (
 // no zone.
 const timeOfDay = `^([01]\d|2[0-3]):[0-5]\d(:([0-5]\d|60)(\.\d+)?)?([Zz]|[+-]([01]\d|2[0-3]):[0-5]\d)?$`
 
-// assertion copies a keyword that has no subschemas. If it cannot be checked, it returns the reason.
-func (r *reader) assertion(keyword string, from, to object) (problem string) {
+// convertAssertion copies a keyword that has no subschemas. If it cannot be checked, it returns the reason.
+func (r *reader) convertAssertion(keyword string, from, to object) (problem string) {
 	value := from[keyword]
 	text, isText := value.(string)
 	number, isNumber := value.(json.Number)
@@ -44,8 +44,8 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 		if text == "file" {
 			to["format"], value = "binary", "string"
 		}
-		listed, ok := distinct(value)
-		problem = unless(ok && len(listed) > 0 && !slices.ContainsFunc(listed, func(typ any) bool {
+		listed, ok := distinctStrings(value)
+		problem = problemUnless(ok && len(listed) > 0 && !slices.ContainsFunc(listed, func(typ any) bool {
 			return !slices.Contains(types, typ.(string)) //nolint:forcetypeassert // distinct returns strings
 		}), "it is not a type of JSON Schema")
 		if !isText {
@@ -55,7 +55,7 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 		switch {
 		case slices.Contains(annotatingFormats, text):
 			return ""
-		case text == "time" && !r.siblings:
+		case text == "time" && !r.refSiblings:
 			keyword, value = "pattern", timeOfDay // the schema's own pattern comes later, and replaces it
 		case text != "binary" && !slices.Contains(checkedFormats, text):
 			return "it is an unknown format"
@@ -64,31 +64,31 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 		if binary && from["format"] == nil {
 			to["format"] = "binary"
 		}
-		return unless(keyword != "contentSchema", "the content of strings is not read")
+		return problemUnless(keyword != "contentSchema", "the content of strings is not read")
 	case "required":
 		var ok bool
 		//nolint:forcetypeassert // see distinct
-		if value, ok = distinct(value); (isFlag && !flag) || (ok && len(value.([]any)) == 0) {
+		if value, ok = distinctStrings(value); (isFlag && !flag) || (ok && len(value.([]any)) == 0) {
 			return ""
 		}
-		problem = unless(ok && !isText, "it must be a list of names")
+		problem = problemUnless(ok && !isText, "it must be a list of names")
 	case "dependentRequired":
 		members, ok := value.(object)
 		for _, names := range members {
 			list, _ := names.([]any)
-			unique, valid := distinct(names)
+			unique, valid := distinctStrings(names)
 			ok = ok && valid && len(unique) == len(list)
 		}
-		problem = unless(ok, "it must have lists of names")
+		problem = problemUnless(ok, "it must have lists of names")
 	case "enum":
 		list, _ := value.([]any)
-		problem = unless(
-			len(list) > 0 && !slices.ContainsFunc(list, func(v any) bool { return !fits(v, from["type"]) }),
+		problem = problemUnless(
+			len(list) > 0 && !slices.ContainsFunc(list, func(v any) bool { return !fitsType(v, from["type"]) }),
 			"it must list values of the schema's type",
 		)
 	case "const":
 	case "pattern":
-		problem = unless(isText, "it must be a string")
+		problem = problemUnless(isText, "it must be a string")
 		if isText {
 			problem = r.checkPattern(text)
 		}
@@ -96,22 +96,22 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 		if isFlag { // before version 3.1, it modifies the limit
 			return ""
 		}
-		problem = unless(isNumber, "it must be a number")
+		problem = problemUnless(isNumber, "it must be a number")
 	case "minimum", "maximum":
 		if exclusive := "exclusiveM" + keyword[1:]; from[exclusive] == true {
 			keyword = exclusive
 		}
-		problem = unless(isNumber, "it must be a number")
+		problem = problemUnless(isNumber, "it must be a number")
 	case "multipleOf":
 		factor, _ := number.Float64()
-		problem = unless(factor > 0, "it must be a positive number")
+		problem = problemUnless(factor > 0, "it must be a positive number")
 	case "minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties", "minContains",
 		"maxContains":
 		count, err := number.Float64()
 		if strings.HasPrefix(keyword, "max") && count >= 1<<31-1 { // how generators write "no limit"
 			return ""
 		}
-		problem = unless(
+		problem = problemUnless(
 			err == nil && count >= 0 && count == float64(int32(count)), "it must be an integer that is not negative",
 		)
 		value = json.Number(strconv.Itoa(int(count)))
@@ -119,11 +119,11 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 		if isFlag && !flag {
 			return ""
 		}
-		problem = unless(isFlag, "it must be true or false")
+		problem = problemUnless(isFlag, "it must be true or false")
 	case "$dynamicRef", "$recursiveRef":
 		problem = "only $ref is supported"
 	default:
-		if !slices.Contains(slices.Concat(withList, withMap), keyword) {
+		if !slices.Contains(slices.Concat(schemaListKeywords, schemaMapKeywords), keyword) {
 			return "it is an unknown keyword"
 		}
 		problem = "it must hold schemas"
@@ -142,15 +142,15 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 	return problem
 }
 
-func unless(ok bool, problem string) string {
+func problemUnless(ok bool, problem string) string {
 	if ok {
 		return ""
 	}
 	return problem
 }
 
-// distinct returns a string or a list of strings as a list without duplicates.
-func distinct(value any) (unique []any, ok bool) {
+// distinctStrings returns a string or a list of strings as a list without duplicates.
+func distinctStrings(value any) (unique []any, ok bool) {
 	list, ok := value.([]any)
 	if !ok {
 		list = []any{value}
@@ -169,8 +169,8 @@ func distinct(value any) (unique []any, ok bool) {
 	return unique, true
 }
 
-// fits reports whether a value of an enum can have a type. If not, no request could use it.
-func fits(value, typ any) bool {
+// fitsType reports whether a value of an enum can have a type. If not, no request could use it.
+func fitsType(value, typ any) bool {
 	name, _ := typ.(string)
 	if !slices.Contains(types, name) {
 		return true

@@ -17,9 +17,9 @@ type step = map[string]json.RawMessage
 // Merge replaces imported routes by those that the namespace has for the same requests. Their first validate step
 // follows the description, and so does their authentication unless the user has edited it. The resources that follows
 // selects can also lose their authentication, or get another service. Merge reports whether any route exists already.
-func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) bool) (again bool) {
+func (f *Found) Merge(existing []*resource.Route, followsDescription func(resource.Key) bool) (anyExists bool) {
 	byClaim := map[string]*resource.Route{}
-	taken := names{}
+	taken := nameSet{}
 	byName := map[string]*resource.Route{}
 	byPath := map[string]*resource.Route{}
 	for _, route := range existing {
@@ -29,32 +29,32 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 			byClaim[claim.Token] = route
 		}
 	}
-	used := map[string]bool{}
+	nameInUse := map[string]bool{}
 	matched := map[*resource.Route]bool{}
 	for _, route := range f.Routes {
 		matched[byClaim[route.Claims()[0].Token]] = true
-		used[route.Name] = taken[route.Name] > 0
+		nameInUse[route.Name] = taken[route.Name] > 0
 		taken[route.Name] = 1
 	}
 	for i, route := range f.Routes {
 		claims := route.Claims()
 		place := "paths." + route.Paths[0]
 		old := byClaim[claims[0].Token]
-		named := byName[route.Name]
-		bothUnmatched := old == nil && named != nil && !matched[named]
-		if bothUnmatched && slices.Equal(named.Paths, route.Paths) && slices.Equal(named.Methods, route.Methods) {
+		sameName := byName[route.Name]
+		bothUnmatched := old == nil && sameName != nil && !matched[sameName]
+		if bothUnmatched && slices.Equal(sameName.Paths, route.Paths) && slices.Equal(sameName.Methods, route.Methods) {
 			// The user has added hosts or a condition since the import. A second route would lack those and its guards.
-			old = named
+			old = sameName
 		}
-		owned := old != nil && follows(old.Key())
+		owned := old != nil && followsDescription(old.Key())
 		// a new variant must not lead around the steps of the route that has its requests
 		if old == nil && route.When != "" {
 			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
 			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
-				old, owned = new(*base), follows(base.Key())
+				old, owned = new(*base), followsDescription(base.Key())
 				old.Name = route.Name
 				old.When = route.When
-				if used[route.Name] {
+				if nameInUse[route.Name] {
 					old.Name = taken.unique(route.Name)
 				}
 				if base.When != "" && !variantCondition.MatchString(base.When) {
@@ -65,13 +65,13 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 		switch {
 		case old == nil:
 			route.Tags = withDigest(route.Tags, guardsOf(route.Use))
-			if used[route.Name] {
-				earlier := byName[route.Name]
+			if nameInUse[route.Name] {
+				namesake := byName[route.Name]
 				route.Name = taken.unique(route.Name)
-				if earlier.Service == route.Service {
+				if namesake.Service == route.Service {
 					f.Warnings = append(f.Warnings, Warning{
 						lint.ImportChangesAccess, place,
-						"gets the new route " + route.Name + ", without the steps of " + earlier.Name +
+						"gets the new route " + route.Name + ", without the steps of " + namesake.Name +
 							", which keeps its old path",
 						route.Key(),
 					})
@@ -90,14 +90,14 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 				guardsOf(route.Use) != nil, append(f.Kept, old.Key())
 		default:
 			merged := *old
-			if owned && follows(resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}) {
+			if owned && followsDescription(resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}) {
 				merged.Service = route.Service
 			}
-			f.Routes[i], again = f.update(place, merged, route, owned), true
+			f.Routes[i], anyExists = f.update(place, merged, route, owned), true
 		}
 	}
 	f.Routes = slices.DeleteFunc(f.Routes, func(r *resource.Route) bool { return r == nil })
-	return again
+	return anyExists
 }
 
 // SkipForeign leaves out the operations whose requests another import sends to another service. Merge would give their
@@ -126,7 +126,7 @@ func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Ke
 var variantCondition = regexp.MustCompile(`^(query\(\{'[^']+': '[^']+'\}\)| && |!\(|\))+$`)
 
 // update returns an existing route with the changes of the description.
-func (f *Found) update(place string, route resource.Route, imported *resource.Route, follows bool) *resource.Route {
+func (f *Found) update(place string, route resource.Route, imported *resource.Route, prune bool) *resource.Route {
 	route.Use = withValidate(
 		encode(slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefault))),
 		withParameterNames(imported, route.Paths[0]),
@@ -147,7 +147,7 @@ func (f *Found) update(place string, route resource.Route, imported *resource.Ro
 		})
 	}
 	f.listed[&route] = f.listed[imported]
-	f.updateGuards(place, &route, guardsOf(imported.Use), follows)
+	f.updateGuards(place, &route, guardsOf(imported.Use), prune)
 	return &route
 }
 
@@ -155,10 +155,10 @@ func (f *Found) update(place string, route resource.Route, imported *resource.Ro
 // path parameters. Renaming those instead could break its modules.
 func withParameterNames(imported *resource.Route, pattern string) json.RawMessage {
 	steps := stepsOf(imported.Use)
-	at := indexOf(steps, "validate")
+	index := indexOf(steps, "validate")
 	from := parameterNames(imported.Paths[0])
 	to := parameterNames(pattern)
-	if at < 0 || len(from) != len(to) || slices.Equal(from, to) {
+	if index < 0 || len(from) != len(to) || slices.Equal(from, to) {
 		return imported.Use
 	}
 	renamed := func(name string) string {
@@ -177,7 +177,7 @@ func withParameterNames(imported *resource.Route, pattern string) json.RawMessag
 		}
 		return encode(members)
 	}
-	options := optionsOf(steps[at]["validate"])
+	options := optionsOf(steps[index]["validate"])
 	if schema := optionsOf(options["path"]); schema["properties"] != nil {
 		var required []string
 		if json.Unmarshal(schema["required"], &required) == nil {
@@ -192,7 +192,7 @@ func withParameterNames(imported *resource.Route, pattern string) json.RawMessag
 	if options["styles"] != nil {
 		options["styles"] = renameKeys(options["styles"], "path.")
 	}
-	steps[at]["validate"] = encode(options)
+	steps[index]["validate"] = encode(options)
 	return encode(steps)
 }
 
@@ -225,21 +225,21 @@ func indexOf(steps []step, policies ...string) int {
 // withValidate puts the imported validate step into an existing list. The option max_body stays.
 func withValidate(use, imported json.RawMessage) json.RawMessage {
 	steps := stepsOf(use)
-	fresh := stepsOf(imported)
-	at := indexOf(steps, "validate")
-	from := indexOf(fresh, "validate")
+	importedSteps := stepsOf(imported)
+	oldIndex := indexOf(steps, "validate")
+	importedIndex := indexOf(importedSteps, "validate")
 	switch {
-	case at >= 0 && from >= 0:
-		options := optionsOf(fresh[from]["validate"])
-		if size := optionsOf(steps[at]["validate"])["max_body"]; size != nil &&
+	case oldIndex >= 0 && importedIndex >= 0:
+		options := optionsOf(importedSteps[importedIndex]["validate"])
+		if size := optionsOf(steps[oldIndex]["validate"])["max_body"]; size != nil &&
 			(options["body"] != nil || options["content"] != nil) {
 			options["max_body"] = size
 		}
-		steps[at]["validate"] = encode(options)
-	case at >= 0:
-		steps = slices.Delete(steps, at, at+1)
-	case from >= 0:
-		steps = append(steps, fresh[from])
+		steps[oldIndex]["validate"] = encode(options)
+	case oldIndex >= 0:
+		steps = slices.Delete(steps, oldIndex, oldIndex+1)
+	case importedIndex >= 0:
+		steps = append(steps, importedSteps[importedIndex])
 	}
 	if len(steps) == 0 {
 		return nil

@@ -60,8 +60,8 @@ var (
 	}
 )
 
-// pick copies some fields of an object.
-func (r *reader) pick(from node, fields object) object {
+// pickFields copies some fields of an object.
+func (r *reader) pickFields(from node, fields object) object {
 	to := object{}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		switch value := from.object()[name]; {
@@ -85,8 +85,8 @@ func (r *reader) warnUnknown(n node, known []string) {
 	}
 }
 
-// remember returns the extension that stands for a source.
-func (r *reader) remember(s source) object {
+// addSource returns the extension that stands for a source.
+func (r *reader) addSource(s source) object {
 	r.sources = append(r.sources, s)
 	return object{sourceKey: len(r.sources) - 1}
 }
@@ -99,8 +99,8 @@ func (r *reader) sourceOf(extensions map[string]any) (s source, ok bool) {
 	return s, ok
 }
 
-// head returns the model of the security of a description, and of the server of Swagger 2.0.
-func (r *reader) head(root node) (*openapi3.T, error) {
+// readHead returns the model of the security of a description, and of the server of Swagger 2.0.
+func (r *reader) readHead(root node) (*openapi3.T, error) {
 	schemes := object{}
 	from := root.member("components").member("securitySchemes")
 	if r.swagger {
@@ -110,7 +110,7 @@ func (r *reader) head(root node) (*openapi3.T, error) {
 	if r.options.Security {
 		security = root.member("security").value
 		for _, name := range slices.Sorted(maps.Keys(from.object())) {
-			scheme := r.pick(r.follow(from.member(name), true), schemeFields)
+			scheme := r.pickFields(r.follow(from.member(name), true), schemeFields)
 			scheme["flow"], schemes[name] = "implicit", scheme // the flow does not matter, but the library needs one
 		}
 	} else if len(from.object())+len(root.member("security").items()) > 0 {
@@ -124,13 +124,13 @@ func (r *reader) head(root node) (*openapi3.T, error) {
 			"security": security, "components": object{"securitySchemes": schemes},
 		}), doc)
 	}
-	outline := r.pick(root, object{"host": "", "basePath": ""})
+	outline := r.pickFields(root, object{"host": "", "basePath": ""})
 	outline["security"], outline["securityDefinitions"] = security, schemes
 	if strings.Contains(root.member("host").text(), "/") {
 		r.warn(lint.OpenAPIServer, "host", "is ignored: it must have no scheme and no path")
 		delete(outline, "host")
 	}
-	if listed := texts(root.member("schemes")); slices.Contains(listed, "http") && !slices.Contains(listed, "https") {
+	if listed := stringsIn(root.member("schemes")); slices.Contains(listed, "http") && !slices.Contains(listed, "https") {
 		outline["schemes"] = []string{"http"}
 	}
 	var old openapi2.T
@@ -140,18 +140,18 @@ func (r *reader) head(root node) (*openapi3.T, error) {
 	return openapi2conv.ToV3(&old)
 }
 
-// texts returns the strings in a list.
-func texts(list node) (all []string) {
+// stringsIn returns the strings in a list.
+func stringsIn(list node) (values []string) {
 	for _, item := range list.items() {
 		if text, ok := item.value.(string); ok {
-			all = append(all, text)
+			values = append(values, text)
 		}
 	}
-	return all
+	return values
 }
 
-// operation returns the model of an operation, with the parameters of its path.
-func (r *reader) operation(op, ofPath node) (*openapi3.Operation, error) {
+// operationModel returns the model of an operation, with the parameters of its path.
+func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, error) {
 	r.warnUnknown(op, otherOperationFields)
 	outline := object{"operationId": op.member("operationId").text()}
 	if r.options.Security {
@@ -159,12 +159,12 @@ func (r *reader) operation(op, ofPath node) (*openapi3.Operation, error) {
 	}
 	var parameters []object
 	seen := map[[2]any]bool{}
-	for _, list := range []node{op.member("parameters"), ofPath} {
+	for _, list := range []node{op.member("parameters"), pathParameters} {
 		if _, ok := list.value.([]any); !ok && list.value != nil {
 			r.warn(lint.OpenAPIIgnored, list.place, "is ignored: it must be a list")
 		}
 		for _, n := range list.items() {
-			p := r.parameter(r.follow(n, true))
+			p := r.parameterOutline(r.follow(n, true))
 			if p == nil {
 				continue
 			}
@@ -185,7 +185,7 @@ func (r *reader) operation(op, ofPath node) (*openapi3.Operation, error) {
 	if body := op.member("requestBody"); body.value != nil {
 		body = r.follow(body, true)
 		if body.value != nil {
-			outline["requestBody"] = r.requestBody(body)
+			outline["requestBody"] = r.requestBodyOutline(body)
 		}
 	}
 	model := new(openapi3.Operation)
@@ -204,7 +204,7 @@ func (r *reader) swaggerOperation(op node, outline object) (*openapi3.Operation,
 	if err := json.Unmarshal(encode(outline), &old); err != nil {
 		return nil, err
 	}
-	old.Consumes = texts(op.member("consumes"))
+	old.Consumes = stringsIn(op.member("consumes"))
 	model, err := openapi2conv.ToV3Operation(new(openapi3.Components), nil, &old, r.consumes)
 	if err != nil {
 		r.warn(lint.OpenAPIUnchecked, op.place, "has a body that is not checked: "+err.Error())
@@ -216,12 +216,12 @@ func (r *reader) swaggerOperation(op node, outline object) (*openapi3.Operation,
 	return model, nil
 }
 
-// parameter returns the outline of a parameter, or nil.
-func (r *reader) parameter(n node) object {
+// parameterOutline returns the outline of a parameter, or nil.
+func (r *reader) parameterOutline(n node) object {
 	if n.value == nil {
 		return nil
 	}
-	p := r.pick(n, parameterFields)
+	p := r.pickFields(n, parameterFields)
 	locations := []string{"query", "header", "path", "cookie"}
 	if r.swagger {
 		locations = []string{"query", "header", "path", "body", "formData"}
@@ -241,7 +241,7 @@ func (r *reader) parameter(n node) object {
 	s := source{place: n.place, schema: n.member("schema")}
 	switch {
 	case r.swagger && p["in"] == "body":
-		p["schema"] = r.remember(s)
+		p["schema"] = r.addSource(s)
 	case r.swagger && s.schema.value == nil: // the parameter is its own schema
 		keywords := maps.Clone(n.object())
 		maps.DeleteFunc(keywords, func(name string, _ any) bool { return slices.Contains(otherParameterFields, name) })
@@ -251,34 +251,34 @@ func (r *reader) parameter(n node) object {
 	case !r.swagger:
 		r.warnUnknown(n, otherParameterFields)
 		if content := n.member("content"); s.schema.value == nil && content.value != nil {
-			p["content"] = r.content(content)
+			p["content"] = r.contentOutline(content)
 		}
 	}
-	maps.Copy(p, r.remember(s))
+	maps.Copy(p, r.addSource(s))
 	return p
 }
 
-func (r *reader) requestBody(n node) object {
-	body := r.pick(n, object{"required": false})
+func (r *reader) requestBodyOutline(n node) object {
+	body := r.pickFields(n, object{"required": false})
 	if content := n.member("content"); content.object() == nil {
 		r.reject(n.place, "has no content")
 	} else {
-		body["content"] = r.content(content)
+		body["content"] = r.contentOutline(content)
 	}
 	return body
 }
 
-func (r *reader) content(n node) object {
+func (r *reader) contentOutline(n node) object {
 	content := object{}
 	for _, name := range slices.Sorted(maps.Keys(n.object())) {
 		media := n.member(name)
 		encoding := object{}
 		for _, field := range slices.Sorted(maps.Keys(media.member("encoding").object())) {
-			encoding[field] = r.pick(media.member("encoding").member(field), encodingFields)
+			encoding[field] = r.pickFields(media.member("encoding").member(field), encodingFields)
 		}
 		r.warnUnknown(media, []string{"schema", "encoding", "example", "examples"})
 		content[name] = object{
-			"schema": r.remember(source{place: media.place, schema: media.member("schema")}), "encoding": encoding,
+			"schema": r.addSource(source{place: media.place, schema: media.member("schema")}), "encoding": encoding,
 		}
 	}
 	return content

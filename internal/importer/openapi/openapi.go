@@ -69,26 +69,26 @@ func (w Warning) Finding(prefix string) lint.Finding {
 // methods are those that a path can have, in the order in which routes are made.
 var methods = []string{"get", "head", "post", "put", "patch", "delete", "options", "trace", "query"}
 
-// besideMethods are the other fields of a path.
-var besideMethods = []string{"$ref", "summary", "description", "servers", "parameters"}
+// otherPathFields are the other fields of a path.
+var otherPathFields = []string{"$ref", "summary", "description", "servers", "parameters"}
 
 type reader struct {
-	options  Options
-	swagger  bool     // version 2.0
-	siblings bool     // keywords beside $ref count, as they do from version 3.1
-	consumes []string // the default media types of Swagger 2.0
-	doc      *openapi3.T
-	files    map[string]file
-	sources  []source
-	schemas  schemas
+	options     Options
+	swagger     bool     // version 2.0
+	refSiblings bool     // keywords beside $ref count, as they do from version 3.1
+	consumes    []string // the default media types of Swagger 2.0
+	doc         *openapi3.T
+	files       map[string]file
+	sources     []source
+	schemas     schemas
 
 	origin, base string            // of the description's own server
 	services     map[string]string // names by origin
-	serviceNames names
+	serviceNames nameSet
 
 	found      *Found
 	candidates []candidate
-	names      names
+	names      nameSet
 	claimed    map[string]*resource.Route
 	reported   map[Warning]bool
 	errs       []error
@@ -109,15 +109,15 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 			listed:   map[*resource.Route]bool{},
 			hasQuery: map[*resource.Route]bool{},
 		},
-		services: map[string]string{}, serviceNames: names{},
-		names: names{}, claimed: map[string]*resource.Route{}, reported: map[Warning]bool{},
+		services: map[string]string{}, serviceNames: nameSet{},
+		names: nameSet{}, claimed: map[string]*resource.Route{}, reported: map[Warning]bool{},
 	}
 	switch version := fmt.Sprint(root.member("openapi").value); {
 	case strings.HasPrefix(version, "3."):
-		r.siblings = !strings.HasPrefix(version, "3.0")
+		r.refSiblings = !strings.HasPrefix(version, "3.0")
 	case slices.Contains([]string{"2.0", "2"}, fmt.Sprint(root.member("swagger").value)):
 		r.swagger = true
-		r.consumes = texts(root.member("consumes"))
+		r.consumes = stringsIn(root.member("consumes"))
 		if r.consumes == nil {
 			r.consumes = []string{"application/json"}
 		}
@@ -125,7 +125,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 		return nil, errors.New(`not an OpenAPI document: it needs openapi: 3.0.x or 3.1.x, or swagger: "2.0"`)
 	}
 	var err error
-	if r.doc, err = r.head(root); err != nil {
+	if r.doc, err = r.readHead(root); err != nil {
 		return nil, fmt.Errorf("security is invalid: %w", err)
 	}
 	r.indexSchemas(root)
@@ -143,7 +143,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	for _, path := range slices.Sorted(maps.Keys(paths.object())) {
 		switch {
 		case strings.HasPrefix(path, "/"):
-			r.path(path, paths.member(path))
+			r.readPath(path, paths.member(path))
 		case !strings.HasPrefix(path, "x-"):
 			r.reject("paths."+path, "must begin with /")
 		}
@@ -170,7 +170,7 @@ func (r *reader) warn(rule lint.Rule, place, problem string) {
 	}
 }
 
-func (r *reader) path(path string, n node) {
+func (r *reader) readPath(path string, n node) {
 	item := r.follow(n, false)
 	// Fields beside $ref take precedence.
 	field := func(name string) node {
@@ -180,7 +180,7 @@ func (r *reader) path(path string, n node) {
 		return item.member(name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(item.object())) {
-		if !slices.Contains(methods, name) && !slices.Contains(besideMethods, name) && !strings.HasPrefix(name, "x-") {
+		if !slices.Contains(methods, name) && !slices.Contains(otherPathFields, name) && !strings.HasPrefix(name, "x-") {
 			r.reject(item.member(name).place, "is not a method"+resource.Hint(name, "the methods are", methods))
 		}
 	}
@@ -193,7 +193,7 @@ func (r *reader) path(path string, n node) {
 			continue
 		}
 		place := n.member(method).place
-		model, err := r.operation(op, field("parameters"))
+		model, err := r.operationModel(op, field("parameters"))
 		if err != nil {
 			r.reject(place, "is invalid: "+err.Error())
 			continue
@@ -206,12 +206,12 @@ func (r *reader) path(path string, n node) {
 			Service:   service,
 			Methods:   []string{strings.ToUpper(method)},
 		}
-		r.route(place, base+path, route, model, r.accessOf(op, n, item, field(method)))
+		r.completeRoute(place, base+path, route, model, r.accessOf(op, n, item, field(method)))
 	}
 }
 
-// route completes the route of an operation.
-func (r *reader) route(place, template string, route *resource.Route, op *openapi3.Operation, a access) {
+// completeRoute completes the route of an operation.
+func (r *reader) completeRoute(place, template string, route *resource.Route, op *openapi3.Operation, a access) {
 	var checked map[string]bool
 	route.Paths, checked = r.patterns(template, op)
 	if err := route.Validate(); err != nil {
@@ -223,7 +223,7 @@ func (r *reader) route(place, template string, route *resource.Route, op *openap
 	if a.closed {
 		steps = slices.Insert(steps, 0, object{"caddy": closedByKong})
 	}
-	if options := r.validate(place, op, checked, credentials); options != nil {
+	if options := r.validateOptions(place, op, checked, credentials); options != nil {
 		steps = append(steps, object{"validate": options})
 	}
 	if steps != nil {
@@ -242,7 +242,7 @@ func (r *reader) route(place, template string, route *resource.Route, op *openap
 func (r *reader) claim(place string, route *resource.Route) {
 	claims := route.Claims()
 	if first := r.claimed[claims[0].Token]; first != nil {
-		r.share(place, first, route)
+		r.shareRoute(place, first, route)
 		return
 	}
 	r.claimed[claims[0].Token] = route
@@ -259,8 +259,8 @@ func (r *reader) skip(place, problem string) {
 	r.found.Incomplete = true
 }
 
-// share handles an operation whose requests another one matches, such as /a/{id} and /a/{name}.
-func (r *reader) share(place string, first, second *resource.Route) {
+// shareRoute handles an operation whose requests another one matches, such as /a/{id} and /a/{name}.
+func (r *reader) shareRoute(place string, first, second *resource.Route) {
 	if len(first.Paths) > 1 &&
 		!resource.ParsePattern(first.Paths[0]).Equivalent(resource.ParsePattern(second.Paths[0])) {
 		first.Paths = first.Paths[:1] // the second pattern was only a fallback
@@ -276,10 +276,10 @@ func (r *reader) share(place string, first, second *resource.Route) {
 		return
 	}
 	guards := withValidate(first.Use, nil)
-	more := withValidate(second.Use, nil)
+	secondGuards := withValidate(second.Use, nil)
 	first.Use = guards
-	if string(guards) != string(more) {
-		first.Use = encode(append(stepsOf(guards), stepsOf(more)...))
+	if string(guards) != string(secondGuards) {
+		first.Use = encode(append(stepsOf(guards), stepsOf(secondGuards)...))
 		r.warn(
 			lint.OpenAPISecurity, place,
 			"matches the same requests as an operation with other security requirements, so their route enforces both",

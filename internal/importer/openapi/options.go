@@ -36,9 +36,9 @@ var stylesOf = map[string][]string{
 // collectionFormats has the styles for Swagger 2.0 that are not the default.
 var collectionFormats = map[string]string{"ssv": "spaceDelimited", "pipes": "pipeDelimited", "tsv": "tabDelimited"}
 
-// validate returns the options of that policy for an operation, or nil. inPath are the path parameters of the route,
-// and credentials the fields that authentication removes.
-func (r *reader) validate(place string, op *openapi3.Operation, inPath, credentials map[string]bool) json.RawMessage {
+// validateOptions returns the options of that policy for an operation, or nil. inPath are the path parameters of the
+// route, and credentials the fields that authentication removes.
+func (r *reader) validateOptions(place string, op *openapi3.Operation, inPath, credentials map[string]bool) json.RawMessage {
 	c := &checks{schemas: object{}, content: object{}, styles: object{}, others: object{}}
 	for _, ref := range op.Parameters {
 		p := ref.Value
@@ -81,7 +81,7 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 			schema = true
 		}
 	} else {
-		schema, style = r.style(s, option, p.Style, p.Explode, schema)
+		schema, style = r.styleOf(s, option, p.Style, p.Explode, schema)
 	}
 	if option == "path" && style == nil && acceptsAnyString(schema) {
 		return
@@ -95,13 +95,13 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	if style != nil {
 		c.styles[option+"."+name] = style
 	}
-	part, ok := c.schemas[option].(object)
+	locationSchema, ok := c.schemas[option].(object)
 	if !ok {
-		part = object{"type": "object", "properties": object{}}
-		c.schemas[option] = part
+		locationSchema = object{"type": "object", "properties": object{}}
+		c.schemas[option] = locationSchema
 	}
-	part["properties"].(object)[name] = schema //nolint:forcetypeassert // see above
-	required := p.Required && option != "path" // the route has matched it
+	locationSchema["properties"].(object)[name] = schema //nolint:forcetypeassert // see above
+	required := p.Required && option != "path"           // the route has matched it
 	switch {
 	case option == "headers" && strings.ContainsAny(name, "_."):
 		r.warn(lint.DroppedHeaderOption, s.place, fmt.Sprintf(
@@ -114,8 +114,8 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 		r.warn(lint.OpenAPIUnchecked, s.place, "is not required: the header depends on the HTTP version")
 	case required && schema == true && isNestedArray(r.convert(s.schema, nil)): // its fields can have any names
 	case required:
-		names, _ := part["required"].([]any)
-		part["required"] = append(names, name)
+		names, _ := locationSchema["required"].([]any)
+		locationSchema["required"] = append(names, name)
 	}
 }
 
@@ -124,11 +124,11 @@ func merged(a, b object) object {
 	return b
 }
 
-// style returns the entry in the option styles for a field, or nil if it needs none. The schema that it returns accepts
-// everything if the serialization is undefined.
-func (r *reader) style(s source, option, name string, explode *bool, schema any) (any, object) {
-	standard := stylesOf[option][0]
-	name = cmp.Or(name, standard)
+// styleOf returns the entry in the option styles for a field, or nil if it needs none. The schema that it returns
+// accepts everything if the serialization is undefined.
+func (r *reader) styleOf(s source, option, name string, explode *bool, schema any) (any, object) {
+	defaultStyle := stylesOf[option][0]
+	name = cmp.Or(name, defaultStyle)
 	if !slices.Contains(stylesOf[option], name) {
 		r.warn(
 			lint.OpenAPIUnchecked,
@@ -138,7 +138,7 @@ func (r *reader) style(s source, option, name string, explode *bool, schema any)
 		return true, nil
 	}
 	if s.collectionFormat != "" && allowsType(schema, "array") {
-		name = cmp.Or(collectionFormats[s.collectionFormat], standard)
+		name = cmp.Or(collectionFormats[s.collectionFormat], defaultStyle)
 		explode = new(s.collectionFormat == "multi")
 	}
 	exploded := *cmp.Or(explode, new(name == "form"))
@@ -153,7 +153,7 @@ func (r *reader) style(s source, option, name string, explode *bool, schema any)
 		)
 		return true, nil
 	case name == "label" || name == "matrix", isObject:
-	case !allowsType(schema, "array"), exploded && standard == "form":
+	case !allowsType(schema, "array"), exploded && defaultStyle == "form":
 		return schema, nil
 	}
 	style := object{"style": name}
@@ -164,7 +164,7 @@ func (r *reader) style(s source, option, name string, explode *bool, schema any)
 }
 
 // assemble returns the options as JSON. If they are too large for a route, it leaves out the deepest levels.
-func (r *reader) assemble(place string, c *checks, dialect bool) json.RawMessage {
+func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMessage {
 	a := &assembly{depth: unlimited}
 	options := c.encode(a)
 	if options != nil && a.lossy {
@@ -196,12 +196,12 @@ func (r *reader) assemble(place string, c *checks, dialect bool) json.RawMessage
 			r.warn(lint.OpenAPIUnchecked, place, "is not checked: "+strings.ReplaceAll(err.Error(), "\n", "; "))
 			return nil
 		}
-		dialect = dialect ||
+		needsDialect = needsDialect ||
 			slices.ContainsFunc(dialectKeywords, func(keyword string) bool {
 				return bytes.Contains(schema, []byte(keyword))
 			})
 	}
-	if dialect {
+	if needsDialect {
 		options.all["openapi"] = true
 	}
 	return encode(options.all)
@@ -214,28 +214,28 @@ var dialectKeywords = []string{
 	`"format":"iri`,
 }
 
-// encoded are options whose schemas are JSON.
-type encoded struct {
+// encodedOptions are options whose schemas are JSON.
+type encodedOptions struct {
 	all     object
 	schemas []json.RawMessage
 }
 
 // encode returns nil if the options are too large.
-func (c *checks) encode(a *assembly) *encoded {
-	e := &encoded{all: maps.Clone(c.others)}
+func (c *checks) encode(a *assembly) *encodedOptions {
+	e := &encodedOptions{all: maps.Clone(c.others)}
 	content := object{}
-	for _, each := range []struct{ from, to object }{{c.schemas, e.all}, {c.content, content}} {
-		for _, key := range slices.Sorted(maps.Keys(each.from)) {
-			each.to[key] = each.from[key]
-			if each.from[key] == sameAsBody {
+	for _, part := range []struct{ from, to object }{{c.schemas, e.all}, {c.content, content}} {
+		for _, key := range slices.Sorted(maps.Keys(part.from)) {
+			part.to[key] = part.from[key]
+			if part.from[key] == sameAsBody {
 				continue
 			}
-			whole := a.standalone(each.from[key])
+			standalone := a.standalone(part.from[key])
 			if a.size > maxOptions {
 				return nil
 			}
-			data := encode(whole)
-			each.to[key], e.schemas = data, append(e.schemas, data)
+			data := encode(standalone)
+			part.to[key], e.schemas = data, append(e.schemas, data)
 		}
 	}
 	for option, members := range map[string]object{"content": content, "styles": c.styles} {

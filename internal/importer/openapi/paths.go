@@ -12,35 +12,35 @@ import (
 )
 
 var (
-	// others are the characters that names of resources do not keep.
-	others = regexp.MustCompile(`[^a-zA-Z0-9_]+`)
-	// variable is a parameter in a path template.
-	variable = regexp.MustCompile(`\{[^{}:]+\}`)
-	// segments is a value of several path segments, such as shelves/*/books/**.
-	segments = regexp.MustCompile(`^([\w-]+|\*)(/([\w-]+|\*))*(/\*\*)?$|^\*\*$`)
+	// nonNameCharacters are the characters that names of resources do not keep.
+	nonNameCharacters = regexp.MustCompile(`[^a-zA-Z0-9_]+`)
+	// templateParameter is a parameter in a path template.
+	templateParameter = regexp.MustCompile(`\{[^{}:]+\}`)
+	// multiSegmentValue is a value of several path segments, such as shelves/*/books/**.
+	multiSegmentValue = regexp.MustCompile(`^([\w-]+|\*)(/([\w-]+|\*))*(/\*\*)?$|^\*\*$`)
 	// wildcards turns the patterns that grpc-gateway writes for such values into that form.
 	wildcards = strings.NewReplacer("[^/]+", "*", ".+", "**", ".*", "**")
 )
 
 // nameOf makes a resource name of a text.
-func nameOf(text, otherwise string) string {
-	name := strings.Trim(others.ReplaceAllString(text, "-"), "-_")
-	return cmp.Or(name[:min(len(name), resource.MaxNameLength-4)], otherwise)
+func nameOf(text, fallback string) string {
+	name := strings.Trim(nonNameCharacters.ReplaceAllString(text, "-"), "-_")
+	return cmp.Or(name[:min(len(name), resource.MaxNameLength-4)], fallback)
 }
 
-// names has the names that are taken, each with the last number that was appended to it.
-type names map[string]int
+// nameSet has the names that are taken, each with the last number that was appended to it.
+type nameSet map[string]int
 
 // unique takes a name, or a numbered form of it.
-func (n names) unique(name string) string {
-	made := name
-	for n[made] > 0 {
+func (n nameSet) unique(name string) string {
+	candidate := name
+	for n[candidate] > 0 {
 		n[name]++
 		suffix := "-" + strconv.Itoa(n[name])
-		made = name[:min(len(name), resource.MaxNameLength-len(suffix))] + suffix
+		candidate = name[:min(len(name), resource.MaxNameLength-len(suffix))] + suffix
 	}
-	n[made] = 1
-	return made
+	n[candidate] = 1
+	return candidate
 }
 
 // withoutQuery removes a query, which some descriptions have in a path template.
@@ -58,19 +58,19 @@ func withoutQuery(template string) string {
 func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []string, checked map[string]bool) {
 	template, _, _ = strings.Cut(template, "#") // a suffix that only tells operations apart
 	template = withoutQuery(template)
-	taken := names{}
+	taken := nameSet{}
 	fallback := false
 	checked = map[string]bool{}
 	var pattern strings.Builder
 	end := 0
-	for _, at := range variable.FindAllStringIndex(template, -1) {
-		before := template[end:at[0]]
+	for _, span := range templateParameter.FindAllStringIndex(template, -1) {
+		before := template[end:span[0]]
 		if strings.Count(before, "{") > strings.Count(before, "}") { // a repeat count in {id:[0-9]{4}}
 			continue
 		}
 		pattern.WriteString(before)
-		end = at[1]
-		name, form, _ := strings.Cut(template[at[0]+1:end-1], "=")
+		end = span[1]
+		name, form, _ := strings.Cut(template[span[0]+1:end-1], "=")
 		if plain := strings.Trim(name, "+*"); plain != name {
 			name = plain
 			form = "**"
@@ -86,7 +86,7 @@ func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []s
 			bySchema = true
 		}
 		innerWildcard := strings.HasSuffix(form, "**") && end < len(template)
-		if form == "*" || !segments.MatchString(form) || innerWildcard {
+		if form == "*" || !multiSegmentValue.MatchString(form) || innerWildcard {
 			checked[name] = true
 			pattern.WriteString("{" + taken.unique(name) + "}")
 			continue
@@ -106,7 +106,7 @@ func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []s
 	patterns = []string{pattern.String() + template[end:]}
 	if fallback && !strings.Contains(template, "=") {
 		patterns = append(patterns, template)
-		for _, name := range variable.FindAllString(template, -1) {
+		for _, name := range templateParameter.FindAllString(template, -1) {
 			checked[strings.Trim(name, "{}")] = true
 		}
 	}

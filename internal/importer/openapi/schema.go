@@ -14,12 +14,12 @@ import (
 
 // Keywords whose values are schemas.
 var (
-	withOne = []string{
+	schemaKeywords = []string{
 		"items", "additionalProperties", "not", "contains", "propertyNames", "if", "then", "else", "unevaluatedItems",
 		"unevaluatedProperties",
 	}
-	withList = []string{"allOf", "anyOf", "oneOf", "prefixItems"}
-	withMap  = []string{"properties", "patternProperties", "dependentSchemas"}
+	schemaListKeywords = []string{"allOf", "anyOf", "oneOf", "prefixItems"}
+	schemaMapKeywords  = []string{"properties", "patternProperties", "dependentSchemas"}
 )
 
 // annotations are keywords that reject nothing.
@@ -65,13 +65,13 @@ func (r *reader) indexSchemas(root node) {
 		defs: map[variant]*definition{}, named: map[string]int{}, prefix: "#/components/schemas/",
 		subtypes: map[target][]string{}, patterns: map[string]error{},
 	}
-	all := root.member("components").member("schemas")
+	definitions := root.member("components").member("schemas")
 	if r.swagger {
-		all = root.member("definitions")
+		definitions = root.member("definitions")
 		r.schemas.prefix = "#/definitions/"
 	}
-	for _, name := range slices.Sorted(maps.Keys(all.object())) {
-		for _, part := range all.member(name).member("allOf").items() {
+	for _, name := range slices.Sorted(maps.Keys(definitions.object())) {
+		for _, part := range definitions.member(name).member("allOf").items() {
 			if _, parent, err := r.lookup("", part.member("$ref").text()); err == nil && parent != (target{}) {
 				r.schemas.subtypes[parent] = append(r.schemas.subtypes[parent], name)
 			}
@@ -79,8 +79,8 @@ func (r *reader) indexSchemas(root node) {
 	}
 }
 
-// named returns the reference to a named schema.
-func (r *reader) named(name string) string {
+// refToNamed returns the reference to a named schema.
+func (r *reader) refToNamed(name string) string {
 	return r.schemas.prefix + url.PathEscape(strings.NewReplacer("~", "~0", "/", "~1").Replace(name))
 }
 
@@ -139,7 +139,7 @@ func (r *reader) convert(n node, at *target) any {
 		} else {
 			to[lossy] = true
 		}
-		if !r.siblings {
+		if !r.refSiblings {
 			return to
 		}
 	}
@@ -149,9 +149,9 @@ func (r *reader) convert(n node, at *target) any {
 		case keyword == "$ref" && value.text() != "", keyword == "nullable", keyword == "readOnly",
 			strings.HasPrefix(keyword, "x-"),
 			slices.Contains(annotations, keyword), value.value == nil && keyword != "const":
-		case slices.Contains(withOne, keyword):
+		case slices.Contains(schemaKeywords, keyword):
 			to[keyword] = r.convert(value, nil)
-		case slices.Contains(withList, keyword) && len(value.items()) > 0:
+		case slices.Contains(schemaListKeywords, keyword) && len(value.items()) > 0:
 			hasSeveralParts := len(value.items()) > 1 || from["properties"] != nil
 			to[keyword] = r.convertList(value, keyword == "allOf" && at != nil && hasSeveralParts)
 		case keyword == "properties" && value.member("$ref").text() != "":
@@ -161,12 +161,12 @@ func (r *reader) convert(n node, at *target) any {
 				"is not checked: a reference must stand for a schema, not for several",
 			)
 			to[lossy] = true
-		case slices.Contains(withMap, keyword) && value.object() != nil:
+		case slices.Contains(schemaMapKeywords, keyword) && value.object() != nil:
 			to[keyword] = r.convertMap(value, keyword, to)
 		case keyword == "discriminator":
 			r.convertDiscriminator(n, at, to)
 		default:
-			if problem := r.assertion(keyword, from, to); problem != "" {
+			if problem := r.convertAssertion(keyword, from, to); problem != "" {
 				r.warn(lint.OpenAPIUnchecked, value.place, "is not checked: "+problem)
 			}
 		}

@@ -19,26 +19,26 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 	var alternatives [][]object
 	optional := len(requirements) == 0
 	for _, requirement := range requirements {
-		var all []object
+		var combination []object
 		for _, name := range slices.Sorted(maps.Keys(requirement)) {
-			all = append(all, r.method(name, requirement[name]))
+			combination = append(combination, r.schemeStep(name, requirement[name]))
 		}
 		switch {
-		case all == nil:
+		case combination == nil:
 			optional = true
-		case !slices.ContainsFunc(all, func(step object) bool { return step == nil }):
-			alternatives = append(alternatives, all)
+		case !slices.ContainsFunc(combination, func(step object) bool { return step == nil }):
+			alternatives = append(alternatives, combination)
 		}
 	}
 	var single []object
-	for _, all := range alternatives {
-		if len(all) == 1 &&
+	for _, combination := range alternatives {
+		if len(combination) == 1 &&
 			!slices.ContainsFunc(single, func(step object) bool {
-				return string(encode(step)) == string(encode(all[0]))
+				return string(encode(step)) == string(encode(combination[0]))
 			}) {
-			single = append(single, all[0])
+			single = append(single, combination[0])
 		}
-		if len(all) > 1 && (len(alternatives) > 1 || optional) {
+		if len(combination) > 1 && (len(alternatives) > 1 || optional) {
 			r.warn(
 				lint.OpenAPISecurity,
 				place,
@@ -78,8 +78,8 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 	return steps, credentials
 }
 
-// method returns the step for a security scheme, or nil.
-func (r *reader) method(name string, scopes []string) object {
+// schemeStep returns the step for a security scheme, or nil.
+func (r *reader) schemeStep(name string, scopes []string) object {
 	place := "components.securitySchemes." + name
 	if r.swagger {
 		place = "securityDefinitions." + name

@@ -27,7 +27,7 @@ func (c candidate) tests() (all []string) {
 	values, err := url.ParseQuery(c.query)
 	for name, list := range values {
 		value := list[0]
-		if value == "" || variable.MatchString(value) {
+		if value == "" || templateParameter.MatchString(value) {
 			value = "*"
 		}
 		quotable := queryWord.MatchString(name) && (value == "*" || queryWord.MatchString(value))
@@ -80,7 +80,7 @@ const isPreflight = "header({'Origin': '*', 'Access-Control-Request-Method': '*'
 // credentials.
 func (f *Found) AddPreflights(existing []*resource.Route) {
 	stored := map[string]*resource.Route{}
-	taken := names{}
+	taken := nameSet{}
 	done := map[string]bool{}
 	preflight := func(r *resource.Route) *resource.Route {
 		return &resource.Route{
