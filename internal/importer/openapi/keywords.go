@@ -42,12 +42,15 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 	switch keyword {
 	case "type":
 		if text == "file" {
-			to["format"], value = "binary", "string"
+			to["format"] = "binary"
+			value = "string"
 		}
 		listed, ok := distinctStrings(value)
-		problem = problemUnless(ok && len(listed) > 0 && !slices.ContainsFunc(listed, func(typ any) bool {
-			return !slices.Contains(types, typ.(string)) //nolint:forcetypeassert // distinct returns strings
-		}), "it is not a type of JSON Schema")
+		isUnknown := func(typ any) bool {
+			return !slices.Contains(types, typ.(string)) //nolint:forcetypeassert // distinctStrings returns strings
+		}
+		isValid := ok && len(listed) > 0 && !slices.ContainsFunc(listed, isUnknown)
+		problem = problemUnless(isValid, "it is not a type of JSON Schema")
 		if !isText {
 			value = listed
 		}
@@ -56,7 +59,9 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		case slices.Contains(annotatingFormats, text):
 			return ""
 		case text == "time" && !r.refSiblings:
-			keyword, value = "pattern", timeOfDay // the schema's own pattern comes later, and replaces it
+			// The schema's own pattern is converted later, and replaces this one.
+			keyword = "pattern"
+			value = timeOfDay
 		case text != "binary" && !slices.Contains(checkedFormats, text):
 			return "it is an unknown format"
 		}
@@ -67,8 +72,9 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		return problemUnless(keyword != "contentSchema", "the content of strings is not read")
 	case "required":
 		var ok bool
-		//nolint:forcetypeassert // see distinct
-		if value, ok = distinctStrings(value); (isFlag && !flag) || (ok && len(value.([]any)) == 0) {
+		value, ok = distinctStrings(value)
+		//nolint:forcetypeassert // see distinctStrings
+		if (isFlag && !flag) || (ok && len(value.([]any)) == 0) {
 			return ""
 		}
 		problem = problemUnless(ok && !isText, "it must be a list of names")

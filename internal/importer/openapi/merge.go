@@ -23,7 +23,8 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 	byName := map[string]*resource.Route{}
 	byPath := map[string]*resource.Route{}
 	for _, route := range existing {
-		taken[route.Name], byName[route.Name] = 1, route
+		taken[route.Name] = 1
+		byName[route.Name] = route
 		byPath[route.Methods[0]+route.Paths[0]] = route
 		for _, claim := range route.Claims() {
 			byClaim[claim.Token] = route
@@ -51,7 +52,8 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 		if old == nil && route.When != "" {
 			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
 			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
-				old, owned = new(*base), followsDescription(base.Key())
+				old = new(*base)
+				owned = followsDescription(base.Key())
 				old.Name = route.Name
 				old.When = route.When
 				if nameInUse[route.Name] {
@@ -70,10 +72,9 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 				route.Name = taken.unique(route.Name)
 				if namesake.Service == route.Service {
 					f.Warnings = append(f.Warnings, Warning{
-						lint.ImportChangesAccess, place,
-						"gets the new route " + route.Name + ", without the steps of " + namesake.Name +
+						Rule: lint.ImportChangesAccess, Place: place, Resource: route.Key(),
+						Problem: "gets the new route " + route.Name + ", without the steps of " + namesake.Name +
 							", which keeps its old path",
-						route.Key(),
 					})
 				}
 			}
@@ -82,18 +83,19 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 			}
 		case len(old.Methods) > 1 || old.AnyMethod() || (len(old.Paths) > 1 && !slices.Equal(old.Paths, route.Paths)):
 			f.Warnings = append(f.Warnings, Warning{
-				lint.ImportConflict, place,
-				"is skipped, because the route " + old.Name + " also covers other paths or methods",
-				old.Key(),
+				Rule: lint.ImportConflict, Place: place, Resource: old.Key(),
+				Problem: "is skipped, because the route " + old.Name + " also covers other paths or methods",
 			})
-			f.Routes[i], f.Incomplete, f.Kept = nil, f.Incomplete ||
-				guardsOf(route.Use) != nil, append(f.Kept, old.Key())
+			f.Routes[i] = nil
+			f.Incomplete = f.Incomplete || guardsOf(route.Use) != nil
+			f.Kept = append(f.Kept, old.Key())
 		default:
 			merged := *old
 			if owned && followsDescription(resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}) {
 				merged.Service = route.Service
 			}
-			f.Routes[i], anyExists = f.update(place, merged, route, owned), true
+			f.Routes[i] = f.update(place, merged, route, owned)
+			anyExists = true
 		}
 	}
 	f.Routes = slices.DeleteFunc(f.Routes, func(r *resource.Route) bool { return r == nil })
@@ -113,9 +115,9 @@ func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Ke
 			return false
 		}
 		f.Warnings = append(f.Warnings, Warning{
-			lint.ImportConflict, "paths." + route.Paths[0], "is skipped, because another import has a route for it; " +
+			Rule: lint.ImportConflict, Place: "paths." + route.Paths[0], Resource: old.Key(),
+			Problem: "is skipped, because another import has a route for it; " +
 				"use another namespace or, if this is the same API, pass --service " + old.Service,
-			old.Key(),
 		})
 		f.Incomplete = true
 		return true
@@ -136,15 +138,14 @@ func (f *Found) update(place string, route resource.Route, imported *resource.Ro
 	}
 	if route.Service != imported.Service && imported.Service != f.Service.Name {
 		f.Warnings = append(f.Warnings, Warning{
-			lint.ImportKeepsEdit, place, "has its own server, but its route keeps the service " + route.Service,
-			route.Key(),
+			Rule: lint.ImportKeepsEdit, Place: place, Resource: route.Key(),
+			Problem: "has its own server, but its route keeps the service " + route.Service,
 		})
 	}
 	f.open[&route] = f.open[imported]
 	if !f.open[imported] && slices.Contains(route.Tags, publicTag) {
-		route.Public, route.Tags = false, slices.DeleteFunc(slices.Clone(route.Tags), func(tag string) bool {
-			return tag == publicTag
-		})
+		route.Public = false
+		route.Tags = slices.DeleteFunc(slices.Clone(route.Tags), func(tag string) bool { return tag == publicTag })
 	}
 	f.listed[&route] = f.listed[imported]
 	f.updateGuards(place, &route, guardsOf(imported.Use), prune)
@@ -231,8 +232,9 @@ func withValidate(use, imported json.RawMessage) json.RawMessage {
 	switch {
 	case oldIndex >= 0 && importedIndex >= 0:
 		options := optionsOf(importedSteps[importedIndex]["validate"])
-		if size := optionsOf(steps[oldIndex]["validate"])["max_body"]; size != nil &&
-			(options["body"] != nil || options["content"] != nil) {
+		size := optionsOf(steps[oldIndex]["validate"])["max_body"]
+		checksBody := options["body"] != nil || options["content"] != nil
+		if size != nil && checksBody {
 			options["max_body"] = size
 		}
 		steps[oldIndex]["validate"] = encode(options)

@@ -111,7 +111,8 @@ func (r *reader) readHead(root node) (*openapi3.T, error) {
 		security = root.member("security").value
 		for _, name := range slices.Sorted(maps.Keys(from.object())) {
 			scheme := r.pickFields(r.follow(from.member(name), true), schemeFields)
-			scheme["flow"], schemes[name] = "implicit", scheme // the flow does not matter, but the library needs one
+			scheme["flow"] = "implicit" // the flow does not matter, but the library needs one
+			schemes[name] = scheme
 		}
 	} else if len(from.object())+len(root.member("security").items()) > 0 {
 		r.warn(
@@ -125,7 +126,8 @@ func (r *reader) readHead(root node) (*openapi3.T, error) {
 		}), doc)
 	}
 	outline := r.pickFields(root, object{"host": "", "basePath": ""})
-	outline["security"], outline["securityDefinitions"] = security, schemes
+	outline["security"] = security
+	outline["securityDefinitions"] = schemes
 	if strings.Contains(root.member("host").text(), "/") {
 		r.warn(lint.OpenAPIServer, "host", "is ignored: it must have no scheme and no path")
 		delete(outline, "host")
@@ -245,9 +247,8 @@ func (r *reader) parameterOutline(n node) object {
 	case r.swagger && s.schema.value == nil: // the parameter is its own schema
 		keywords := maps.Clone(n.object())
 		maps.DeleteFunc(keywords, func(name string, _ any) bool { return slices.Contains(otherParameterFields, name) })
-		s.schema, s.collectionFormat = node{keywords, n.file, n.place}, cmp.Or(
-			n.member("collectionFormat").text(), "csv",
-		)
+		s.schema = node{value: keywords, file: n.file, place: n.place}
+		s.collectionFormat = cmp.Or(n.member("collectionFormat").text(), "csv")
 	case !r.swagger:
 		r.warnUnknown(n, otherParameterFields)
 		if content := n.member("content"); s.schema.value == nil && content.value != nil {

@@ -219,7 +219,8 @@ func (r *reader) completeRoute(place, template string, route *resource.Route, op
 		return
 	}
 	steps, credentials := r.authentication(place, op)
-	r.found.open[route], r.found.listed[route] = a.open, a.listed
+	r.found.open[route] = a.open
+	r.found.listed[route] = a.listed
 	if a.closed {
 		steps = slices.Insert(steps, 0, object{"caddy": closedByKong})
 	}
@@ -264,7 +265,8 @@ func (r *reader) shareRoute(place string, first, second *resource.Route) {
 	if len(first.Paths) > 1 &&
 		!resource.ParsePattern(first.Paths[0]).Equivalent(resource.ParsePattern(second.Paths[0])) {
 		first.Paths = first.Paths[:1] // the second pattern was only a fallback
-		r.claimed[second.Claims()[0].Token], second.Paths = second, second.Paths[:1]
+		r.claimed[second.Claims()[0].Token] = second
+		second.Paths = second.Paths[:1]
 		r.found.Routes = append(r.found.Routes, second)
 		return
 	}

@@ -60,10 +60,10 @@ func (r *reader) validateOptions(place string, op *openapi3.Operation, inPath, c
 	if len(c.schemas)+len(c.content) == 0 {
 		return nil
 	}
-	// Without the option, a DELETE request needs no body.
-	return r.assemble(
-		place, c, strings.HasSuffix(place, ".delete") && op.RequestBody != nil && c.others["optional_body"] == nil,
-	)
+
+	// Without the option openapi, a DELETE request needs no body.
+	deleteNeedsBody := strings.HasSuffix(place, ".delete") && op.RequestBody != nil && c.others["optional_body"] == nil
+	return r.assemble(place, c, deleteNeedsBody)
 }
 
 func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parameter) {
@@ -235,7 +235,8 @@ func (c *checks) encode(a *assembly) *encodedOptions {
 				return nil
 			}
 			data := encode(standalone)
-			part.to[key], e.schemas = data, append(e.schemas, data)
+			part.to[key] = data
+			e.schemas = append(e.schemas, data)
 		}
 	}
 	for option, members := range map[string]object{"content": content, "styles": c.styles} {

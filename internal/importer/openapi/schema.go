@@ -105,7 +105,8 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 	for name := d.name; r.schemas.named[d.name] > 0; r.schemas.named[name]++ {
 		d.name = strconv.Itoa(r.schemas.named[name]+1) + "/" + name // a discriminator looks at the last segment
 	}
-	r.schemas.named[d.name], r.schemas.defs[key] = 1, d
+	r.schemas.named[d.name] = 1
+	r.schemas.defs[key] = d // before the conversion, because a schema may refer to itself
 	if key.base {
 		keywords = maps.Clone(keywords)
 		delete(keywords, "discriminator")

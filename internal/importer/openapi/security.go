@@ -32,10 +32,8 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 	}
 	var single []object
 	for _, combination := range alternatives {
-		if len(combination) == 1 &&
-			!slices.ContainsFunc(single, func(step object) bool {
-				return string(encode(step)) == string(encode(combination[0]))
-			}) {
+		isSame := func(step object) bool { return string(encode(step)) == string(encode(combination[0])) }
+		if len(combination) == 1 && !slices.ContainsFunc(single, isSame) {
 			single = append(single, combination[0])
 		}
 		if len(combination) > 1 && (len(alternatives) > 1 || optional) {
@@ -71,7 +69,8 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 			"key_header": "headers", "key_query": "query", "key_cookie": "cookies",
 		} {
 			if name, ok := options[option].(string); ok {
-				credentials[part+"."+name], credentials[part+"."+strings.ToLower(name)] = true, true
+				credentials[part+"."+name] = true
+				credentials[part+"."+strings.ToLower(name)] = true
 			}
 		}
 	}
