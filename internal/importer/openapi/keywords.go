@@ -31,7 +31,8 @@ var (
 // no zone.
 const timeOfDay = `^([01]\d|2[0-3]):[0-5]\d(:([0-5]\d|60)(\.\d+)?)?([Zz]|[+-]([01]\d|2[0-3]):[0-5]\d)?$`
 
-// convertAssertion copies a keyword that has no subschemas. If it cannot be checked, it returns the reason.
+// convertAssertion copies a keyword that has no subschemas from one schema to another. If the keyword cannot be
+// checked, it returns the reason, and marks the result as lossy where that loses a check.
 func (r *reader) convertAssertion(keyword string, from, to object) (problem string) {
 	value := from[keyword]
 	text, isText := value.(string)
@@ -39,6 +40,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 	flag, isFlag := value.(bool)
 	rawContent := from["contentMediaType"] != nil && from["contentEncoding"] == nil
 	binary := from["format"] == "binary" || from["type"] == "file" || rawContent
+
 	switch keyword {
 	case "type":
 		if text == "file" {
@@ -92,7 +94,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 			len(list) > 0 && !slices.ContainsFunc(list, func(v any) bool { return !fitsType(v, from["type"]) }),
 			"it must list values of the schema's type",
 		)
-	case "const":
+	case "const": // any value is valid
 	case "pattern":
 		problem = problemUnless(isText, "it must be a string")
 		if isText {
@@ -134,12 +136,14 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		}
 		problem = "it must hold schemas"
 	}
+
 	if (from["type"] == "string" || from["type"] == "array") && slices.Contains(numeric, keyword) {
 		return "it applies only to numbers"
 	}
 	if binary && slices.Contains([]string{"minLength", "maxLength", "pattern"}, keyword) {
 		problem = "the content of files is not read"
 	}
+
 	if problem != "" {
 		keyword = lossy
 		value = true
@@ -148,6 +152,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 	return problem
 }
 
+// problemUnless returns problem, or "" if ok is true.
 func problemUnless(ok bool, problem string) string {
 	if ok {
 		return ""
@@ -161,6 +166,7 @@ func distinctStrings(value any) (unique []any, ok bool) {
 	if !ok {
 		list = []any{value}
 	}
+
 	seen := map[string]bool{}
 	for _, each := range list {
 		text, ok := each.(string)
@@ -175,12 +181,13 @@ func distinctStrings(value any) (unique []any, ok bool) {
 	return unique, true
 }
 
-// fitsType reports whether a value of an enum can have a type. If not, no request could use it.
+// fitsType reports whether a value of an enum has the schema's type. If not, no request could use it.
 func fitsType(value, typ any) bool {
 	name, _ := typ.(string)
 	if !slices.Contains(types, name) {
 		return true
 	}
+
 	switch value.(type) {
 	case string:
 		return name == "string"
@@ -201,6 +208,7 @@ func (r *reader) checkPattern(pattern string) string {
 	if strings.HasPrefix(pattern, "/^") {
 		return "it would match nothing; remove the slashes around it"
 	}
+
 	err, known := r.schemas.patterns[pattern]
 	if !known {
 		err = resource.CheckECMAScriptPattern(pattern)

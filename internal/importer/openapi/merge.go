@@ -11,12 +11,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// step is an element of a list use.
+// step is an element of a use list.
 type step = map[string]json.RawMessage
 
 // Merge replaces imported routes by those that the namespace has for the same requests. Their first validate step
-// follows the description, and so does their authentication unless the user has edited it. The resources that follows
-// selects can also lose their authentication, or get another service. Merge reports whether any route exists already.
+// follows the description, and so does their authentication unless the user has edited it. The resources for which
+// followsDescription is true can also lose their authentication, or get another service. Merge reports whether any
+// route exists already.
 func (f *Found) Merge(existing []*resource.Route, followsDescription func(resource.Key) bool) (anyExists bool) {
 	byClaim := map[string]*resource.Route{}
 	taken := nameSet{}
@@ -30,13 +31,15 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 			byClaim[claim.Token] = route
 		}
 	}
-	nameInUse := map[string]bool{}
-	matched := map[*resource.Route]bool{}
+
+	nameInUse := map[string]bool{}        // the imported names that a stored route has
+	matched := map[*resource.Route]bool{} // the stored routes that have the requests of an imported one
 	for _, route := range f.Routes {
 		matched[byClaim[route.Claims()[0].Token]] = true
 		nameInUse[route.Name] = taken[route.Name] > 0
 		taken[route.Name] = 1
 	}
+
 	for i, route := range f.Routes {
 		claims := route.Claims()
 		place := "paths." + route.Paths[0]
@@ -48,7 +51,9 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 			old = sameName
 		}
 		owned := old != nil && followsDescription(old.Key())
-		// a new variant must not lead around the steps of the route that has its requests
+
+		// A new variant must not bypass the steps of the route that now has its requests, so it starts as a copy of
+		// that route.
 		if old == nil && route.When != "" {
 			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
 			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
@@ -64,6 +69,7 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 				}
 			}
 		}
+
 		switch {
 		case old == nil:
 			route.Tags = withDigest(route.Tags, guardsOf(route.Use))
@@ -78,6 +84,7 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 					})
 				}
 			}
+			// Drop the fallback pattern if a stored route has it.
 			if len(claims) > 1 && byClaim[claims[1].Token] != nil {
 				route.Paths = route.Paths[:1]
 			}
@@ -98,6 +105,7 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 			anyExists = true
 		}
 	}
+
 	f.Routes = slices.DeleteFunc(f.Routes, func(r *resource.Route) bool { return r == nil })
 	return anyExists
 }
@@ -109,6 +117,7 @@ func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Ke
 	for _, route := range existing {
 		byClaim[route.Claims()[0].Token] = route
 	}
+
 	f.Routes = slices.DeleteFunc(f.Routes, func(route *resource.Route) bool {
 		old := byClaim[route.Claims()[0].Token]
 		if old == nil || old.Service == route.Service || !foreign(old.Key()) {
@@ -127,12 +136,13 @@ func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Ke
 // variantCondition matches the conditions that separateVariants writes.
 var variantCondition = regexp.MustCompile(`^(query\(\{'[^']+': '[^']+'\}\)| && |!\(|\))+$`)
 
-// update returns an existing route with the changes of the description.
+// update returns an existing route with the changes of the description. With prune, the route may lose its guards.
 func (f *Found) update(place string, route resource.Route, imported *resource.Route, prune bool) *resource.Route {
 	route.Use = withValidate(
 		encode(slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefault))),
 		withParameterNames(imported, route.Paths[0]),
 	)
+
 	if route.When == "" || (variantCondition.MatchString(route.When) && f.hasQuery[imported]) {
 		route.When = imported.When
 	}
@@ -142,11 +152,13 @@ func (f *Found) update(place string, route resource.Route, imported *resource.Ro
 			Problem: "has its own server, but its route keeps the service " + route.Service,
 		})
 	}
+
 	f.open[&route] = f.open[imported]
 	if !f.open[imported] && slices.Contains(route.Tags, publicTag) {
 		route.Public = false
 		route.Tags = slices.DeleteFunc(slices.Clone(route.Tags), func(tag string) bool { return tag == publicTag })
 	}
+
 	f.listed[&route] = f.listed[imported]
 	f.updateGuards(place, &route, guardsOf(imported.Use), prune)
 	return &route
@@ -162,6 +174,7 @@ func withParameterNames(imported *resource.Route, pattern string) json.RawMessag
 	if index < 0 || len(from) != len(to) || slices.Equal(from, to) {
 		return imported.Use
 	}
+
 	renamed := func(name string) string {
 		if i := slices.Index(from, name); i >= 0 {
 			return to[i]
@@ -178,6 +191,7 @@ func withParameterNames(imported *resource.Route, pattern string) json.RawMessag
 		}
 		return encode(members)
 	}
+
 	options := optionsOf(steps[index]["validate"])
 	if schema := optionsOf(options["path"]); schema["properties"] != nil {
 		var required []string
@@ -190,6 +204,7 @@ func withParameterNames(imported *resource.Route, pattern string) json.RawMessag
 		schema["properties"] = renameKeys(schema["properties"], "")
 		options["path"] = encode(schema)
 	}
+
 	if options["styles"] != nil {
 		options["styles"] = renameKeys(options["styles"], "path.")
 	}
@@ -217,18 +232,21 @@ func optionsOf(data json.RawMessage) (options step) {
 	return options
 }
 
+// indexOf returns the index of the first step with one of the policies, or -1.
 func indexOf(steps []step, policies ...string) int {
 	return slices.IndexFunc(steps, func(s step) bool {
 		return slices.ContainsFunc(policies, func(name string) bool { return s[name] != nil })
 	})
 }
 
-// withValidate puts the imported validate step into an existing list. The option max_body stays.
+// withValidate replaces the first validate step of a use list with that of imported, or removes it if imported has
+// none. The option max_body stays.
 func withValidate(use, imported json.RawMessage) json.RawMessage {
 	steps := stepsOf(use)
 	importedSteps := stepsOf(imported)
 	oldIndex := indexOf(steps, "validate")
 	importedIndex := indexOf(importedSteps, "validate")
+
 	switch {
 	case oldIndex >= 0 && importedIndex >= 0:
 		options := optionsOf(importedSteps[importedIndex]["validate"])
@@ -243,6 +261,7 @@ func withValidate(use, imported json.RawMessage) json.RawMessage {
 	case importedIndex >= 0:
 		steps = append(steps, importedSteps[importedIndex])
 	}
+
 	if len(steps) == 0 {
 		return nil
 	}

@@ -17,10 +17,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// This file turns a description of any version into kin-openapi's model of version 3. The library gets only what
-// describes requests, one operation at a time: it would reject a whole description for an error in a response or an
-// example. Schemas bypass it, because it rounds their numbers to float64. In the model, the extension sourceKey stands
-// for them.
+// This file turns a description of any version into kin-openapi's model of version 3. The library gets only an outline
+// of what describes requests, one operation at a time, because it would reject a whole description for an error in a
+// response or an example. Schemas bypass it, because it rounds their numbers to float64. In the model, the extension
+// sourceKey stands for them.
 
 const sourceKey = "x-source"
 
@@ -60,7 +60,8 @@ var (
 	}
 )
 
-// pickFields copies some fields of an object.
+// pickFields copies the fields of an object that are named in fields. It warns about, and leaves out, one whose type
+// differs from that of the sample value there.
 func (r *reader) pickFields(from node, fields object) object {
 	to := object{}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
@@ -85,12 +86,13 @@ func (r *reader) warnUnknown(n node, known []string) {
 	}
 }
 
-// addSource returns the extension that stands for a source.
+// addSource stores a source, and returns the extension that stands for it in the model.
 func (r *reader) addSource(s source) object {
 	r.sources = append(r.sources, s)
 	return object{sourceKey: len(r.sources) - 1}
 }
 
+// sourceOf returns the source that [reader.addSource] has put into some extensions of the model.
 func (r *reader) sourceOf(extensions map[string]any) (s source, ok bool) {
 	index, ok := extensions[sourceKey].(float64)
 	if ok {
@@ -99,13 +101,14 @@ func (r *reader) sourceOf(extensions map[string]any) (s source, ok bool) {
 	return s, ok
 }
 
-// readHead returns the model of the security of a description, and of the server of Swagger 2.0.
+// readHead returns the model of the security of a description, and for Swagger 2.0 also of its server.
 func (r *reader) readHead(root node) (*openapi3.T, error) {
 	schemes := object{}
 	from := root.member("components").member("securitySchemes")
 	if r.swagger {
 		from = root.member("securityDefinitions")
 	}
+
 	var security any
 	if r.options.Security {
 		security = root.member("security").value
@@ -119,12 +122,14 @@ func (r *reader) readHead(root node) (*openapi3.T, error) {
 			lint.OpenAPISecurity, "security", "is not imported; pass --security, or use a policy such as jwt or oidc",
 		)
 	}
+
 	if !r.swagger {
 		doc := new(openapi3.T)
 		return doc, json.Unmarshal(encode(object{
 			"security": security, "components": object{"securitySchemes": schemes},
 		}), doc)
 	}
+
 	outline := r.pickFields(root, object{"host": "", "basePath": ""})
 	outline["security"] = security
 	outline["securityDefinitions"] = schemes
@@ -135,6 +140,7 @@ func (r *reader) readHead(root node) (*openapi3.T, error) {
 	if listed := stringsIn(root.member("schemes")); slices.Contains(listed, "http") && !slices.Contains(listed, "https") {
 		outline["schemes"] = []string{"http"}
 	}
+
 	var old openapi2.T
 	if err := json.Unmarshal(encode(outline), &old); err != nil {
 		return nil, err
@@ -159,6 +165,8 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 	if r.options.Security {
 		outline["security"] = op.member("security").value
 	}
+
+	// The operation's own parameters come first, so they override those of its path.
 	var parameters []object
 	seen := map[[2]any]bool{}
 	for _, list := range []node{op.member("parameters"), pathParameters} {
@@ -170,6 +178,7 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 			if p == nil {
 				continue
 			}
+
 			key := [2]any{p["in"], p["name"]}
 			if p["in"] == "header" {
 				key[1] = strings.ToLower(fmt.Sprint(p["name"]))
@@ -180,6 +189,7 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 			}
 		}
 	}
+
 	outline["parameters"] = parameters
 	if r.swagger {
 		return r.swaggerOperation(op, outline)
@@ -190,10 +200,13 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 			outline["requestBody"] = r.requestBodyOutline(body)
 		}
 	}
+
 	model := new(openapi3.Operation)
 	return model, json.Unmarshal(encode(outline), model)
 }
 
+// swaggerOperation converts the outline of a Swagger 2.0 operation to the model. If its body cannot be converted, it
+// leaves that out.
 func (r *reader) swaggerOperation(op node, outline object) (*openapi3.Operation, error) {
 	if op.member("requestBody").value != nil {
 		r.warn(
@@ -202,10 +215,12 @@ func (r *reader) swaggerOperation(op node, outline object) (*openapi3.Operation,
 			"is ignored: Swagger 2.0 has a parameter with in: body instead",
 		)
 	}
+
 	var old openapi2.Operation
 	if err := json.Unmarshal(encode(outline), &old); err != nil {
 		return nil, err
 	}
+
 	old.Consumes = stringsIn(op.member("consumes"))
 	model, err := openapi2conv.ToV3Operation(new(openapi3.Components), nil, &old, r.consumes)
 	if err != nil {
@@ -224,6 +239,7 @@ func (r *reader) parameterOutline(n node) object {
 		return nil
 	}
 	p := r.pickFields(n, parameterFields)
+
 	locations := []string{"query", "header", "path", "cookie"}
 	if r.swagger {
 		locations = []string{"query", "header", "path", "body", "formData"}
@@ -240,6 +256,7 @@ func (r *reader) parameterOutline(n node) object {
 		r.warn(lint.OpenAPIUnchecked, n.place, "is not checked: it has no name")
 		return nil
 	}
+
 	s := source{place: n.place, schema: n.member("schema")}
 	switch {
 	case r.swagger && p["in"] == "body":

@@ -1,5 +1,13 @@
-// Package openapi makes a service and routes of an API description: Swagger 2.0, OpenAPI 3.0 or 3.1. The routes check
-// requests with the policy validate, and optionally authenticate them. The package uses no network.
+// Package openapi converts an API description to services and routes. It reads Swagger 2.0, OpenAPI 3.0 and 3.1. The
+// routes check requests with the validate policy, and optionally authenticate them. The package uses no network.
+//
+// openapi.go has [Read], which makes a route for each operation. model.go prepares the description for kin-openapi, and
+// paths.go turns path templates into patterns. security.go, extensions.go and deny.go decide who may use a route.
+//
+// options.go and body.go build the options of validate. schema.go, keywords.go and discriminator.go convert schemas,
+// inspect.go answers questions about converted ones, and assemble.go fits them into a route.
+//
+// merge.go and edits.go combine the result with stored routes and services, and keep the user's edits.
 package openapi
 
 import (
@@ -72,6 +80,7 @@ var methods = []string{"get", "head", "post", "put", "patch", "delete", "options
 // otherPathFields are the other fields of a path.
 var otherPathFields = []string{"$ref", "summary", "description", "servers", "parameters"}
 
+// reader holds the state of one call of [Read].
 type reader struct {
 	options     Options
 	swagger     bool     // version 2.0
@@ -101,6 +110,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	if root.object() == nil {
 		return nil, errors.New("not an OpenAPI document: expected an object")
 	}
+
 	r := &reader{
 		options: options, files: map[string]file{"": {root: value}},
 		found: &Found{
@@ -112,6 +122,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 		services: map[string]string{}, serviceNames: nameSet{},
 		names: nameSet{}, claimed: map[string]*resource.Route{}, reported: map[Warning]bool{},
 	}
+
 	switch version := fmt.Sprint(root.member("openapi").value); {
 	case strings.HasPrefix(version, "3."):
 		r.refSiblings = !strings.HasPrefix(version, "3.0")
@@ -124,12 +135,15 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	default:
 		return nil, errors.New(`not an OpenAPI document: it needs openapi: 3.0.x or 3.1.x, or swagger: "2.0"`)
 	}
+
 	var err error
 	if r.doc, err = r.readHead(root); err != nil {
 		return nil, fmt.Errorf("security is invalid: %w", err)
 	}
+
 	r.indexSchemas(root)
 	r.mainServer(root)
+
 	paths := root.member("paths")
 	if paths.member("$ref").value != nil {
 		paths = r.follow(paths, false)
@@ -140,6 +154,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	if root.member("x-ms-paths").value != nil {
 		r.skip("x-ms-paths", "is not imported")
 	}
+
 	for _, path := range slices.Sorted(maps.Keys(paths.object())) {
 		switch {
 		case strings.HasPrefix(path, "/"):
@@ -148,6 +163,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 			r.reject("paths."+path, "must begin with /")
 		}
 	}
+
 	r.separateVariants()
 	for _, c := range r.candidates {
 		r.claim(c.place, c.Route)
@@ -163,6 +179,7 @@ func (r *reader) reject(place, problem string) {
 	}
 }
 
+// warn records a warning, unless it has been recorded before.
 func (r *reader) warn(rule lint.Rule, place, problem string) {
 	if w := (Warning{Rule: rule, Place: place, Problem: problem}); !r.reported[w] {
 		r.found.Warnings = append(r.found.Warnings, w)
@@ -170,6 +187,7 @@ func (r *reader) warn(rule lint.Rule, place, problem string) {
 	}
 }
 
+// readPath makes a route for each operation of a path item.
 func (r *reader) readPath(path string, n node) {
 	item := r.follow(n, false)
 	// Fields beside $ref take precedence.
@@ -179,11 +197,13 @@ func (r *reader) readPath(path string, n node) {
 		}
 		return item.member(name)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(item.object())) {
 		if !slices.Contains(methods, name) && !slices.Contains(otherPathFields, name) && !strings.HasPrefix(name, "x-") {
 			r.reject(item.member(name).place, "is not a method"+resource.Hint(name, "the methods are", methods))
 		}
 	}
+
 	for _, method := range methods {
 		if field(method).value == nil {
 			continue
@@ -192,12 +212,14 @@ func (r *reader) readPath(path string, n node) {
 		if op.value == nil {
 			continue
 		}
+
 		place := n.member(method).place
 		model, err := r.operationModel(op, field("parameters"))
 		if err != nil {
 			r.reject(place, "is invalid: "+err.Error())
 			continue
 		}
+
 		name := nameOf(model.OperationID, nameOf(method+path, method))
 		service, base := r.serverOf(op.member("servers"), field("servers"))
 		route := &resource.Route{
@@ -218,34 +240,40 @@ func (r *reader) completeRoute(place, template string, route *resource.Route, op
 		r.skip(place, "cannot be a route: "+err.Error())
 		return
 	}
+
 	steps, credentials := r.authentication(place, op)
 	r.found.open[route] = a.open
 	r.found.listed[route] = a.listed
 	if a.closed {
 		steps = slices.Insert(steps, 0, object{"caddy": closedByKong})
 	}
+
 	if options := r.validateOptions(place, op, checked, credentials); options != nil {
 		steps = append(steps, object{"validate": options})
 	}
 	if steps != nil {
 		route.Use = encode(steps)
 	}
+
 	if err := route.Validate(); err != nil { // the schemas can be nested too deeply
 		r.warn(lint.OpenAPIUnchecked, place, "is not checked: "+err.Error())
 		route.Use = withValidate(encode(steps), nil)
 	}
+
 	query, _, _ := strings.Cut(strings.TrimPrefix(template[len(withoutQuery(template)):], "?"), "#")
 	r.candidates = append(r.candidates, candidate{route, place, query})
 	r.found.hasQuery[route] = query != ""
 }
 
-// claim adds a route, unless another one has its requests.
+// claim adds a route, unless another one has its requests. A second pattern is only a fallback, and is dropped if
+// another route has it.
 func (r *reader) claim(place string, route *resource.Route) {
 	claims := route.Claims()
 	if first := r.claimed[claims[0].Token]; first != nil {
 		r.shareRoute(place, first, route)
 		return
 	}
+
 	r.claimed[claims[0].Token] = route
 	if len(claims) > 1 && r.claimed[claims[1].Token] != nil {
 		route.Paths = route.Paths[:1]
@@ -255,12 +283,14 @@ func (r *reader) claim(place string, route *resource.Route) {
 	r.found.Routes = append(r.found.Routes, route)
 }
 
+// skip warns about something that is not imported, and marks the import as incomplete.
 func (r *reader) skip(place, problem string) {
 	r.warn(lint.OpenAPIIgnored, place, problem)
 	r.found.Incomplete = true
 }
 
-// shareRoute handles an operation whose requests another one matches, such as /a/{id} and /a/{name}.
+// shareRoute handles an operation whose requests another one matches, such as /a/{id} and /a/{name}. They share the
+// first route, which keeps the guards of both and no validate step unless their steps are equal.
 func (r *reader) shareRoute(place string, first, second *resource.Route) {
 	if len(first.Paths) > 1 &&
 		!resource.ParsePattern(first.Paths[0]).Equivalent(resource.ParsePattern(second.Paths[0])) {
@@ -270,6 +300,7 @@ func (r *reader) shareRoute(place string, first, second *resource.Route) {
 		r.found.Routes = append(r.found.Routes, second)
 		return
 	}
+
 	r.found.open[first] = r.found.open[first] && r.found.open[second]
 	if first.Service != second.Service {
 		r.skip(place, "matches the same requests as an operation of another server, which gets them")
@@ -277,6 +308,7 @@ func (r *reader) shareRoute(place string, first, second *resource.Route) {
 	if string(first.Use) == string(second.Use) {
 		return
 	}
+
 	guards := withValidate(first.Use, nil)
 	secondGuards := withValidate(second.Use, nil)
 	first.Use = guards

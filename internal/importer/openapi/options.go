@@ -36,8 +36,8 @@ var stylesOf = map[string][]string{
 // collectionFormats has the styles for Swagger 2.0 that are not the default.
 var collectionFormats = map[string]string{"ssv": "spaceDelimited", "pipes": "pipeDelimited", "tsv": "tabDelimited"}
 
-// validateOptions returns the options of that policy for an operation, or nil. inPath are the path parameters of the
-// route, and credentials the fields that authentication removes.
+// validateOptions returns the options of the validate step for an operation, or nil if there is nothing to check.
+// inPath has the path parameters of the route, and credentials the fields that authentication removes.
 func (r *reader) validateOptions(place string, op *openapi3.Operation, inPath, credentials map[string]bool) json.RawMessage {
 	c := &checks{schemas: object{}, content: object{}, styles: object{}, others: object{}}
 	for _, ref := range op.Parameters {
@@ -54,9 +54,11 @@ func (r *reader) validateOptions(place string, op *openapi3.Operation, inPath, c
 			r.addParameter(c, option, name, p)
 		}
 	}
+
 	if op.RequestBody != nil {
 		r.addBody(c, place, op.RequestBody.Value)
 	}
+
 	if len(c.schemas)+len(c.content) == 0 {
 		return nil
 	}
@@ -66,6 +68,7 @@ func (r *reader) validateOptions(place string, op *openapi3.Operation, inPath, c
 	return r.assemble(place, c, deleteNeedsBody)
 }
 
+// addParameter adds the schema and the style of a parameter to the checks. option is that of its location.
 func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parameter) {
 	s, _ := r.sourceOf(p.Extensions)
 	schema := r.convert(s.schema, nil)
@@ -83,6 +86,7 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	} else {
 		schema, style = r.styleOf(s, option, p.Style, p.Explode, schema)
 	}
+
 	if option == "path" && style == nil && acceptsAnyString(schema) {
 		return
 	}
@@ -95,13 +99,15 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	if style != nil {
 		c.styles[option+"."+name] = style
 	}
+
 	locationSchema, ok := c.schemas[option].(object)
 	if !ok {
 		locationSchema = object{"type": "object", "properties": object{}}
 		c.schemas[option] = locationSchema
 	}
 	locationSchema["properties"].(object)[name] = schema //nolint:forcetypeassert // see above
-	required := p.Required && option != "path"           // the route has matched it
+
+	required := p.Required && option != "path" // the route has matched it
 	switch {
 	case option == "headers" && strings.ContainsAny(name, "_."):
 		r.warn(lint.DroppedHeaderOption, s.place, fmt.Sprintf(
@@ -119,13 +125,14 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	}
 }
 
+// merged copies the members of a into b, and returns b. a may be nil.
 func merged(a, b object) object {
 	maps.Copy(b, a)
 	return b
 }
 
-// styleOf returns the entry in the option styles for a field, or nil if it needs none. The schema that it returns
-// accepts everything if the serialization is undefined.
+// styleOf returns the schema to check a field with, and the field's entry in the option styles, or nil if it needs
+// none. name is the field's style. The schema accepts everything if the serialization is undefined.
 func (r *reader) styleOf(s source, option, name string, explode *bool, schema any) (any, object) {
 	defaultStyle := stylesOf[option][0]
 	name = cmp.Or(name, defaultStyle)
@@ -137,10 +144,12 @@ func (r *reader) styleOf(s source, option, name string, explode *bool, schema an
 		)
 		return true, nil
 	}
+
 	if s.collectionFormat != "" && allowsType(schema, "array") {
 		name = cmp.Or(collectionFormats[s.collectionFormat], defaultStyle)
 		explode = new(s.collectionFormat == "multi")
 	}
+
 	exploded := *cmp.Or(explode, new(name == "form"))
 	switch isObject := allowsType(schema, "object"); {
 	case name == "deepObject":
@@ -152,10 +161,11 @@ func (r *reader) styleOf(s source, option, name string, explode *bool, schema an
 			"is not checked: only deepObject and JSON can serialize a list of lists or objects",
 		)
 		return true, nil
-	case name == "label" || name == "matrix", isObject:
+	case name == "label" || name == "matrix", isObject: // needs the entry below
 	case !allowsType(schema, "array"), exploded && defaultStyle == "form":
 		return schema, nil
 	}
+
 	style := object{"style": name}
 	if exploded != (name == "form") {
 		style["explode"] = exploded
@@ -164,13 +174,16 @@ func (r *reader) styleOf(s source, option, name string, explode *bool, schema an
 }
 
 // assemble returns the options as JSON. If they are too large for a route, it leaves out the deepest levels.
+// needsDialect sets the option openapi even if no schema needs it.
 func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMessage {
 	a := &assembly{depth: unlimited}
 	options := c.encode(a)
 	if options != nil && a.lossy {
 		options = c.encode(&assembly{depth: unlimited, loose: true})
 	}
+
 	if options == nil {
+		// Find the greatest depth that fits.
 		depth := 0
 		for ; ; depth++ {
 			a = &assembly{depth: depth, loose: true}
@@ -191,6 +204,7 @@ func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMe
 			"has schemas that are too large, so values nested deeper than level %d are not checked", max(depth-1, 0),
 		))
 	}
+
 	for _, schema := range options.schemas {
 		if _, err := resource.NewRequestSchema(schema, true); err != nil {
 			r.warn(lint.OpenAPIUnchecked, place, "is not checked: "+strings.ReplaceAll(err.Error(), "\n", "; "))
@@ -201,14 +215,15 @@ func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMe
 				return bytes.Contains(schema, []byte(keyword))
 			})
 	}
+
 	if needsDialect {
 		options.all["openapi"] = true
 	}
 	return encode(options.all)
 }
 
-// dialectKeywords need the option openapi. Alternatives do because a subtype may include the schema that lists it, and
-// URIs because older servers check them more strictly with it.
+// dialectKeywords need the option openapi. Alternatives need it because a subtype may include the schema that lists it,
+// and URIs because older servers check them more strictly with it.
 var dialectKeywords = []string{
 	`"nullable":`, `"readOnly":`, `"discriminator":`, `"pattern`, `"oneOf":`, `"anyOf":`, `"allOf":`, `"format":"uri`,
 	`"format":"iri`,
@@ -220,7 +235,7 @@ type encodedOptions struct {
 	schemas []json.RawMessage
 }
 
-// encode returns nil if the options are too large.
+// encode assembles and encodes each schema of the options. It returns nil if the options are too large.
 func (c *checks) encode(a *assembly) *encodedOptions {
 	e := &encodedOptions{all: maps.Clone(c.others)}
 	content := object{}
@@ -239,6 +254,7 @@ func (c *checks) encode(a *assembly) *encodedOptions {
 			e.schemas = append(e.schemas, data)
 		}
 	}
+
 	for option, members := range map[string]object{"content": content, "styles": c.styles} {
 		if len(members) > 0 {
 			e.all[option] = members

@@ -31,7 +31,7 @@ func nameOf(text, fallback string) string {
 // nameSet has the names that are taken, each with the last number that was appended to it.
 type nameSet map[string]int
 
-// unique takes a name, or a numbered form of it.
+// unique reserves and returns a name, or a numbered form of it if it is taken.
 func (n nameSet) unique(name string) string {
 	candidate := name
 	for n[candidate] > 0 {
@@ -56,8 +56,9 @@ func withoutQuery(template string) string {
 // A parameter such as {name=shelves/*} spans several segments, which the pattern then spells out. If only its schema
 // says so, generated clients encode the slashes, and the template is a second pattern.
 func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []string, checked map[string]bool) {
-	template, _, _ = strings.Cut(template, "#") // a suffix that only tells operations apart
+	template, _, _ = strings.Cut(template, "#") // a suffix that only distinguishes operations
 	template = withoutQuery(template)
+
 	taken := nameSet{}
 	fallback := false
 	checked = map[string]bool{}
@@ -70,11 +71,13 @@ func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []s
 		}
 		pattern.WriteString(before)
 		end = span[1]
+
 		name, form, _ := strings.Cut(template[span[0]+1:end-1], "=")
 		if plain := strings.Trim(name, "+*"); plain != name {
 			name = plain
 			form = "**"
 		}
+
 		bySchema := false
 		if p := op.Parameters.GetByInAndName("path", name); p != nil && form == "" {
 			s, _ := r.sourceOf(p.Extensions)
@@ -85,12 +88,14 @@ func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []s
 			}
 			bySchema = true
 		}
+
 		innerWildcard := strings.HasSuffix(form, "**") && end < len(template)
 		if form == "*" || !multiSegmentValue.MatchString(form) || innerWildcard {
 			checked[name] = true
 			pattern.WriteString("{" + taken.unique(name) + "}")
 			continue
 		}
+
 		fallback = fallback || bySchema
 		parts := strings.Split(form, "/")
 		for i, part := range parts {
@@ -103,6 +108,7 @@ func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []s
 		}
 		pattern.WriteString(strings.Join(parts, "/"))
 	}
+
 	patterns = []string{pattern.String() + template[end:]}
 	if fallback && !strings.Contains(template, "=") {
 		patterns = append(patterns, template)

@@ -60,16 +60,19 @@ type schemas struct {
 	patterns map[string]error
 }
 
+// indexSchemas initializes r.schemas, and records which named schemas include which others with allOf.
 func (r *reader) indexSchemas(root node) {
 	r.schemas = schemas{
 		defs: map[variant]*definition{}, named: map[string]int{}, prefix: "#/components/schemas/",
 		subtypes: map[target][]string{}, patterns: map[string]error{},
 	}
+
 	definitions := root.member("components").member("schemas")
 	if r.swagger {
 		definitions = root.member("definitions")
 		r.schemas.prefix = "#/definitions/"
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(definitions.object())) {
 		for _, part := range definitions.member(name).member("allOf").items() {
 			if _, parent, err := r.lookup("", part.member("$ref").text()); err == nil && parent != (target{}) {
@@ -84,20 +87,23 @@ func (r *reader) refToNamed(name string) string {
 	return r.schemas.prefix + url.PathEscape(strings.NewReplacer("~", "~0", "/", "~1").Replace(name))
 }
 
-// define converts the target of a reference. It returns nil after a warning. A subtype that inherits from a schema does
-// not need the discriminator, which would bring all other subtypes along.
+// define converts the target of a reference, once. If the reference is broken, it warns and returns nil. inherits is
+// true for a subtype that inherits from the target. That does not need the discriminator, which would bring all other
+// subtypes along.
 func (r *reader) define(from node, ref string, inherits bool) *definition {
 	n, at, err := r.lookup(from.file, ref)
 	if err != nil {
 		r.warn(lint.OpenAPIUnchecked, from.place, "is not checked: it "+err.Error())
 		return nil
 	}
+
 	keywords := n.object()
 	listsSubtypes := keywords["oneOf"] != nil || keywords["anyOf"] != nil
 	key := variant{target: at, base: inherits && keywords["discriminator"] != nil && !listsSubtypes}
 	if d := r.schemas.defs[key]; d != nil {
 		return d
 	}
+
 	d := &definition{name: strings.TrimSuffix(path.Base(at.file), path.Ext(at.file))}
 	if at.pointer != "" {
 		d.name = pointerEscapes.Replace(at.pointer[strings.LastIndexByte(at.pointer, '/')+1:])
@@ -107,6 +113,7 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 	}
 	r.schemas.named[d.name] = 1
 	r.schemas.defs[key] = d // before the conversion, because a schema may refer to itself
+
 	if key.base {
 		keywords = maps.Clone(keywords)
 		delete(keywords, "discriminator")
@@ -122,11 +129,12 @@ func (r *reader) convert(n node, at *target) any {
 	from := n.object()
 	if from == nil {
 		if allowed, ok := n.value.(bool); ok || n.value == nil {
-			return allowed || !ok
+			return allowed || !ok // a missing schema accepts everything
 		}
 		r.warn(lint.OpenAPIUnchecked, n.place, "is not checked: it is not a schema")
 		return object{lossy: true}
 	}
+
 	to := object{}
 	if from["nullable"] == true || from["x-nullable"] == true {
 		to["nullable"] = true
@@ -134,6 +142,7 @@ func (r *reader) convert(n node, at *target) any {
 	if from["readOnly"] == true {
 		to["readOnly"] = true
 	}
+
 	if ref, ok := from["$ref"].(string); ok {
 		if d := r.define(n, ref, false); d != nil {
 			to["$ref"] = d
@@ -144,6 +153,7 @@ func (r *reader) convert(n node, at *target) any {
 			return to
 		}
 	}
+
 	for _, keyword := range slices.Sorted(maps.Keys(from)) {
 		value := n.member(keyword)
 		switch {
@@ -172,6 +182,7 @@ func (r *reader) convert(n node, at *target) any {
 			}
 		}
 	}
+
 	if to["oneOf"] != nil && to["anyOf"] == nil && from["discriminator"] == nil {
 		r.inheritDiscriminator(n, to)
 	}

@@ -30,7 +30,8 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 			alternatives = append(alternatives, combination)
 		}
 	}
-	var single []object
+
+	var single []object // the distinct alternatives that have only one scheme
 	for _, combination := range alternatives {
 		isSame := func(step object) bool { return string(encode(step)) == string(encode(combination[0])) }
 		if len(combination) == 1 && !slices.ContainsFunc(single, isSame) {
@@ -44,6 +45,7 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 			)
 		}
 	}
+
 	used := single
 	switch {
 	case optional && single != nil:
@@ -62,6 +64,7 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 		)
 		steps = []object{{"caddy": closedByScheme}}
 	}
+
 	credentials = map[string]bool{}
 	for _, step := range used {
 		options, _ := step["key-auth"].(object)
@@ -83,11 +86,13 @@ func (r *reader) schemeStep(name string, scopes []string) object {
 	if r.swagger {
 		place = "securityDefinitions." + name
 	}
+
 	ref := r.doc.Components.SecuritySchemes[name]
 	if ref == nil {
 		r.reject(place, "is required by an operation, but not defined")
 		return nil
 	}
+
 	scheme := ref.Value
 	bearer := scheme.Type == "http" && strings.EqualFold(scheme.Scheme, "bearer")
 	switch {
@@ -100,6 +105,7 @@ func (r *reader) schemeStep(name string, scopes []string) object {
 		r.warn(lint.OpenAPISecurity, place, "is not imported: only API keys and bearer tokens have a policy")
 		return nil
 	}
+
 	options := object{"issuer": r.options.Issuer}
 	if r.options.Issuer == "" {
 		issuer, ok := strings.CutSuffix(scheme.OpenIdConnectUrl, "/.well-known/openid-configuration")
@@ -109,6 +115,7 @@ func (r *reader) schemeStep(name string, scopes []string) object {
 			return nil
 		}
 	}
+
 	if r.options.Audience != "" {
 		options["audience"] = r.options.Audience
 	} else {
