@@ -34,7 +34,7 @@ func (l *Log) Add(at time.Time, t Type, s Subject, message string) {
 	l.mu.Lock()
 	l.push(e)
 	l.mu.Unlock()
-	l.write(e)
+	l.logEvent(e)
 }
 
 // push appends an event. A full log drops the oldest event of the subject that has the most, so that one flapping task
@@ -50,23 +50,23 @@ func (l *Log) push(e Event) {
 		return
 	}
 	drop := 0
-	most := 0
+	highestCount := 0
 	for i := range l.events {
-		if n := l.counts[l.events[i].Subject]; n > most {
+		if n := l.counts[l.events[i].Subject]; n > highestCount {
 			drop = i
-			most = n
+			highestCount = n
 		}
 	}
 	subject := l.events[drop].Subject
 	l.counts[subject]--
-	if most == 1 {
+	if highestCount == 1 {
 		delete(l.counts, subject)
 	}
 	l.events = slices.Delete(l.events, drop, drop+1)
 }
 
-// write logs an event.
-func (l *Log) write(e Event) {
+// logEvent logs an event.
+func (l *Log) logEvent(e Event) {
 	if l.Logger == nil {
 		return
 	}

@@ -54,12 +54,12 @@ func TestAttempts(t *testing.T) {
 		}
 
 		expect(t, l.Events(), failing, recovered, failing)
-		time.Sleep(settle)
+		time.Sleep(settleTime)
 		l.Attempted(s, nil)
 		expect(t, l.Failing())
 		l.Attempted(s, errDown)
 		expect(t, l.Failing(), failing)
-		time.Sleep(lapse)
+		time.Sleep(failureLapse)
 		expect(t, l.Failing())
 	})
 }

@@ -6,11 +6,11 @@ import (
 )
 
 const (
-	// lapse is how long a task that only requests trigger counts as failing without another attempt. Nothing else says
-	// that it is no longer in use.
-	lapse = 15 * time.Minute
-	// settle is how long a flapping task must work before it has recovered.
-	settle = time.Minute
+	// failureLapse is how long a task that only requests trigger counts as failing without another attempt. Nothing
+	// else says that it is no longer in use.
+	failureLapse = 15 * time.Minute
+	// settleTime is how long a flapping task must work before it has recovered.
+	settleTime = time.Minute
 	// maxTasks bounds the tasks that requests can add. The number of the others follows from the resources.
 	maxTasks = 10_000
 )
@@ -21,10 +21,10 @@ type task struct {
 	message     string    // of the latest
 	recovered   time.Time // zero while it is failing
 	flapping    bool      // it has failed again soon after a recovery
-	current     func() bool
+	stillExists func() bool
 }
 
-func (t *task) failing() bool { return t != nil && t.recovered.IsZero() }
+func (t *task) isFailing() bool { return t != nil && t.recovered.IsZero() }
 
 // Set records whether a task works, for callers that log its result themselves. Only a change of state is an event.
 // A task is failing until err is nil, or until current, which may be nil, reports that it no longer exists.
@@ -38,20 +38,20 @@ func (l *Log) Set(s Subject, err error, current func() bool) (changed bool) {
 func (l *Log) set(s Subject, err error, current func() bool) (e Event, changed bool) {
 	t, now := l.tasks[s], time.Now()
 	switch {
-	case err == nil && !t.failing():
+	case err == nil && !t.isFailing():
 		return e, false
 	case err == nil:
 		t.recovered = now
 		e = newEvent(now, Recovered, s, "")
-	case t.failing():
-		t.last, t.message, t.current = now, err.Error(), current
+	case t.isFailing():
+		t.last, t.message, t.stillExists = now, err.Error(), current
 		return e, false
 	default:
 		if l.tasks == nil {
 			l.tasks = map[Subject]*task{}
 		}
-		flapping := t != nil && now.Sub(t.recovered) < settle
-		l.tasks[s] = &task{since: now, last: now, message: err.Error(), flapping: flapping, current: current}
+		flapping := t != nil && now.Sub(t.recovered) < settleTime
+		l.tasks[s] = &task{since: now, last: now, message: err.Error(), flapping: flapping, stillExists: current}
 		e = newEvent(now, Failing, s, err.Error())
 	}
 	l.push(e)
@@ -60,27 +60,27 @@ func (l *Log) set(s Subject, err error, current func() bool) (e Event, changed b
 
 // Attempted records the result of work that may happen for every request, and logs a change of its state.
 func (l *Log) Attempted(s Subject, err error) {
-	if !l.matters(s, err) {
+	if !l.mustRecord(s, err) {
 		return
 	}
 	now := time.Now()
 	l.mu.Lock()
-	e, changed := l.set(s, err, func() bool { return time.Since(now) < lapse })
+	e, changed := l.set(s, err, func() bool { return time.Since(now) < failureLapse })
 	l.mu.Unlock()
 	if changed {
-		l.write(e)
+		l.logEvent(e)
 	}
 }
 
-// matters reports whether the result of an attempt must be recorded. Successes usually need not be.
-func (l *Log) matters(s Subject, err error) bool {
+// mustRecord reports whether the result of an attempt must be recorded. Successes usually need not be.
+func (l *Log) mustRecord(s Subject, err error) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	t := l.tasks[s]
 	if err != nil {
 		return t != nil || len(l.tasks) < maxTasks
 	}
-	return t.failing() && (!t.flapping || time.Since(t.last) >= settle)
+	return t.isFailing() && (!t.flapping || time.Since(t.last) >= settleTime)
 }
 
 // Failing returns an event for each task that is failing now, with the time of its first failure and the message of its
@@ -90,7 +90,7 @@ func (l *Log) Failing() (events []Event) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	for s, t := range l.tasks {
-		if t.failing() {
+		if t.isFailing() {
 			events = append(events, newEvent(t.since, Failing, s, t.message))
 		}
 	}
@@ -101,18 +101,18 @@ func (l *Log) Failing() (events []Event) {
 func (l *Log) Sweep() {
 	checks := map[Subject]task{}
 	l.mu.Lock()
-	maps.DeleteFunc(l.warned, func(_ warningKey, recent []warning) bool { return recent[len(recent)-1].expired() })
+	maps.DeleteFunc(l.warned, func(_ warningKey, recent []warning) bool { return recent[len(recent)-1].isExpired() })
 	for s, t := range l.tasks {
-		if !t.failing() && time.Since(t.recovered) >= settle {
+		if !t.isFailing() && time.Since(t.recovered) >= settleTime {
 			delete(l.tasks, s)
-		} else if t.current != nil {
+		} else if t.stillExists != nil {
 			checks[s] = *t
 		}
 	}
 	l.mu.Unlock()
 
 	// The callbacks run unlocked, because they take locks that their owners hold while they call Set.
-	maps.DeleteFunc(checks, func(_ Subject, t task) bool { return t.current() })
+	maps.DeleteFunc(checks, func(_ Subject, t task) bool { return t.stillExists() })
 
 	l.mu.Lock()
 	defer l.mu.Unlock()

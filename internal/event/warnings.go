@@ -23,13 +23,13 @@ type warning struct {
 	detail string
 }
 
-func (w warning) expired() bool { return time.Since(w.time) >= repeatPause }
+func (w warning) isExpired() bool { return time.Since(w.time) >= repeatPause }
 
 // Warn records and logs a problem, unless it repeats a recent one. The message is a constant, and detail has what
 // varies.
 func (l *Log) Warn(s Subject, message, detail string) {
 	if e, ok := l.warn(s, message, detail); ok {
-		l.write(e)
+		l.logEvent(e)
 	}
 }
 
@@ -39,7 +39,7 @@ func (l *Log) warn(s Subject, message, detail string) (e Event, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	recent := l.warned[key]
-	repeated := slices.ContainsFunc(recent, func(w warning) bool { return w.detail == detail && !w.expired() })
+	repeated := slices.ContainsFunc(recent, func(w warning) bool { return w.detail == detail && !w.isExpired() })
 	flood := len(recent) >= maxPerMinute && time.Since(recent[len(recent)-maxPerMinute].time) < time.Minute
 	if repeated || flood {
 		return e, false
@@ -47,7 +47,7 @@ func (l *Log) warn(s Subject, message, detail string) (e Event, ok bool) {
 	if l.warned == nil {
 		l.warned = map[warningKey][]warning{}
 	}
-	l.warned[key] = append(slices.DeleteFunc(recent, warning.expired), warning{time.Now(), strings.Clone(detail)})
+	l.warned[key] = append(slices.DeleteFunc(recent, warning.isExpired), warning{time.Now(), strings.Clone(detail)})
 	e = newEvent(time.Now(), Warning, s, withDetail(message, detail))
 	l.push(e)
 	return e, true

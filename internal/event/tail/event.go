@@ -86,8 +86,8 @@ type Step struct {
 // maxText bounds the texts of an event, in bytes.
 const maxText = 2 << 10
 
-// cut shortens a text that is too long.
-func cut(text string) string {
+// truncate shortens a text that is too long.
+func truncate(text string) string {
 	if len(text) > maxText {
 		return text[:maxText] + "…"
 	}
@@ -104,7 +104,7 @@ type Filter struct {
 	Errors bool `json:"errors,omitempty"`
 }
 
-func (f Filter) takes(e *Event) bool {
+func (f Filter) matches(e *Event) bool {
 	return (f.Namespace == "" || f.Namespace == e.Namespace) &&
 		(len(f.Namespaces) == 0 || slices.Contains(f.Namespaces, e.Namespace)) &&
 		(f.Route == "" || f.Route == e.Route) &&

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// renewal is how often a node says that it still watches, and lease how long that holds.
-	renewal = 3 * time.Second
-	lease   = 10 * time.Second
-	// pause is between two batches, so that many requests do not make many.
-	pause = 100 * time.Millisecond
+	// renewalInterval is how often a node says that it still watches, and lease how long that holds.
+	renewalInterval = 3 * time.Second
+	leaseDuration   = 10 * time.Second
+	// batchPause is between two batches, so that many requests do not make many.
+	batchPause = 100 * time.Millisecond
 	// maxWatches is how many of them other nodes can have here at once.
 	maxWatches = 64
 )
@@ -36,11 +36,11 @@ type Cluster interface {
 type Hub struct {
 	cluster Cluster
 
-	watched atomic.Int32 // how many queues there are
-	mu      sync.Mutex
-	queues  map[*queue]bool
-	here    map[string]*queue      // those of this node, by the id that others answer to
-	leases  map[string]*time.Timer // of other nodes, by their ids
+	queueCount   atomic.Int32 // how many queues there are
+	mu           sync.Mutex
+	queues       map[*queue]bool
+	localWatches map[string]*queue      // those of this node, by the id that others answer to
+	leases       map[string]*time.Timer // of other nodes, by their ids
 
 	open    context.Context // ends with [Hub.Close]
 	close   context.CancelFunc
@@ -51,7 +51,7 @@ type Hub struct {
 func New(cluster Cluster) *Hub {
 	open, end := context.WithCancel(context.Background())
 	return &Hub{
-		cluster: cluster, queues: map[*queue]bool{}, here: map[string]*queue{}, leases: map[string]*time.Timer{},
+		cluster: cluster, queues: map[*queue]bool{}, localWatches: map[string]*queue{}, leases: map[string]*time.Timer{},
 		open: open, close: end,
 	}
 }
@@ -65,30 +65,30 @@ func (h *Hub) Close() {
 }
 
 // Watched tells whether anybody watches. Without a hub, nobody does.
-func (h *Hub) Watched() bool { return h != nil && h.watched.Load() > 0 }
+func (h *Hub) Watched() bool { return h != nil && h.queueCount.Load() > 0 }
 
 // Add shows an event to those who watch. It never waits for them.
 func (h *Hub) Add(e Event) {
 	e.Node = h.cluster.Self()
-	e.Path, e.Host, e.Reason, e.Message, e.User = cut(e.Path), cut(e.Host), cut(e.Reason), cut(e.Message), cut(e.User)
+	e.Path, e.Host, e.Reason, e.Message, e.User = truncate(e.Path), truncate(e.Host), truncate(e.Reason), truncate(e.Message), truncate(e.User)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for q := range h.queues {
-		if q.filter.takes(&e) {
+		if q.filter.matches(&e) {
 			q.add(0, e)
 		}
 	}
 }
 
-// join adds a reader, until leave is called. The caller holds mu, and that of leave does not.
-func (h *Hub) join(q *queue) (leave func()) {
+// addQueue adds a reader, until leave is called. The caller holds mu, and that of leave does not.
+func (h *Hub) addQueue(q *queue) (remove func()) {
 	h.queues[q] = true
-	h.watched.Add(1)
+	h.queueCount.Add(1)
 	return func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		delete(h.queues, q)
-		h.watched.Add(-1)
+		h.queueCount.Add(-1)
 	}
 }
 
@@ -115,22 +115,22 @@ func (h *Hub) WatchAfter(
 	q := newQueue(filter)
 	id := rand.Text()
 	h.mu.Lock()
-	defer h.join(q)()
-	h.here[id] = q
+	defer h.addQueue(q)()
+	h.localWatches[id] = q
 	h.mu.Unlock()
 	defer func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		delete(h.here, id)
+		delete(h.localWatches, id)
 	}()
 	subscription, err := json.Marshal(message{Watch: id, Filter: &filter})
 	if err != nil {
 		return err
 	}
-	go h.ask(ctx, subscription)
+	go h.keepSubscribed(ctx, subscription)
 	var first Batch
 	if earlier != nil {
-		first = earlier(h.tellAll(ctx, subscription))
+		first = earlier(h.broadcast(ctx, subscription))
 	}
 	shown := make(map[identity]bool, len(first.Events))
 	for i := range first.Events {
@@ -148,16 +148,16 @@ func (h *Hub) WatchAfter(
 		if err := show(batch); err != nil {
 			return err
 		}
-		rest(ctx)
+		waitForBatch(ctx)
 	}
 }
 
-// ask tells the other nodes that this one watches, again and again.
-func (h *Hub) ask(ctx context.Context, data []byte) {
-	tick := time.NewTicker(renewal)
+// keepSubscribed tells the other nodes that this one watches, again and again.
+func (h *Hub) keepSubscribed(ctx context.Context, data []byte) {
+	tick := time.NewTicker(renewalInterval)
 	defer tick.Stop()
 	for {
-		go h.tellAll(ctx, data)
+		go h.broadcast(ctx, data)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -166,13 +166,13 @@ func (h *Hub) ask(ctx context.Context, data []byte) {
 	}
 }
 
-// tellAll sends a message to the other nodes, and returns those that did not get it.
-func (h *Hub) tellAll(ctx context.Context, data []byte) (unreached []string) {
+// broadcast sends a message to the other nodes, and returns those that did not get it.
+func (h *Hub) broadcast(ctx context.Context, data []byte) (unreached []string) {
 	unreached = slices.Clone(h.cluster.Others())
 	var wg sync.WaitGroup
 	for i, other := range unreached {
 		wg.Go(func() {
-			if h.tell(ctx, other, data) {
+			if h.send(ctx, other, data) {
 				unreached[i] = ""
 			}
 		})
@@ -181,9 +181,9 @@ func (h *Hub) tellAll(ctx context.Context, data []byte) (unreached []string) {
 	return slices.DeleteFunc(unreached, func(id string) bool { return id == "" })
 }
 
-// tell says something to another node. One that is not there is asked again.
-func (h *Hub) tell(ctx context.Context, to string, data []byte) bool {
-	ctx, cancel := context.WithTimeout(ctx, renewal)
+// send says something to another node. One that is not there is asked again.
+func (h *Hub) send(ctx context.Context, to string, data []byte) bool {
+	ctx, cancel := context.WithTimeout(ctx, renewalInterval)
 	defer cancel()
 	return h.cluster.Tell(ctx, to, data) == nil
 }
@@ -197,14 +197,14 @@ func (h *Hub) Hear(from string, data []byte) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if m.Filter == nil {
-		if q := h.here[m.Watch]; q != nil {
+		if q := h.localWatches[m.Watch]; q != nil {
 			q.add(m.Missed, m.Events...)
 		}
 		return nil
 	}
 	id := from + "/" + m.Watch
 	if timer := h.leases[id]; timer != nil {
-		timer.Reset(lease)
+		timer.Reset(leaseDuration)
 		return nil
 	}
 	if h.open.Err() != nil {
@@ -214,18 +214,18 @@ func (h *Hub) Hear(from string, data []byte) error {
 		return errors.New("too many tail subscribers on this node")
 	}
 	ctx, cancel := context.WithCancel(h.open)
-	h.leases[id] = time.AfterFunc(lease, cancel)
+	h.leases[id] = time.AfterFunc(leaseDuration, cancel)
 	q := newQueue(*m.Filter)
-	leave := h.join(q) // before the other node learns that it watches
+	remove := h.addQueue(q) // before the other node learns that it watches
 	h.serving.Go(func() {
-		defer leave()
-		h.serve(ctx, id, from, m, q)
+		defer remove()
+		h.forward(ctx, id, from, m, q)
 	})
 	return nil
 }
 
-// serve tells another node what is seen here, until its lease ends.
-func (h *Hub) serve(ctx context.Context, id, to string, m message, q *queue) {
+// forward tells another node what is seen here, until its lease ends.
+func (h *Hub) forward(ctx context.Context, id, to string, m message, q *queue) {
 	defer func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -237,17 +237,17 @@ func (h *Hub) serve(ctx context.Context, id, to string, m message, q *queue) {
 		if !ok {
 			return
 		}
-		if data, err := json.Marshal(message{Watch: m.Watch, Batch: batch}); err != nil || !h.tell(ctx, to, data) {
+		if data, err := json.Marshal(message{Watch: m.Watch, Batch: batch}); err != nil || !h.send(ctx, to, data) {
 			q.add(batch.Missed + uint64(len(batch.Events)))
 		}
-		rest(ctx)
+		waitForBatch(ctx)
 	}
 }
 
-// rest lets events gather.
-func rest(ctx context.Context) {
+// waitForBatch lets events gather.
+func waitForBatch(ctx context.Context) {
 	select {
-	case <-time.After(pause):
+	case <-time.After(batchPause):
 	case <-ctx.Done():
 	}
 }

@@ -79,10 +79,10 @@ func TestAllNodesAreWatched(t *testing.T) {
 			t.Errorf("seen: %v, want %v", seen, want)
 		}
 
-		time.Sleep(lease)
+		time.Sleep(leaseDuration)
 		synctest.Wait()
 		for id, hub := range all {
-			if hub.Watched() || len(hub.leases)+len(hub.here) > 0 {
+			if hub.Watched() || len(hub.leases)+len(hub.localWatches) > 0 {
 				t.Errorf("%s is watched after the end", id)
 			}
 		}
@@ -124,7 +124,7 @@ func TestSlowReader(t *testing.T) {
 			t.Errorf("%d events and %d missed, of %d", events, missed, 2*each)
 		}
 
-		time.Sleep(lease)
+		time.Sleep(leaseDuration)
 	})
 }
 
@@ -158,7 +158,7 @@ func TestFilter(t *testing.T) {
 		{Filter{Errors: true}, Event{Level: "error"}, true},
 		{Filter{Errors: true}, Event{Level: "info"}, false},
 	} {
-		if got := tt.filter.takes(&tt.event); got != tt.want {
+		if got := tt.filter.matches(&tt.event); got != tt.want {
 			t.Errorf("%+v takes %+v: %t", tt.filter, tt.event, got)
 		}
 	}

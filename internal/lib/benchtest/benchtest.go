@@ -15,18 +15,18 @@ const batch = 20
 // nanoseconds it takes longer.
 func Compare(b *testing.B, ours, reference func()) {
 	b.Helper()
-	var us, them time.Duration
+	var oursTotal, referenceTotal time.Duration
 	n := 0
 	for b.Loop() {
-		us += timed(ours)
-		them += timed(reference)
+		oursTotal += timed(ours)
+		referenceTotal += timed(reference)
 		n += batch
 	}
 	b.ReportMetric(0, "ns/op") // of both together
-	b.ReportMetric(float64(us)/float64(n), "ns/ours")
-	b.ReportMetric(float64(them)/float64(n), "ns/reference")
-	b.ReportMetric(float64(us)/float64(them), "times")
-	b.ReportMetric(float64(us-them)/float64(n), "ns/more")
+	b.ReportMetric(float64(oursTotal)/float64(n), "ns/ours")
+	b.ReportMetric(float64(referenceTotal)/float64(n), "ns/reference")
+	b.ReportMetric(float64(oursTotal)/float64(referenceTotal), "times")
+	b.ReportMetric(float64(oursTotal-referenceTotal)/float64(n), "ns/more")
 }
 
 func timed(f func()) time.Duration {

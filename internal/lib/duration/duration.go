@@ -16,8 +16,8 @@ import (
 const maxLength = 1024
 
 var (
-	number = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
-	part   = regexp.MustCompile(`([\d.]+)\s*([a-zA-Z]+)[\s,]*`)
+	numberPattern = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
+	partPattern   = regexp.MustCompile(`([\d.]+)\s*([a-zA-Z]+)[\s,]*`)
 )
 
 var units = map[string]time.Duration{
@@ -34,10 +34,10 @@ var units = map[string]time.Duration{
 func Parse(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if err != nil && len(text) <= maxLength {
-		if number.MatchString(text) {
+		if numberPattern.MatchString(text) {
 			return 0, fmt.Errorf(`needs a unit: write "%ss" if that is meant`, text)
 		}
-		d, err = time.ParseDuration(part.ReplaceAllStringFunc(strings.Join(strings.Fields(text), " "), nanoseconds))
+		d, err = time.ParseDuration(partPattern.ReplaceAllStringFunc(strings.Join(strings.Fields(text), " "), toNanoseconds))
 	}
 	if err != nil {
 		return 0, fmt.Errorf("must be a duration such as 30s, 5m, 12h or 7d, not %.100q", text)
@@ -45,9 +45,9 @@ func Parse(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// nanoseconds rewrites a number with one of the units. Floating point would make 0.7d shorter than 60480s.
-func nanoseconds(text string) string {
-	found := part.FindStringSubmatch(text)
+// toNanoseconds rewrites a number with one of the units. Floating point would make 0.7d shorter than 60480s.
+func toNanoseconds(text string) string {
+	found := partPattern.FindStringSubmatch(text)
 	name := strings.ToLower(found[2])
 	unit := cmp.Or(units[name], units[strings.TrimSuffix(name, "s")])
 	n, ok := new(big.Rat).SetString(found[1])

@@ -30,8 +30,8 @@ func Portable(text string) string {
 	return text
 }
 
-// split separates the time zone prefix, if any, from the other words.
-func split(text string) (zone string, words []string) {
+// cutZone separates the time zone prefix, if any, from the other words.
+func cutZone(text string) (zone string, words []string) {
 	words = strings.Fields(text)
 	if len(words) > 0 && strings.Contains(words[0], "TZ=") {
 		return words[0], words[1:]
@@ -41,7 +41,7 @@ func split(text string) (zone string, words []string) {
 
 // expand rewrites the forms that the cron parser rejects. It returns any other text unchanged.
 func expand(text string) (string, error) {
-	zone, words := split(text)
+	zone, words := cutZone(text)
 	if len(words) >= 2 && words[0] == "@every" {
 		interval := strings.Join(words[1:], " ")
 		if _, err := duration.Parse(interval); err != nil {

@@ -53,46 +53,46 @@ func Slot(due time.Time) string { return due.UTC().Format(time.RFC3339) }
 func (k *Keeper) Follow(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	ends := map[Job]context.CancelFunc{}
+	cancels := map[Job]context.CancelFunc{}
 	for {
 		jobs, changed := k.Jobs()
-		gone := ends
-		ends = make(map[Job]context.CancelFunc, len(jobs))
+		gone := cancels
+		cancels = make(map[Job]context.CancelFunc, len(jobs))
 		for _, job := range jobs {
-			if end := gone[job]; end != nil {
-				ends[job] = end
+			if cancel := gone[job]; cancel != nil {
+				cancels[job] = cancel
 				delete(gone, job)
 				continue
 			}
-			waiting, end := context.WithCancel(ctx)
-			ends[job] = end
-			running.Go(func() { k.keep(ctx, waiting, job) })
+			waiting, cancel := context.WithCancel(ctx)
+			cancels[job] = cancel
+			running.Go(func() { k.runOnSchedule(ctx, waiting, job) })
 		}
-		for _, end := range gone {
-			end()
+		for _, cancel := range gone {
+			cancel()
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			for _, end := range ends {
-				end()
+			for _, cancel := range cancels {
+				cancel()
 			}
 			return
 		}
 	}
 }
 
-// keep runs a job until waiting ends. What runs then goes on, until ctx ends.
-func (k *Keeper) keep(ctx, waiting context.Context, job Job) {
+// runOnSchedule runs a job until waiting ends. What runs then goes on, until ctx ends.
+func (k *Keeper) runOnSchedule(ctx, waiting context.Context, job Job) {
 	times, err := Parse(job.Schedule)
 	if err != nil {
 		k.Failed(job, err)
 		return
 	}
-	before := job.Since
+	lastDue := job.Since
 	for {
 		due := times.Last(time.Now())
-		if !due.After(before) {
+		if !due.After(lastDue) {
 			due = times.Next(time.Now())
 		}
 		if due.IsZero() || !sleepUntil(waiting, due) {
@@ -113,7 +113,7 @@ func (k *Keeper) keep(ctx, waiting context.Context, job Job) {
 		case busy:
 			pause = busyPause
 		default:
-			before = due
+			lastDue = due
 			if times.Last(time.Now()).After(due) {
 				pause = busyPause // a job that is always late must not starve a manual run
 			}
@@ -130,15 +130,15 @@ func (k *Keeper) attempt(ctx context.Context, job Job, due time.Time) (busy bool
 	if k.Claimed(job.Name, Slot(due)) {
 		return false, nil
 	}
-	var mine bool
+	var claimed bool
 	var claimErr, result error
 	busy, err = k.TryLock(ctx, job.Name, func(locked context.Context) {
-		mine, claimErr = k.Once(locked, job.Name, Slot(due))
-		if mine {
+		claimed, claimErr = k.Once(locked, job.Name, Slot(due))
+		if claimed {
 			result = k.Run(locked, job, due)
 		}
 	})
-	if mine {
+	if claimed {
 		k.Ended(ctx, job, due, result)
 	}
 	return busy, errors.Join(err, claimErr)
@@ -148,13 +148,13 @@ func (k *Keeper) attempt(ctx context.Context, job Job, due time.Time) (busy bool
 // early if the clock is set back.
 func sleepUntil(ctx context.Context, at time.Time) bool {
 	at = at.Round(0) // or the clock that cannot be set would count
-	before := time.Until(at)
+	lastLeft := time.Until(at)
 	for {
 		left := time.Until(at)
-		if left <= 0 || left > before {
+		if left <= 0 || left > lastLeft {
 			return ctx.Err() == nil
 		}
-		before = left
+		lastLeft = left
 
 		select {
 		case <-time.After(min(left, maxSleep)):

@@ -62,12 +62,12 @@ var fields = [...]struct{ name, values string }{
 
 // explain finds the field that is wrong, or else the cause of an error.
 func explain(parser cron.Parser, text string, err error) error {
-	_, words := split(text)
+	_, words := cutZone(text)
 	if len(words) == len(fields) {
 		for i, field := range fields {
 			alone := []string{"*", "*", "*", "*", "*"}
 			alone[i] = words[i]
-			if _, wrong := parser.Parse(strings.Join(alone, " ")); wrong == nil {
+			if _, fieldErr := parser.Parse(strings.Join(alone, " ")); fieldErr == nil {
 				continue
 			}
 			if _, wrong := cron.MustNewParser(
@@ -91,7 +91,7 @@ func explain(parser cron.Parser, text string, err error) error {
 // Next is the first time after t.
 func (s Schedule) Next(t time.Time) time.Time {
 	t = s.times.Next(t.UTC())
-	for s.repeated(t) {
+	for s.isRepeated(t) {
 		t = s.times.Next(t)
 	}
 	return t
@@ -100,14 +100,14 @@ func (s Schedule) Next(t time.Time) time.Time {
 // Last is the last time until t, t included. All times are whole seconds.
 func (s Schedule) Last(t time.Time) time.Time {
 	t = s.times.Prev(t.UTC().Truncate(time.Second).Add(time.Second))
-	for s.repeated(t) {
+	for s.isRepeated(t) {
 		t = s.times.Prev(t)
 	}
 	return t
 }
 
-// repeated reports whether the local time of t has already occurred, before the clocks went back.
-func (s Schedule) repeated(t time.Time) bool {
+// isRepeated reports whether the local time of t has already occurred, before the clocks went back.
+func (s Schedule) isRepeated(t time.Time) bool {
 	if s.zone == nil || t.IsZero() {
 		return false
 	}
