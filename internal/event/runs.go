@@ -22,7 +22,7 @@ type Run struct {
 }
 
 // Job returns the subject of the run's events.
-func (r Run) Job() Subject { return Subject{r.Namespace, "job", r.Module} }
+func (r Run) Job() Subject { return Subject{Namespace: r.Namespace, Task: "job", Name: r.Module} }
 
 // Ran records a run. Jobs move between nodes, so the caller says when the previous run that the cluster knows of was
 // due, and whether it failed. A run with another result than its predecessor is an event.

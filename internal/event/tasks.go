@@ -36,7 +36,8 @@ func (l *Log) Set(s Subject, err error, current func() bool) (changed bool) {
 }
 
 func (l *Log) set(s Subject, err error, current func() bool) (e Event, changed bool) {
-	t, now := l.tasks[s], time.Now()
+	t := l.tasks[s]
+	now := time.Now()
 	switch {
 	case err == nil && !t.isFailing():
 		return e, false
@@ -44,7 +45,9 @@ func (l *Log) set(s Subject, err error, current func() bool) (e Event, changed b
 		t.recovered = now
 		e = newEvent(now, Recovered, s, "")
 	case t.isFailing():
-		t.last, t.message, t.stillExists = now, err.Error(), current
+		t.last = now
+		t.message = err.Error()
+		t.stillExists = current
 		return e, false
 	default:
 		if l.tasks == nil {

@@ -34,7 +34,7 @@ func (l *Log) Warn(s Subject, message, detail string) {
 }
 
 func (l *Log) warn(s Subject, message, detail string) (e Event, ok bool) {
-	key := warningKey{s, message}
+	key := warningKey{subject: s, message: message}
 	detail = detail[:min(len(detail), 2*maxText)]
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -47,7 +47,8 @@ func (l *Log) warn(s Subject, message, detail string) (e Event, ok bool) {
 	if l.warned == nil {
 		l.warned = map[warningKey][]warning{}
 	}
-	l.warned[key] = append(slices.DeleteFunc(recent, warning.isExpired), warning{time.Now(), strings.Clone(detail)})
+	recent = slices.DeleteFunc(recent, warning.isExpired)
+	l.warned[key] = append(recent, warning{time: time.Now(), detail: strings.Clone(detail)})
 	e = newEvent(time.Now(), Warning, s, withDetail(message, detail))
 	l.push(e)
 	return e, true

@@ -24,7 +24,7 @@ func StateOf(task string) zap.Field { return StateWhile(Subject{Task: task}, nil
 
 // StateWhile is [StateOf] for a task that can end without recovering; see [Log.Set] for current.
 func StateWhile(s Subject, current func() bool) zap.Field {
-	return zap.Field{Type: zapcore.SkipType, Interface: &watchedTask{s, current}}
+	return zap.Field{Type: zapcore.SkipType, Interface: &watchedTask{subject: s, current: current}}
 }
 
 type watchedTask struct {

@@ -75,7 +75,9 @@ type identity struct {
 	took  time.Duration
 }
 
-func (e *Event) identity() identity { return identity{e.Node, e.Time.UnixNano(), e.Took} }
+func (e *Event) identity() identity {
+	return identity{node: e.Node, began: e.Time.UnixNano(), took: e.Took}
+}
 
 // Step is a hook or an attempt to reach an upstream.
 type Step struct {

@@ -51,8 +51,12 @@ type Hub struct {
 func New(cluster Cluster) *Hub {
 	open, end := context.WithCancel(context.Background())
 	return &Hub{
-		cluster: cluster, queues: map[*queue]bool{}, localWatches: map[string]*queue{}, leases: map[string]*time.Timer{},
-		open: open, close: end,
+		cluster:      cluster,
+		queues:       map[*queue]bool{},
+		localWatches: map[string]*queue{},
+		leases:       map[string]*time.Timer{},
+		open:         open,
+		close:        end,
 	}
 }
 
@@ -70,7 +74,11 @@ func (h *Hub) Watched() bool { return h != nil && h.queueCount.Load() > 0 }
 // Add shows an event to those who watch. It never waits for them.
 func (h *Hub) Add(e Event) {
 	e.Node = h.cluster.Self()
-	e.Path, e.Host, e.Reason, e.Message, e.User = truncate(e.Path), truncate(e.Host), truncate(e.Reason), truncate(e.Message), truncate(e.User)
+	e.Path = truncate(e.Path)
+	e.Host = truncate(e.Host)
+	e.Reason = truncate(e.Reason)
+	e.Message = truncate(e.Message)
+	e.User = truncate(e.User)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for q := range h.queues {

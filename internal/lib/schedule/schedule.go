@@ -70,9 +70,9 @@ func explain(parser cron.Parser, text string, err error) error {
 			if _, fieldErr := parser.Parse(strings.Join(alone, " ")); fieldErr == nil {
 				continue
 			}
-			if _, wrong := cron.MustNewParser(
-				syntax | cron.LenientSteps,
-			).Parse(strings.Join(alone, " ")); wrong == nil {
+
+			lenient := cron.MustNewParser(syntax | cron.LenientSteps)
+			if _, lenientErr := lenient.Parse(strings.Join(alone, " ")); lenientErr == nil {
 				return fmt.Errorf(
 					"the step of %s exceeds its range of %s; for an interval, use a form like @every 90m or @every 2d",
 					words[i],
