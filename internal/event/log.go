@@ -17,11 +17,11 @@ type Log struct {
 	Logger func() *zap.Logger
 
 	mu      sync.RWMutex
-	events  []Event // oldest first
-	counts  map[Subject]int
+	events  []Event         // oldest first
+	counts  map[Subject]int // the number of events of each subject
 	tasks   map[Subject]*task
-	warned  map[warningKey][]warning
-	runs    map[Subject][]Run // oldest first
+	warned  map[warningKey][]warning // the recent warnings, oldest first
+	runs    map[Subject][]Run        // oldest first
 	version uint64
 }
 
@@ -43,12 +43,14 @@ func (l *Log) push(e Event) {
 	if l.counts == nil {
 		l.counts = map[Subject]int{}
 	}
+
 	l.events = append(l.events, e)
 	l.counts[e.Subject]++
 	l.version++
 	if len(l.events) <= MaxEvents {
 		return
 	}
+
 	drop := 0
 	highestCount := 0
 	for i := range l.events {
@@ -57,6 +59,7 @@ func (l *Log) push(e Event) {
 			highestCount = n
 		}
 	}
+
 	subject := l.events[drop].Subject
 	l.counts[subject]--
 	if highestCount == 1 {
@@ -65,11 +68,12 @@ func (l *Log) push(e Event) {
 	l.events = slices.Delete(l.events, drop, drop+1)
 }
 
-// logEvent logs an event.
+// logEvent writes an event to the logger, if there is one.
 func (l *Log) logEvent(e Event) {
 	if l.Logger == nil {
 		return
 	}
+
 	level := zap.InfoLevel
 	namespace := zap.Skip()
 	if e.Type == Failing || e.Type == Warning {
@@ -78,6 +82,7 @@ func (l *Log) logEvent(e Event) {
 	if e.Namespace != "" {
 		namespace = zap.String("namespace", e.Namespace)
 	}
+
 	l.Logger().Named("events").Log(level, e.Summary(), namespace)
 }
 
@@ -99,6 +104,7 @@ func (l *Log) Version() uint64 {
 func (l *Log) Restore(events []Event, runs []Run) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	events = slices.Concat(events, l.events)
 	l.events = nil
 	l.counts = nil

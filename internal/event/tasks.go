@@ -6,22 +6,24 @@ import (
 )
 
 const (
-	// failureLapse is how long a task that only requests trigger counts as failing without another attempt. Nothing
-	// else says that it is no longer in use.
+	// failureLapse is how long a task that only requests trigger counts as failing without another attempt. There is no
+	// other sign that it is no longer in use.
 	failureLapse = 15 * time.Minute
+
 	// settleTime is how long a flapping task must work before it has recovered.
 	settleTime = time.Minute
+
 	// maxTasks bounds the tasks that requests can add. The number of the others follows from the resources.
 	maxTasks = 10_000
 )
 
 // task is the state of a subject that has failed.
 type task struct {
-	since, last time.Time // its first and its latest failure
-	message     string    // of the latest
-	recovered   time.Time // zero while it is failing
-	flapping    bool      // it has failed again soon after a recovery
-	stillExists func() bool
+	since, last time.Time   // its first and its latest failure
+	message     string      // the message of the latest failure
+	recovered   time.Time   // zero while it is failing
+	flapping    bool        // it has failed again soon after a recovery
+	stillExists func() bool // may be nil; see [Log.Set]
 }
 
 func (t *task) isFailing() bool { return t != nil && t.recovered.IsZero() }
@@ -35,6 +37,7 @@ func (l *Log) Set(s Subject, err error, current func() bool) (changed bool) {
 	return changed
 }
 
+// set is [Log.Set] for a caller that holds mu. It also returns the event, if the state has changed.
 func (l *Log) set(s Subject, err error, current func() bool) (e Event, changed bool) {
 	t := l.tasks[s]
 	now := time.Now()
@@ -57,6 +60,7 @@ func (l *Log) set(s Subject, err error, current func() bool) (e Event, changed b
 		l.tasks[s] = &task{since: now, last: now, message: err.Error(), flapping: flapping, stillExists: current}
 		e = newEvent(now, Failing, s, err.Error())
 	}
+
 	l.push(e)
 	return e, true
 }
@@ -66,6 +70,7 @@ func (l *Log) Attempted(s Subject, err error) {
 	if !l.mustRecord(s, err) {
 		return
 	}
+
 	now := time.Now()
 	l.mu.Lock()
 	e, changed := l.set(s, err, func() bool { return time.Since(now) < failureLapse })
@@ -79,6 +84,7 @@ func (l *Log) Attempted(s Subject, err error) {
 func (l *Log) mustRecord(s Subject, err error) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
+
 	t := l.tasks[s]
 	if err != nil {
 		return t != nil || len(l.tasks) < maxTasks
@@ -103,6 +109,7 @@ func (l *Log) Failing() (events []Event) {
 // Sweep forgets the tasks and warnings that are over. Their events remain.
 func (l *Log) Sweep() {
 	checks := map[Subject]task{}
+
 	l.mu.Lock()
 	maps.DeleteFunc(l.warned, func(_ warningKey, recent []warning) bool { return recent[len(recent)-1].isExpired() })
 	for s, t := range l.tasks {
@@ -119,6 +126,7 @@ func (l *Log) Sweep() {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// A task that has failed again in the meantime stays.
 	for s, checked := range checks {
 		if t := l.tasks[s]; t != nil && t.last.Equal(checked.last) {
 			delete(l.tasks, s)

@@ -33,9 +33,11 @@ func (l *Log) Warn(s Subject, message, detail string) {
 	}
 }
 
+// warn records a warning as an event without logging it. It returns false if the warning is suppressed.
 func (l *Log) warn(s Subject, message, detail string) (e Event, ok bool) {
 	key := warningKey{subject: s, message: message}
 	detail = detail[:min(len(detail), 2*maxText)]
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	recent := l.warned[key]
@@ -44,6 +46,7 @@ func (l *Log) warn(s Subject, message, detail string) (e Event, ok bool) {
 	if repeated || flood {
 		return e, false
 	}
+
 	if l.warned == nil {
 		l.warned = map[warningKey][]warning{}
 	}

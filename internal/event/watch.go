@@ -58,6 +58,7 @@ func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 	var subject Subject
 	var current func() bool
 	var details []string
+
 	for _, f := range slices.Concat(w.fields, fields) {
 		switch value := f.Interface.(type) {
 		case *watchedTask:
@@ -71,6 +72,7 @@ func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 			}
 		}
 	}
+
 	detail := strings.Join(details, ", ")
 	failed := entry.Level >= zap.WarnLevel
 	switch {

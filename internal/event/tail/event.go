@@ -1,5 +1,4 @@
-// Package tail shows requests while they are answered, and what scripts write to the console, on all nodes
-// of a cluster.
+// Package tail streams requests as they are served, and what scripts write to the console, from all nodes of a cluster.
 package tail
 
 import (
@@ -7,7 +6,7 @@ import (
 	"time"
 )
 
-// Event is a request that was answered, or a line of a module's console.
+// Event is a request that has been served, or a line of a module's console.
 type Event struct {
 	Time time.Time `json:"time"`
 	// Node is the id of the node it was on. NodeName is its name, which only clusters of several nodes report.
@@ -26,7 +25,7 @@ type Event struct {
 	Status int `json:"status,omitempty"`
 	// Outcome is the name of an [Outcome]. Nodes of releases without outcomes leave it empty.
 	Outcome string `json:"outcome,omitempty"`
-	// Took is how long the answer took, until its end.
+	// Took is how long the response took, until its end.
 	Took time.Duration `json:"took,omitempty"`
 	// Steps are what the request went through, in the order of their ends.
 	Steps []Step `json:"steps,omitempty"`
@@ -35,7 +34,7 @@ type Event struct {
 	Upstream string `json:"upstream,omitempty"`
 	// FailedUpstream is the URL of the last upstream that failed, also if another one has served the request.
 	FailedUpstream string `json:"failedUpstream,omitempty"`
-	// Policy has answered instead of the service.
+	// Policy is the policy that has responded instead of the service.
 	Policy string `json:"policy,omitempty"`
 	// Reason is why a policy has refused, or what went wrong.
 	Reason string `json:"reason,omitempty"`
@@ -68,7 +67,7 @@ type Usage struct {
 // End is when the request ended.
 func (e *Event) End() time.Time { return e.Time.Add(e.Took) }
 
-// identity tells requests apart.
+// identity distinguishes requests from each other.
 type identity struct {
 	node  string
 	began int64
@@ -88,7 +87,7 @@ type Step struct {
 // maxText bounds the texts of an event, in bytes.
 const maxText = 2 << 10
 
-// truncate shortens a text that is too long.
+// truncate shortens a text to maxText bytes.
 func truncate(text string) string {
 	if len(text) > maxText {
 		return text[:maxText] + "…"
@@ -96,13 +95,13 @@ func truncate(text string) string {
 	return text
 }
 
-// Filter chooses events. What is empty chooses all.
+// Filter selects events. An empty field matches all.
 type Filter struct {
 	Namespace string `json:"namespace,omitempty"`
 	Route     string `json:"route,omitempty"`
-	// Namespaces are those that whoever watches may see. Empty is all of them.
+	// Namespaces are those that the watcher may see. If it is empty, the watcher may see all.
 	Namespaces []string `json:"namespaces,omitempty"`
-	// Errors are requests that were answered 500 or more, and lines of level error.
+	// Errors selects the requests with a status of 500 or above, and the lines of level error.
 	Errors bool `json:"errors,omitempty"`
 }
 

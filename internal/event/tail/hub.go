@@ -12,42 +12,44 @@ import (
 )
 
 const (
-	// renewalInterval is how often a node says that it still watches, and lease how long that holds.
+	// A node renews its subscriptions every renewalInterval. One that is not renewed ends after leaseDuration.
 	renewalInterval = 3 * time.Second
 	leaseDuration   = 10 * time.Second
-	// batchPause is between two batches, so that many requests do not make many.
+
+	// batchPause is the time between two batches, so that many requests do not cause many messages.
 	batchPause = 100 * time.Millisecond
-	// maxWatches is how many of them other nodes can have here at once.
+
+	// maxWatches is how many subscriptions other nodes can have on this one at once.
 	maxWatches = 64
 )
 
-// Cluster is how nodes talk.
+// Cluster is the transport between the hubs of a cluster.
 type Cluster interface {
-	// Self is the id of this node.
+	// Self returns the id of this node.
 	Self() string
-	// Others are the ids of the other nodes.
+	// Others returns the ids of the other nodes.
 	Others() []string
-	// Tell has another node call [Hub.Hear].
+	// Tell sends a message to another node, which passes it to [Hub.Hear].
 	Tell(ctx context.Context, to string, message []byte) error
 }
 
-// Hub takes events of this node, and gives them to those who watch, here or on other nodes. What nobody
-// watches costs a look at a number.
+// Hub receives the events of this node, and passes them to watchers on this or other nodes. While nobody watches, it
+// costs a request one atomic load; see [Hub.Watched].
 type Hub struct {
 	cluster Cluster
 
-	queueCount   atomic.Int32 // how many queues there are
+	queueCount   atomic.Int32 // len(queues), for reading without mu
 	mu           sync.Mutex
 	queues       map[*queue]bool
-	localWatches map[string]*queue      // those of this node, by the id that others answer to
-	leases       map[string]*time.Timer // of other nodes, by their ids
+	localWatches map[string]*queue      // the watches that began on this node, by their ids
+	leases       map[string]*time.Timer // the subscriptions of other nodes, by node and watch id
 
 	open    context.Context // ends with [Hub.Close]
 	close   context.CancelFunc
 	serving sync.WaitGroup
 }
 
-// New makes a hub. cluster may have no others.
+// New returns a hub. The cluster need not have other nodes.
 func New(cluster Cluster) *Hub {
 	open, end := context.WithCancel(context.Background())
 	return &Hub{
@@ -60,7 +62,7 @@ func New(cluster Cluster) *Hub {
 	}
 }
 
-// Close ends what this node tells others.
+// Close ends the subscriptions of other nodes, and waits for their goroutines.
 func (h *Hub) Close() {
 	h.mu.Lock()
 	h.close()
@@ -68,10 +70,10 @@ func (h *Hub) Close() {
 	h.serving.Wait()
 }
 
-// Watched tells whether anybody watches. Without a hub, nobody does.
+// Watched reports whether anybody is watching. It is false for a nil hub.
 func (h *Hub) Watched() bool { return h != nil && h.queueCount.Load() > 0 }
 
-// Add shows an event to those who watch. It never waits for them.
+// Add passes an event to the watchers. It never waits for them.
 func (h *Hub) Add(e Event) {
 	e.Node = h.cluster.Self()
 	e.Path = truncate(e.Path)
@@ -88,7 +90,7 @@ func (h *Hub) Add(e Event) {
 	}
 }
 
-// addQueue adds a reader, until leave is called. The caller holds mu, and that of leave does not.
+// addQueue makes a queue receive events until remove is called. The caller must hold mu, but not when it calls remove.
 func (h *Hub) addQueue(q *queue) (remove func()) {
 	h.queues[q] = true
 	h.queueCount.Add(1)
@@ -100,26 +102,29 @@ func (h *Hub) addQueue(q *queue) (remove func()) {
 	}
 }
 
-// message is what nodes tell each other: that one watches, with a filter, or what was seen for it.
+// message is what nodes send each other. With a Filter, it starts or renews the watch with the id Watch. Otherwise it
+// has a batch of events for that watch.
 type message struct {
 	Watch  string  `json:"watch"`
 	Filter *Filter `json:"filter,omitempty"`
 	Batch
 }
 
-// Watch calls show with what is seen on all nodes, until ctx ends or show fails. The first batch is empty: from
-// then on nothing is missed on this node.
+// Watch calls show with the events of all nodes, until ctx ends or show fails. The first batch is empty: from then on,
+// no event of this node is missed.
 func (h *Hub) Watch(ctx context.Context, filter Filter, show func(Batch) error) error {
 	return h.WatchAfter(ctx, filter, nil, show)
 }
 
-// WatchAfter is [Hub.Watch] with a first batch of earlier events, unless earlier is nil. That is called once the other
-// nodes send their events, and gets the IDs of those that could not be reached. No event of it is shown again.
+// WatchAfter is [Hub.Watch] with a first batch of earlier events, unless earlier is nil. earlier is called once the
+// other nodes send their events, and gets the IDs of those that could not be reached. No event of its batch is shown
+// again.
 func (h *Hub) WatchAfter(
 	ctx context.Context, filter Filter, earlier func(unreached []string) Batch, show func(Batch) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	q := newQueue(filter)
 	id := rand.Text()
 	h.mu.Lock()
@@ -131,11 +136,13 @@ func (h *Hub) WatchAfter(
 		defer h.mu.Unlock()
 		delete(h.localWatches, id)
 	}()
+
 	subscription, err := json.Marshal(message{Watch: id, Filter: &filter})
 	if err != nil {
 		return err
 	}
 	go h.keepSubscribed(ctx, subscription)
+
 	var first Batch
 	if earlier != nil {
 		first = earlier(h.broadcast(ctx, subscription))
@@ -147,6 +154,7 @@ func (h *Hub) WatchAfter(
 	if err := show(first); err != nil {
 		return err
 	}
+
 	for {
 		batch, ok := q.take(ctx)
 		if !ok {
@@ -160,7 +168,7 @@ func (h *Hub) WatchAfter(
 	}
 }
 
-// keepSubscribed tells the other nodes that this one watches, again and again.
+// keepSubscribed sends a subscription to the other nodes every renewalInterval, until ctx ends.
 func (h *Hub) keepSubscribed(ctx context.Context, data []byte) {
 	tick := time.NewTicker(renewalInterval)
 	defer tick.Stop()
@@ -189,19 +197,20 @@ func (h *Hub) broadcast(ctx context.Context, data []byte) (unreached []string) {
 	return slices.DeleteFunc(unreached, func(id string) bool { return id == "" })
 }
 
-// send says something to another node. One that is not there is asked again.
+// send sends a message to another node, and reports whether it has arrived.
 func (h *Hub) send(ctx context.Context, to string, data []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, renewalInterval)
 	defer cancel()
 	return h.cluster.Tell(ctx, to, data) == nil
 }
 
-// Hear takes in what another node tells.
+// Hear handles a message from another node: a batch for a watch of this node, or a subscription.
 func (h *Hub) Hear(from string, data []byte) error {
 	var m message
 	if err := json.Unmarshal(data, &m); err != nil {
 		return err
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if m.Filter == nil {
@@ -210,21 +219,24 @@ func (h *Hub) Hear(from string, data []byte) error {
 		}
 		return nil
 	}
+
 	id := from + "/" + m.Watch
 	if timer := h.leases[id]; timer != nil {
 		timer.Reset(leaseDuration)
 		return nil
 	}
+
 	if h.open.Err() != nil {
 		return errors.New("this node is shutting down")
 	}
 	if len(h.leases) >= maxWatches {
 		return errors.New("too many tail subscribers on this node")
 	}
+
 	ctx, cancel := context.WithCancel(h.open)
 	h.leases[id] = time.AfterFunc(leaseDuration, cancel)
 	q := newQueue(*m.Filter)
-	remove := h.addQueue(q) // before the other node learns that it watches
+	remove := h.addQueue(q) // before the other node learns that it is subscribed
 	h.serving.Go(func() {
 		defer remove()
 		h.forward(ctx, id, from, m, q)
@@ -232,7 +244,7 @@ func (h *Hub) Hear(from string, data []byte) error {
 	return nil
 }
 
-// forward tells another node what is seen here, until its lease ends.
+// forward sends the events in q to the node that has subscribed, until its lease ends.
 func (h *Hub) forward(ctx context.Context, id, to string, m message, q *queue) {
 	defer func() {
 		h.mu.Lock()
@@ -240,11 +252,14 @@ func (h *Hub) forward(ctx context.Context, id, to string, m message, q *queue) {
 		h.leases[id].Stop()
 		delete(h.leases, id)
 	}()
+
 	for {
 		batch, ok := q.take(ctx)
 		if !ok {
 			return
 		}
+
+		// A batch that cannot be sent is reported as missed with the next one.
 		if data, err := json.Marshal(message{Watch: m.Watch, Batch: batch}); err != nil || !h.send(ctx, to, data) {
 			q.add(batch.Missed + uint64(len(batch.Events)))
 		}
@@ -252,7 +267,7 @@ func (h *Hub) forward(ctx context.Context, id, to string, m message, q *queue) {
 	}
 }
 
-// waitForBatch lets events gather.
+// waitForBatch waits for batchPause, so that events can accumulate.
 func waitForBatch(ctx context.Context) {
 	select {
 	case <-time.After(batchPause):

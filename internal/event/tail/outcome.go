@@ -6,11 +6,11 @@ type Outcome uint8
 // The outcomes.
 const (
 	Success  Outcome = iota + 1
-	Client           // it has sent a bad request, or has left
-	Upstream         // it has failed, or none was available
+	Client           // the client has sent a bad request, or has left
+	Upstream         // the upstream has failed, or none was available
 	Script           // a module has failed, or has responded with a 5xx
-	Policy           // it has rejected the request
-	Gateway          // it could not serve the request, for example without a secret
+	Policy           // a policy has rejected the request
+	Gateway          // the gateway could not serve the request, for example without a secret
 )
 
 // String returns the name in logs and events.

@@ -9,10 +9,10 @@ import (
 // maxQueued is how many events wait for a slow reader. The next ones are left out, and counted.
 const maxQueued = 1000
 
-// Batch is what was seen since the last one.
+// Batch has the events since the previous batch.
 type Batch struct {
 	Events []Event `json:"events,omitempty"`
-	// Missed is how many more there were.
+	// Missed is the number of events that were dropped.
 	Missed uint64 `json:"missed,omitempty"`
 	// Since is set on a first batch that has the failed requests since that time. Missing names the nodes whose
 	// requests it lacks.
@@ -31,26 +31,29 @@ type queue struct {
 
 func newQueue(f Filter) *queue { return &queue{filter: f, ready: make(chan struct{}, 1)} }
 
-// add never blocks.
+// add appends the events that fit, and counts the others as missed, along with the given number. It never blocks.
 func (q *queue) add(missed uint64, events ...Event) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	taken := events[:min(len(events), maxQueued-len(q.batch.Events))]
 	q.batch.Events = append(q.batch.Events, taken...)
 	q.batch.Missed += missed + uint64(len(events)-len(taken))
+
 	select {
 	case q.ready <- struct{}{}:
 	default:
 	}
 }
 
-// take waits until there is something, or ctx ends.
+// take waits for events and returns all of them. It returns false if ctx ends first.
 func (q *queue) take(ctx context.Context) (Batch, bool) {
 	select {
 	case <-q.ready:
 	case <-ctx.Done():
 		return Batch{}, false
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	batch := q.batch

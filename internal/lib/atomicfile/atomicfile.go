@@ -28,22 +28,26 @@ func Stream(path string, o Options, write func(*os.File) error) error {
 		temp = path + ".new"
 		flag = os.O_TRUNC
 	}
+
 	f, err := os.OpenFile(filepath.Clean(temp), os.O_WRONLY|os.O_CREATE|flag, 0o600)
 	if err != nil {
 		return err
 	}
 	defer func() {
-		if info, _ := os.Lstat(temp); info != nil && info.Mode().IsRegular() { // a link is not ours
+		if info, _ := os.Lstat(temp); info != nil && info.Mode().IsRegular() { // a link was not created by this function
 			_ = os.Remove(temp) // the error of the write matters more
 		}
 	}()
+
 	if err = write(f); err == nil && !o.NoSync {
 		err = f.Sync()
 	}
 	if err = cmp.Or(err, f.Close()); err != nil {
 		return err
 	}
+
 	if o.NoReplace {
+		// Unlike a rename, a link fails if the path exists. Without support for links, fall back to the rename.
 		if err := os.Link(temp, path); err == nil || errors.Is(err, os.ErrExist) {
 			return err
 		}
@@ -71,7 +75,7 @@ func Remove(path string) error {
 	return nil
 }
 
-// SyncDir makes renames in a directory durable. Windows needs no such thing.
+// SyncDir makes renames in a directory durable. On Windows, it does nothing.
 func SyncDir(path string) error {
 	if runtime.GOOS == "windows" {
 		return nil

@@ -1,5 +1,5 @@
-// Package benchtest compares benchmarks with what they are measured against, in
-// one run: figures of different runs say little on a machine that others use, too.
+// Package benchtest compares a benchmark with a reference in one run, because figures from different runs mean little
+// on a shared machine.
 package benchtest
 
 import (
@@ -10,9 +10,8 @@ import (
 // batch is how many calls are timed together.
 const batch = 20
 
-// Compare runs ours and reference by turns. It reports what each takes per call,
-// in nanoseconds of real time, how many times as long ours takes, and by how many
-// nanoseconds it takes longer.
+// Compare runs ours and reference in turns. It reports the real time that each takes per call, in nanoseconds, and
+// their ratio and difference.
 func Compare(b *testing.B, ours, reference func()) {
 	b.Helper()
 	var oursTotal, referenceTotal time.Duration
@@ -22,7 +21,8 @@ func Compare(b *testing.B, ours, reference func()) {
 		referenceTotal += timed(reference)
 		n += batch
 	}
-	b.ReportMetric(0, "ns/op") // of both together
+
+	b.ReportMetric(0, "ns/op") // suppresses the default metric, which is for both together
 	b.ReportMetric(float64(oursTotal)/float64(n), "ns/ours")
 	b.ReportMetric(float64(referenceTotal)/float64(n), "ns/reference")
 	b.ReportMetric(float64(oursTotal)/float64(referenceTotal), "times")

@@ -45,13 +45,14 @@ func Parse(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// toNanoseconds rewrites a number with one of the units. Floating point would make 0.7d shorter than 60480s.
+// toNanoseconds rewrites a number with one of the units as nanoseconds, and returns any other text unchanged. It uses
+// rationals, because floating point would make 0.7d shorter than 60480s.
 func toNanoseconds(text string) string {
 	found := partPattern.FindStringSubmatch(text)
 	name := strings.ToLower(found[2])
 	unit := cmp.Or(units[name], units[strings.TrimSuffix(name, "s")])
 	n, ok := new(big.Rat).SetString(found[1])
-	if !ok || unit == 0 || found[2] == "M" { // which may mean months
+	if !ok || unit == 0 || found[2] == "M" { // M may mean months
 		return text
 	}
 	return n.Mul(n, big.NewRat(int64(unit), 1)).FloatString(0) + "ns"

@@ -56,9 +56,11 @@ func expand(text string) (string, error) {
 			return strings.TrimSpace(zone + " @every " + portable), nil
 		}
 	}
+
 	if len(words) != len(fields) {
 		return text, nil
 	}
+
 	// A step of exactly one cycle means what it says. A longer one, such as */90, would not, and stays an error.
 	for i, word := range words {
 		switch fields[i].name + " " + word {

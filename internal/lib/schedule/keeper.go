@@ -18,44 +18,47 @@ const (
 
 // Job is what runs at the times of a schedule. Jobs with the same fields are one.
 type Job struct {
-	// Name tells it from others in the cluster.
+	// Name distinguishes it from other jobs in the cluster.
 	Name string
 	// Schedule is what [Parse] reads.
 	Schedule string
-	// Since is when it began: earlier runs are not made up for.
+	// Since is when the job began to exist. Runs that were due earlier are not made up for.
 	Since time.Time
 }
 
-// Keeper runs jobs, each time on one of the nodes that have one, and never two runs of a job at once. Runs that
-// were missed, because no node was up or the job was still running, are made up for by a single run.
+// Keeper runs scheduled jobs. Each run takes place on one of the nodes that have a Keeper, and two runs of a job never
+// overlap. Runs that were missed, because no node was up or the job was still running, are made up for by a single run.
 type Keeper struct {
-	// Jobs are those that there are now, and what is closed when there may be others.
+	// Jobs returns the current jobs, and a channel that is closed when they may have changed.
 	Jobs func() ([]Job, <-chan struct{})
 	// Claimed reports whether a node is known to have claimed this run of a job or a later one. It may be out of date.
 	Claimed func(job, slot string) bool
 	// TryLock calls run while it holds the cluster's lock of a job, or reports that the lock is busy. The context
 	// of run ends with ctx, or when the lock is lost.
 	TryLock func(ctx context.Context, job string, run func(context.Context)) (busy bool, err error)
-	// Once tells whether this node is the first to ask for a run of a job, or for a later one.
+	// Once claims a run of a job. It reports whether this node is the first to claim that run or a later one.
 	Once func(ctx context.Context, job, slot string) (bool, error)
 	// Run runs a job that was due at a time.
 	Run func(ctx context.Context, job Job, due time.Time) error
 	// Ended receives the result of Run, after the lock is released.
 	Ended func(ctx context.Context, job Job, due time.Time, err error)
-	// Failed is told why a job does not run yet.
+	// Failed receives the reason why a job cannot run yet.
 	Failed func(job Job, err error)
 }
 
-// Slot names the run that is due at a time: later runs have later names.
+// Slot names the run that is due at a time. The names sort in the order of their times.
 func Slot(due time.Time) string { return due.UTC().Format(time.RFC3339) }
 
-// Follow runs jobs until ctx ends, and returns when those that run have returned.
+// Follow runs jobs until ctx ends, and then waits for the runs in progress.
 func (k *Keeper) Follow(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
+
 	cancels := map[Job]context.CancelFunc{}
 	for {
 		jobs, changed := k.Jobs()
+
+		// Start the jobs that are new, and stop those that are gone.
 		gone := cancels
 		cancels = make(map[Job]context.CancelFunc, len(jobs))
 		for _, job := range jobs {
@@ -68,9 +71,11 @@ func (k *Keeper) Follow(ctx context.Context) {
 			cancels[job] = cancel
 			running.Go(func() { k.runOnSchedule(ctx, waiting, job) })
 		}
+
 		for _, cancel := range gone {
 			cancel()
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -82,15 +87,17 @@ func (k *Keeper) Follow(ctx context.Context) {
 	}
 }
 
-// runOnSchedule runs a job until waiting ends. What runs then goes on, until ctx ends.
+// runOnSchedule runs a job at its times until waiting ends. A run that is in progress then continues until ctx ends.
 func (k *Keeper) runOnSchedule(ctx, waiting context.Context, job Job) {
 	times, err := Parse(job.Schedule)
 	if err != nil {
 		k.Failed(job, err)
 		return
 	}
+
 	lastDue := job.Since
 	for {
+		// Make up for the latest missed run, if there is one.
 		due := times.Last(time.Now())
 		if !due.After(lastDue) {
 			due = times.Next(time.Now())
@@ -118,6 +125,7 @@ func (k *Keeper) runOnSchedule(ctx, waiting context.Context, job Job) {
 				pause = busyPause // a job that is always late must not starve a manual run
 			}
 		}
+
 		if !sleepUntil(waiting, time.Now().Add(pause)) {
 			return
 		}
@@ -130,6 +138,7 @@ func (k *Keeper) attempt(ctx context.Context, job Job, due time.Time) (busy bool
 	if k.Claimed(job.Name, Slot(due)) {
 		return false, nil
 	}
+
 	var claimed bool
 	var claimErr, result error
 	busy, err = k.TryLock(ctx, job.Name, func(locked context.Context) {
@@ -138,6 +147,7 @@ func (k *Keeper) attempt(ctx context.Context, job Job, due time.Time) (busy bool
 			result = k.Run(locked, job, due)
 		}
 	})
+
 	if claimed {
 		k.Ended(ctx, job, due, result)
 	}
@@ -147,7 +157,7 @@ func (k *Keeper) attempt(ctx context.Context, job Job, due time.Time) (busy bool
 // sleepUntil returns at a time of the node's clock, even if that is set forward, or false when ctx ends. It returns
 // early if the clock is set back.
 func sleepUntil(ctx context.Context, at time.Time) bool {
-	at = at.Round(0) // or the clock that cannot be set would count
+	at = at.Round(0) // strips the monotonic reading, so that the wall clock counts
 	lastLeft := time.Until(at)
 	for {
 		left := time.Until(at)

@@ -1,4 +1,4 @@
-// Package schedule tells when something runs again and again, and sees to it that it runs once in a cluster.
+// Package schedule parses the schedules of recurring jobs, and makes sure that each run takes place once in a cluster.
 package schedule
 
 import (
@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	_ "time/tzdata" // nodes must agree, and images have none
+	_ "time/tzdata" // nodes must agree, and container images often have no zone database
 
 	cron "github.com/netresearch/go-cron"
 )
@@ -33,11 +33,13 @@ func Parse(text string) (Schedule, error) {
 	if err != nil {
 		return Schedule{}, err
 	}
+
 	parser := cron.MustNewParser(syntax)
 	parsed, err := parser.Parse(text)
 	if err != nil {
 		return Schedule{}, explain(parser, text, err)
 	}
+
 	switch times := parsed.(type) {
 	case *cron.SpecSchedule:
 		// An hourly job also runs in the hour that is repeated. The parser's time.Local stands for no zone.
@@ -51,7 +53,7 @@ func Parse(text string) (Schedule, error) {
 	return Schedule{}, errors.New("its run times would differ between nodes")
 }
 
-// fields are those of a schedule, and what each can be.
+// fields are the five fields of a schedule, with their valid values for messages.
 var fields = [...]struct{ name, values string }{
 	{"minutes", "0 to 59"},
 	{"hours", "0 to 23"},
@@ -60,7 +62,8 @@ var fields = [...]struct{ name, values string }{
 	{"weekdays", "0 to 7, or sun to sat"},
 }
 
-// explain finds the field that is wrong, or else the cause of an error.
+// explain returns an error that names the invalid field, which it finds by parsing each field alone. Otherwise it
+// returns the innermost cause of err.
 func explain(parser cron.Parser, text string, err error) error {
 	_, words := cutZone(text)
 	if len(words) == len(fields) {
@@ -82,13 +85,14 @@ func explain(parser cron.Parser, text string, err error) error {
 			return fmt.Errorf("%s is wrong: %s are %s", words[i], field.name, field.values)
 		}
 	}
+
 	for cause := err; cause != nil; cause = errors.Unwrap(cause) {
 		err = cause
 	}
 	return err
 }
 
-// Next is the first time after t.
+// Next returns the first run time after t.
 func (s Schedule) Next(t time.Time) time.Time {
 	t = s.times.Next(t.UTC())
 	for s.isRepeated(t) {
@@ -97,7 +101,7 @@ func (s Schedule) Next(t time.Time) time.Time {
 	return t
 }
 
-// Last is the last time until t, t included. All times are whole seconds.
+// Last returns the last run time at or before t. All times are whole seconds.
 func (s Schedule) Last(t time.Time) time.Time {
 	t = s.times.Prev(t.UTC().Truncate(time.Second).Add(time.Second))
 	for s.isRepeated(t) {
@@ -111,6 +115,7 @@ func (s Schedule) isRepeated(t time.Time) bool {
 	if s.zone == nil || t.IsZero() {
 		return false
 	}
+
 	t = t.In(s.zone)
 	change, _ := t.ZoneBounds()
 	if change.IsZero() {
