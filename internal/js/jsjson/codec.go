@@ -48,7 +48,7 @@ type Codec struct {
 	trapResult      *lazyValue // set by the Apply trap to return its value to lazyOf
 	reflection      *reflector
 	reflectionReady bool        // reflection has been initialized, possibly to nil
-	anyKey2         *properties // nil until a key has a lone surrogate
+	propertyOps     *properties // nil until a key has a lone surrogate
 
 	shapes             shapeCache
 	signature, offsets []byte        // scratch space of parser.record

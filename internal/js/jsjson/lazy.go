@@ -63,7 +63,7 @@ func (lv *lazyValue) locateEntries() {
 		return
 	}
 
-	lv.codec.work(lv.src.free, func() {
+	lv.codec.work(lv.src.exempt, func() {
 		p := lv.parserAt(lv.start())
 		const spare = 4 // extra capacity, so that adding an entry does not copy a huge slice
 		if lv.span.elements != nil {
@@ -143,7 +143,7 @@ func (lv *lazyValue) position(i int) int {
 // value returns entry i, and parses it on first access.
 func (lv *lazyValue) value(i int) goja.Value {
 	if lv.values[i] == nil {
-		lv.codec.work(lv.src.free, func() {
+		lv.codec.work(lv.src.exempt, func() {
 			p := lv.parserAt(lv.position(i))
 			if lv.isArray {
 				p.records = recordOptions{levels: recordLevels, quirks: lv.span.quirks}
@@ -207,7 +207,7 @@ func (lv *lazyValue) add(key string, v goja.Value) {
 // truncate shortens an array.
 func (lv *lazyValue) truncate(length int) {
 	lv.locateEntries()
-	lv.codec.work(lv.src.free, func() {
+	lv.codec.work(lv.src.exempt, func() {
 		for i := length; i < len(lv.elements); i++ {
 			lv.drop(i)
 		}
@@ -243,7 +243,7 @@ func (lv *lazyValue) propertyOrder() []int32 {
 // that operations go straight to lv.target. Only the Apply trap stays, because lazyOf needs it.
 func (lv *lazyValue) fill() {
 	lv.locateEntries()
-	lv.codec.work(lv.src.free, func() {
+	lv.codec.work(lv.src.exempt, func() {
 		prototype := lv.target.Prototype()
 		_ = lv.target.SetPrototype(nil) // put needs an object without a prototype
 		if lv.isArray {

@@ -31,9 +31,9 @@ func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
 	// Avoid copying the whole input. Parsed strings and lazy values make their own copies where necessary.
 	p.text = unsafe.String(unsafe.SliceData(data), len(data))
 	p.borrowed = borrowed
-	p.free = c.host.Grant(len(data))
+	p.exempt = c.host.Grant(len(data))
 
-	c.work(p.free, func() {
+	c.work(p.exempt, func() {
 		defer catchSyntax(&err)
 		if len(data) >= c.LazyFrom && uint64(len(data)) <= math.MaxUint32 && c.reflector() != nil {
 			p.spans = scanJSON(c, p.text, c.LazyFrom)
@@ -269,7 +269,7 @@ func (p *parser) object() goja.Value {
 	var indexed []property
 	for more := p.enter('}'); more; more = p.next('}') {
 		p.expectKey()
-		key, _ := p.str()
+		key, _ := p.parseString()
 		key = p.codec.intern(key)
 		p.expectColon()
 		if v := p.member(key); arrayIndex(key) < 0 {

@@ -107,7 +107,7 @@ func (p *parser) record() goja.Value {
 	// Copy the text, so that an item that the script keeps does not retain the whole body.
 	both := text[start:p.pos] + string(offsets)
 	size := p.pos - start
-	src := &recordText{text: both[:size], offsets: both[size:], exempt: p.free, nested: p.records}
+	src := &recordText{text: both[:size], offsets: both[size:], exempt: p.exempt, nested: p.records}
 	src.nested.levels--
 	return (&record{codec: p.codec, shape: shape, src: src}).newProxy()
 }
@@ -126,7 +126,7 @@ func (r *record) value(i int) goja.Value {
 
 	p := parser{codec: r.codec, keepDigits: true}
 	p.text = t.literal(slot)
-	p.free = t.exempt
+	p.exempt = t.exempt
 	large := len(p.text) >= r.codec.RecordFrom
 	if large {
 		p.records = t.nested

@@ -22,7 +22,7 @@ func (c *Codec) reviveProperty(reviver goja.Callable, holder *goja.Object, key s
 	v := jsval.OrUndefined(c.getWTF8(holder, key))
 	if obj, ok := v.(*goja.Object); ok {
 		c.nest("JSON.parse")
-		each := func(key string) {
+		reviveMember := func(key string) {
 			if v := c.reviveProperty(reviver, obj, key); goja.IsUndefined(v) {
 				c.deleteWTF8(obj, key)
 			} else {
@@ -31,11 +31,11 @@ func (c *Codec) reviveProperty(reviver goja.Callable, holder *goja.Object, key s
 		}
 		if jsval.IsArray(c.rt, obj) {
 			for i := range obj.Get("length").ToInteger() {
-				each(strconv.FormatInt(i, 10))
+				reviveMember(strconv.FormatInt(i, 10))
 			}
 		} else {
 			for _, key := range c.keysWTF8(obj) {
-				each(key)
+				reviveMember(key)
 			}
 		}
 		c.depth--
@@ -47,9 +47,9 @@ func (c *Codec) reviveProperty(reviver goja.Callable, holder *goja.Object, key s
 func (c *Codec) restoreDepth(depth int) { c.depth = depth }
 
 // nest increments depth, and throws at the limit.
-func (c *Codec) nest(what string) {
+func (c *Codec) nest(function string) {
 	if c.depth >= maxDepth {
-		c.host.ThrowRange(what + ": nested too deep")
+		c.host.ThrowRange(function + ": nested too deep")
 	}
 	c.depth++
 }

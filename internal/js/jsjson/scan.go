@@ -103,8 +103,8 @@ func (s *scanner) scan(i int) int {
 func (s *scanner) scanContainer(start int) (end int) {
 	s.codec.host.Checkpoint()
 	span := jsonSpan{start: start}
-	outer := s.quirks
-	deferred := s.deferred
+	outerQuirks := s.quirks
+	deferredBefore := s.deferred
 	s.quirks = 0
 	s.pos = start
 	s.descend()
@@ -116,8 +116,8 @@ func (s *scanner) scanContainer(start int) (end int) {
 	s.depth--
 	span.size = end - start
 	span.quirks = s.quirks
-	s.quirks |= outer
-	if span.size-(s.deferred-deferred) < s.lazyFrom {
+	s.quirks |= outerQuirks
+	if span.size-(s.deferred-deferredBefore) < s.lazyFrom {
 		return end
 	}
 	s.spans = append(s.spans, span)
@@ -125,7 +125,7 @@ func (s *scanner) scanContainer(start int) (end int) {
 	// compared with lazyFrom. One that must be parsed eagerly counts in full, so that its parent is parsed on demand
 	// instead.
 	if !span.eager {
-		s.deferred = deferred + span.size - s.lazyFrom/8
+		s.deferred = deferredBefore + span.size - s.lazyFrom/8
 	}
 	return end
 }
@@ -209,7 +209,7 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 func (s *scanner) scanKey(i int, object *jsonSpan) (key string, end int) {
 	s.pos = i
 	s.expectKey()
-	key, _ = s.str()
+	key, _ = s.parseString()
 	// Parse the object eagerly if the key contains a lone surrogate or U+FFFD. The proxy traps of a lazy object receive
 	// keys as UTF-8, in which the two look the same.
 	if hasSurrogate(key) || strings.ContainsRune(key, utf8.RuneError) {
@@ -229,7 +229,7 @@ func (s *scanner) scanRestOfString(i int) int {
 			if c := s.peek(); c == 'u' || c == '/' {
 				s.quirks |= quirkSpelling
 			}
-			s.escape()
+			s.parseEscape()
 		case c < ' ':
 			s.fail("in string literal")
 		default: // not UTF-8

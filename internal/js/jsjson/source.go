@@ -25,7 +25,7 @@ type source struct {
 	spans    []jsonSpan // sorted by start
 	base     int        // where text starts in the original text
 	borrowed bool       // text aliases the slice passed to Parse, which the caller may modify later
-	free     bool       // whether parsing text is exempt from the CPU limit
+	exempt   bool       // whether parsing text is exempt from the CPU limit
 }
 
 // spansFrom returns the index of the first span at or after a position in text.
@@ -49,10 +49,10 @@ func (s *source) part(pos, size int) source {
 		return *s
 	}
 	return source{
-		text:  strings.Clone(s.text[pos : pos+size]),
-		spans: slices.Clone(s.spans[s.spansFrom(pos):s.spansFrom(pos+size)]),
-		base:  s.base + pos,
-		free:  s.free,
+		text:   strings.Clone(s.text[pos : pos+size]),
+		spans:  slices.Clone(s.spans[s.spansFrom(pos):s.spansFrom(pos+size)]),
+		base:   s.base + pos,
+		exempt: s.exempt,
 	}
 }
 
@@ -101,7 +101,7 @@ type member struct {
 func (p *parser) members(list []member) []member {
 	for more := p.enter('}'); more; more = p.next('}') {
 		p.codec.host.Checkpoint()
-		key, _ := p.str()
+		key, _ := p.parseString()
 		p.expectColon()
 		list = append(list, member{key, uint32(p.pos)})
 		p.pos = p.valueEnd(p.pos)
@@ -115,24 +115,24 @@ const fewMembers = 24
 // asProperties rearranges members in place into property order: a duplicate key keeps its first position and its last
 // value, and array indexes come first, in ascending order.
 func asProperties(members []member) []member {
-	var places map[string]int32
+	var indexByKey map[string]int32
 	if len(members) > fewMembers {
-		places = make(map[string]int32, len(members))
+		indexByKey = make(map[string]int32, len(members))
 	}
 	list := members[:0]
-	indexes := false
+	hasIndexKeys := false
 	for _, m := range members {
-		if i := findMember(list, places, m.key); i >= 0 {
+		if i := findMember(list, indexByKey, m.key); i >= 0 {
 			list[i] = m
 			continue
 		}
-		if places != nil {
-			places[m.key] = int32(len(list))
+		if indexByKey != nil {
+			indexByKey[m.key] = int32(len(list))
 		}
 		list = append(list, m)
-		indexes = indexes || arrayIndex(m.key) >= 0
+		hasIndexKeys = hasIndexKeys || arrayIndex(m.key) >= 0
 	}
-	if !indexes {
+	if !hasIndexKeys {
 		return list
 	}
 	named := slices.DeleteFunc(slices.Clone(list), func(m member) bool { return arrayIndex(m.key) >= 0 })
@@ -143,9 +143,9 @@ func asProperties(members []member) []member {
 
 // findMember returns the index in list of the last member with key, or -1. places maps keys to indexes; if it is nil,
 // list is searched linearly.
-func findMember(list []member, places map[string]int32, key string) int {
-	if places != nil {
-		if i, ok := places[key]; ok {
+func findMember(list []member, indexByKey map[string]int32, key string) int {
+	if indexByKey != nil {
+		if i, ok := indexByKey[key]; ok {
 			return int(i)
 		}
 		return -1

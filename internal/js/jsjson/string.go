@@ -57,7 +57,7 @@ func plainEnd(text string, i int) int {
 // stringValue parses a string into a JavaScript value. Short strings often repeat, so their values are cached.
 func (p *parser) stringValue() goja.Value {
 	start := p.pos
-	s, inText := p.str()
+	s, inText := p.parseString()
 	switch {
 	case !inText && p.surrogate:
 		return p.codec.fromWTF8(s)
@@ -75,8 +75,8 @@ func (p *parser) stringValue() goja.Value {
 	return recent.value
 }
 
-// str parses a string and returns it as WTF-8. inText reports whether s is a slice of the input.
-func (p *parser) str() (s string, inText bool) {
+// parseString parses a string and returns it as WTF-8. inText reports whether s is a slice of the input.
+func (p *parser) parseString() (s string, inText bool) {
 	start := p.pos + 1
 	p.pos = plainEnd(p.text, start)
 	if p.peek() == '"' {
@@ -93,7 +93,7 @@ func (p *parser) str() (s string, inText bool) {
 			return b.String(), false
 		case c == '\\':
 			p.pos++
-			p.writeRune(&b, p.escape())
+			p.writeRune(&b, p.parseEscape())
 		case c < ' ':
 			p.fail("in string literal")
 		default: // not UTF-8
@@ -131,24 +131,24 @@ func stringEnd(text string, i int) int {
 	return len(text)
 }
 
-// escape parses what follows a backslash. The result may be a lone surrogate.
-func (p *parser) escape() rune {
+// parseEscape parses what follows a backslash. The result may be a lone surrogate.
+func (p *parser) parseEscape() rune {
 	i := strings.IndexByte(`"\/bfnrtu`, p.peek())
 	if i < 0 {
 		p.fail("in string escape code")
 	}
 	p.pos++
-	if meant := "\"\\/\b\f\n\r\t"; i < len(meant) {
-		return rune(meant[i])
+	if unescaped := "\"\\/\b\f\n\r\t"; i < len(unescaped) {
+		return rune(unescaped[i])
 	}
 	r := p.hex4()
 	if utf16.IsSurrogate(r) && strings.HasPrefix(p.text[p.pos:], `\u`) {
-		back := p.pos
+		afterFirst := p.pos
 		p.pos += 2
-		if both := utf16.DecodeRune(r, p.hex4()); both != utf8.RuneError {
-			return both
+		if combined := utf16.DecodeRune(r, p.hex4()); combined != utf8.RuneError {
+			return combined
 		}
-		p.pos = back
+		p.pos = afterFirst
 	}
 	return r
 }
@@ -203,19 +203,19 @@ func (w *writer) quote(text string) {
 		case plainByte[c]:
 		case c < ' ' || c == '"' || c == '\\':
 			w.buf = append(w.buf, text[start:i]...)
-			w.char(rune(c))
+			w.escapeChar(rune(c))
 			start = i + 1
 		case c == surrogateByte && surrogateAt(text, i) != 0:
 			w.buf = append(w.buf, text[start:i]...)
-			w.escape(surrogateAt(text, i))
+			w.escapeUnit(surrogateAt(text, i))
 			start = i + surrogateLen
 		}
 	}
 	w.buf = append(append(w.buf, text[start:]...), '"')
 }
 
-// char writes a character that must be escaped.
-func (w *writer) char(c rune) {
+// escapeChar writes a character that must be escaped.
+func (w *writer) escapeChar(c rune) {
 	switch c {
 	case '"', '\\':
 		w.buf = append(w.buf, '\\', byte(c))
@@ -230,12 +230,12 @@ func (w *writer) char(c rune) {
 	case '\r':
 		w.buf = append(w.buf, `\r`...)
 	default:
-		w.escape(c)
+		w.escapeUnit(c)
 	}
 }
 
-// escape writes a UTF-16 code unit as a \u escape.
-func (w *writer) escape(c rune) {
+// escapeUnit writes a UTF-16 code unit as a \u escape.
+func (w *writer) escapeUnit(c rune) {
 	const hex = "0123456789abcdef"
 	w.buf = append(w.buf, '\\', 'u', hex[c>>12&15], hex[c>>8&15], hex[c>>4&15], hex[c&15])
 }

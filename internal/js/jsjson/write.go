@@ -16,7 +16,7 @@ import (
 // would change its value. A Promise, Map or Set causes a warning.
 func (c *Codec) Write(v goja.Value, literals bool) (data []byte, err error) {
 	w := writer{codec: c, literals: literals, warn: true}
-	if ex := c.rt.Try(func() { data = w.text(v) }); ex != nil {
+	if ex := c.rt.Try(func() { data = w.marshal(v) }); ex != nil {
 		return nil, ex
 	}
 	return data, nil
@@ -24,17 +24,17 @@ func (c *Codec) Write(v goja.Value, literals bool) (data []byte, err error) {
 
 // writer serializes one value as JSON. Its methods report errors by panicking with a JavaScript exception.
 type writer struct {
-	codec    *Codec
-	buf      []byte
-	open     []*goja.Object        // objects being written, outermost first, up to shallowDepth
-	deep     map[*goja.Object]bool // objects being written that are nested deeper than shallowDepth
-	literals bool                  // whether parsed numbers are written as they were read
-	warn     bool                  // whether to warn about objects whose content JSON omits
-	replacer goja.Callable         // may be nil
-	selected bool                  // whether to write only the properties in keys
-	keys     []string              // WTF-8
-	gap      string                // indentation per level
-	indent   string
+	codec      *Codec
+	buf        []byte
+	open       []*goja.Object        // objects being written, outermost first, up to shallowDepth
+	deep       map[*goja.Object]bool // objects being written that are nested deeper than shallowDepth
+	literals   bool                  // whether parsed numbers are written as they were read
+	warn       bool                  // whether to warn about objects whose content JSON omits
+	replacer   goja.Callable         // may be nil
+	hasKeyList bool                  // whether to write only the properties in keys
+	keys       []string              // WTF-8
+	gap        string                // indentation per level
+	indent     string
 
 	granted     int      // bytes of output already passed to Host.Grant
 	plainProtos bool     // caches a true result of canCopy; cleared whenever a script may have run
@@ -56,7 +56,7 @@ type jsonKey struct {
 	index int64  // -1 if there is a name
 }
 
-func named(name string) jsonKey { return jsonKey{name, -1} }
+func namedKey(name string) jsonKey { return jsonKey{name, -1} }
 
 func (k jsonKey) value(c *Codec) goja.Value {
 	if k.index >= 0 {
@@ -65,8 +65,8 @@ func (k jsonKey) value(c *Codec) goja.Value {
 	return c.fromWTF8(k.name)
 }
 
-// text returns the JSON text of v, or nil if JSON.stringify would return undefined.
-func (w *writer) text(v goja.Value) []byte {
+// marshal returns the JSON text of v, or nil if JSON.stringify would return undefined.
+func (w *writer) marshal(v goja.Value) []byte {
 	defer w.codec.restoreDepth(w.codec.depth)
 	exempt := w.codec.host.SetExempt(false) // progress may change it
 	w.codec.host.SetExempt(exempt)
@@ -78,15 +78,15 @@ func (w *writer) text(v goja.Value) []byte {
 		holder = w.codec.rt.NewObject()
 		_ = holder.Set("", v)
 	}
-	if !w.value(holder, named(""), v) {
+	if !w.value(holder, namedKey(""), v) {
 		return nil
 	}
 	return w.buf
 }
 
-// progress checks for an interrupt and enforces the output limit, before size more bytes are written. Once the output
+// checkpoint checks for an interrupt and enforces the output limit, before size more bytes are written. Once the output
 // reaches MinGrant bytes, it also exempts the writing from the CPU limit, for as long as Host.Grant allows.
-func (w *writer) progress(size int) {
+func (w *writer) checkpoint(size int) {
 	w.codec.host.CheckOutput(len(w.buf))
 	if more := len(w.buf) + size - w.granted; more >= MinGrant {
 		w.granted += more
@@ -105,7 +105,7 @@ func (w *writer) call(fn goja.Callable, this goja.Value, args ...goja.Value) goj
 // value writes v. For undefined, symbols and functions, it writes nothing and returns false. holder is the object that
 // contains v, and may be nil if there is no replacer.
 func (w *writer) value(holder *goja.Object, key jsonKey, v goja.Value) bool {
-	w.progress(0)
+	w.checkpoint(0)
 	obj, _ := v.(*goja.Object)
 	var lazy *lazyValue
 	if r := recordOf(v); r != nil {
@@ -114,7 +114,7 @@ func (w *writer) value(holder *goja.Object, key jsonKey, v goja.Value) bool {
 		}
 	} else if obj != nil {
 		lazy = w.codec.lazyOf(obj)
-		if lazy != nil && w.untouched(lazy) {
+		if lazy != nil && w.copyIfUntouched(lazy) {
 			return true
 		}
 	} else if goja.IsBigInt(v) {
@@ -151,7 +151,7 @@ func (w *writer) primitive(v goja.Value) bool {
 	}
 	if s, ok := v.(goja.String); ok {
 		text := toWTF8(s)
-		w.progress(len(text))
+		w.checkpoint(len(text))
 		w.quote(text)
 		return true
 	}
@@ -230,7 +230,7 @@ func (w *writer) object(obj *goja.Object, lazy *lazyValue) bool {
 		return true
 	}
 	w.enter(obj)
-	outer := w.indent
+	outerIndent := w.indent
 	w.indent += w.gap
 	switch copying := lazy != nil && !lazy.filled && w.canCopy(); {
 	case copying && lazy.isArray:
@@ -238,11 +238,11 @@ func (w *writer) object(obj *goja.Object, lazy *lazyValue) bool {
 	case copying:
 		w.lazyMembers(lazy)
 	case jsval.IsArray(w.codec.rt, obj):
-		w.elements(obj, outer)
+		w.elements(obj, outerIndent)
 	default:
-		w.properties(obj, outer)
+		w.properties(obj, outerIndent)
 	}
-	w.indent = outer
+	w.indent = outerIndent
 	w.leave(obj)
 	return true
 }
@@ -272,7 +272,7 @@ func (w *writer) leave(obj *goja.Object) {
 	w.codec.depth--
 }
 
-func (w *writer) elements(obj *goja.Object, outer string) {
+func (w *writer) elements(obj *goja.Object, outerIndent string) {
 	w.buf = append(w.buf, '[')
 	n := obj.Get("length").ToInteger()
 	for i := range n {
@@ -285,15 +285,15 @@ func (w *writer) elements(obj *goja.Object, outer string) {
 		}
 	}
 	if n > 0 {
-		w.newline(outer)
+		w.newline(outerIndent)
 	}
 	w.buf = append(w.buf, ']')
 }
 
-func (w *writer) properties(obj *goja.Object, outer string) {
+func (w *writer) properties(obj *goja.Object, outerIndent string) {
 	keys := w.keys
 	switch r := recordOf(obj); {
-	case w.selected:
+	case w.hasKeyList:
 	case r != nil:
 		keys = r.Keys()
 	default:
@@ -312,14 +312,14 @@ func (w *writer) properties(obj *goja.Object, outer string) {
 		if w.gap != "" {
 			w.buf = append(w.buf, ' ')
 		}
-		if w.value(obj, named(key), w.codec.getWTF8(obj, key)) {
+		if w.value(obj, namedKey(key), w.codec.getWTF8(obj, key)) {
 			empty = false
 		} else {
 			w.buf = w.buf[:before]
 		}
 	}
 	if !empty {
-		w.newline(outer)
+		w.newline(outerIndent)
 	}
 	w.buf = append(w.buf, '}')
 }

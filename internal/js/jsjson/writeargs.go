@@ -21,7 +21,7 @@ func (c *Codec) Stringify(call goja.FunctionCall) goja.Value {
 			w.selectKeys(replacer)
 		}
 	}
-	data := w.text(call.Argument(0))
+	data := w.marshal(call.Argument(0))
 	if data == nil {
 		return goja.Undefined()
 	}
@@ -30,7 +30,7 @@ func (c *Codec) Stringify(call goja.FunctionCall) goja.Value {
 
 // selectKeys reads the keys to write from a replacer array.
 func (w *writer) selectKeys(list *goja.Object) {
-	w.selected = true
+	w.hasKeyList = true
 	w.codec.host.CheckLength("JSON.stringify", list)
 	seen := map[string]bool{}
 	for i := range list.Get("length").ToInteger() {

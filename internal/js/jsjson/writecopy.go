@@ -14,7 +14,7 @@ import (
 func (w *writer) canCopy() bool {
 	if !w.plainProtos {
 		c := w.codec
-		defaultFormat := w.replacer == nil && !w.selected && w.gap == ""
+		defaultFormat := w.replacer == nil && !w.hasKeyList && w.gap == ""
 		w.plainProtos = defaultFormat && !c.hasToJSON(c.arrayPrototype) && !c.hasToJSON(c.objectPrototype)
 	}
 	return w.plainProtos
@@ -26,40 +26,40 @@ func (c *Codec) hasToJSON(obj *goja.Object) bool {
 	return c.reflection.has.Call(c.toJSON[:]...).ToBoolean()
 }
 
-// untouched copies the source text of n to the output, and reports whether it did. It does nothing if a script has
-// accessed n or if serializing n could give different output.
-func (w *writer) untouched(n *lazyValue) bool {
+// copyIfUntouched copies the source text of n to the output, and reports whether it did. It does nothing if a script
+// has accessed n or if serializing n could give different output.
+func (w *writer) copyIfUntouched(lv *lazyValue) bool {
 	w.plainProtos = false // make canCopy check again
-	accessed := n.filled || n.values != nil
-	if accessed || !w.canCopy() || w.codec.inherits(n.target, "toJSON") {
+	accessed := lv.filled || lv.values != nil
+	if accessed || !w.canCopy() || w.codec.inherits(lv.target, "toJSON") {
 		return false
 	}
-	w.copy(n, n.start())
+	w.copy(lv, lv.start())
 	return true
 }
 
-func (w *writer) lazyElements(n *lazyValue) {
-	n.locateEntries()
-	w.reserve(n.span.size - n.dropped)
+func (w *writer) lazyElements(lv *lazyValue) {
+	lv.locateEntries()
+	w.reserve(lv.span.size - lv.dropped)
 	w.buf = append(w.buf, '[')
-	for i := range len(n.values) {
+	for i := range len(lv.values) {
 		if i > 0 {
 			w.buf = append(w.buf, ',')
 		}
-		if !w.copyEntry(n, i) && !w.value(n.proxy, jsonKey{index: int64(i)}, n.proxy.GetIdx(int64(i))) {
+		if !w.copyEntry(lv, i) && !w.value(lv.proxy, jsonKey{index: int64(i)}, lv.proxy.GetIdx(int64(i))) {
 			w.buf = append(w.buf, "null"...)
 		}
 	}
 	w.buf = append(w.buf, ']')
 }
 
-func (w *writer) lazyMembers(n *lazyValue) {
-	n.locateEntries()
-	w.reserve(n.span.size - n.dropped)
+func (w *writer) lazyMembers(lv *lazyValue) {
+	lv.locateEntries()
+	w.reserve(lv.span.size - lv.dropped)
 	w.buf = append(w.buf, '{')
 	first := len(w.buf)
-	members := n.members
-	for _, i := range n.propertyOrder() {
+	members := lv.members
+	for _, i := range lv.propertyOrder() {
 		before := len(w.buf)
 		key := members[i].key
 		if before > first {
@@ -67,7 +67,7 @@ func (w *writer) lazyMembers(n *lazyValue) {
 		}
 		w.quote(key)
 		w.buf = append(w.buf, ':')
-		if !w.copyEntry(n, int(i)) && !w.value(n.proxy, named(key), n.proxy.Get(key)) {
+		if !w.copyEntry(lv, int(i)) && !w.value(lv.proxy, namedKey(key), lv.proxy.Get(key)) {
 			w.buf = w.buf[:before]
 		}
 	}
@@ -76,11 +76,11 @@ func (w *writer) lazyMembers(n *lazyValue) {
 
 // copyEntry copies the source text of entry i if the entry is still unparsed, and reports whether it did. The
 // conditions are checked for every entry, because a toJSON method or a getter may change n or the prototypes.
-func (w *writer) copyEntry(n *lazyValue, i int) bool {
-	if i >= len(n.values) || n.values[i] != nil || !w.canCopy() {
+func (w *writer) copyEntry(lv *lazyValue, i int) bool {
+	if i >= len(lv.values) || lv.values[i] != nil || !w.canCopy() {
 		return false
 	}
-	w.copy(n, n.position(i))
+	w.copy(lv, lv.position(i))
 	return true
 }
 
@@ -90,28 +90,28 @@ func (w *writer) record(obj *goja.Object, r *record) bool {
 	if !w.canCopy() || r.shape == nil {
 		return false
 	}
-	s := r.shape
-	t := r.src
-	w.reserve(len(t.text))
-	if s.pristine && !t.hasObjects {
-		w.copyText(t.text, t.nested.quirks)
+	shape := r.shape
+	src := r.src
+	w.reserve(len(src.text))
+	if shape.pristine && !src.hasObjects {
+		w.copyText(src.text, src.nested.quirks)
 		return true
 	}
 	w.enter(obj)
 	w.buf = append(w.buf, '{')
 	first := len(w.buf)
-	for i, key := range s.keys {
+	for i, key := range shape.keys {
 		before := len(w.buf)
-		slot := s.slots[i]
+		slot := shape.slots[i]
 		if before > first {
 			w.buf = append(w.buf, ',')
 		}
 		w.buf = append(append(append(w.buf, '"'), key...), '"', ':')
 		// The toJSON method of an earlier value may have changed the record or the prototypes.
-		inText := slot >= 0 && w.canCopy() && r.shape == s
-		if inText && !(t.hasObjects && jsval.IsObject(t.parsed[slot])) {
-			w.copyText(t.literal(slot), t.nested.quirks)
-		} else if !w.value(obj, named(key), obj.Get(key)) {
+		inText := slot >= 0 && w.canCopy() && r.shape == shape
+		if inText && !(src.hasObjects && jsval.IsObject(src.parsed[slot])) {
+			w.copyText(src.literal(slot), src.nested.quirks)
+		} else if !w.value(obj, namedKey(key), obj.Get(key)) {
 			w.buf = w.buf[:before]
 		}
 	}
@@ -139,12 +139,12 @@ func (w *writer) reserve(size int) {
 }
 
 // copy writes the JSON value that starts at offset pos of n.src.text.
-func (w *writer) copy(n *lazyValue, pos int) {
-	p := n.parserAt(pos)
+func (w *writer) copy(lv *lazyValue, pos int) {
+	p := lv.parserAt(pos)
 	size := p.valueEnd(pos) - pos
-	w.progress(size)
+	w.checkpoint(size)
 	w.reserve(size)
-	w.copyValue(&p, n.span.quirks)
+	w.copyValue(&p, lv.span.quirks)
 }
 
 // copyValue writes the value at p's position and advances past it. quirks must include every way in which the source
@@ -198,9 +198,9 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 
 // copyTokens writes the input up to end token by token, normalized as JSON.stringify would write it.
 func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
-	numbers := quirks&quirkNumbers != 0 && !w.literals
+	rewriteNumbers := quirks&quirkNumbers != 0 && !w.literals
 	text, from := p.text, p.pos // text[from:] has not been written yet
-	for i := from; i < end && (numbers || quirks&quirkSpelling != 0); {
+	for i := from; i < end && (rewriteNumbers || quirks&quirkSpelling != 0); {
 		switch c := text[i]; {
 		case c <= ' ':
 			w.buf = append(w.buf, text[from:i]...)
@@ -214,11 +214,11 @@ func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 			}
 			w.buf = append(w.buf, text[from:i]...)
 			p.pos = i
-			s, _ := p.str()
+			s, _ := p.parseString()
 			w.quote(s)
 			i = p.pos
 			from = p.pos
-		case numbers && (c == '-' || isDigit(c)):
+		case rewriteNumbers && (c == '-' || isDigit(c)):
 			p.pos = i
 			if literal, plain := p.numberLiteral(); !plain {
 				w.buf = appendShortest(append(w.buf, text[from:i]...), literal)

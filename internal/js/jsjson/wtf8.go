@@ -130,16 +130,16 @@ var propertiesProgram = sync.OnceValue(func() *goja.Program {
 
 // properties returns the property operations, created on first use.
 func (c *Codec) properties() *properties {
-	if c.anyKey2 == nil {
-		make, _ := goja.AssertFunction(jsval.Must(c.rt.RunProgram(propertiesProgram())))
-		list := jsval.Must(make(goja.Undefined(), c.host.Builtin("Object"))).(*goja.Object)
+	if c.propertyOps == nil {
+		factory, _ := goja.AssertFunction(jsval.Must(c.rt.RunProgram(propertiesProgram())))
+		list := jsval.Must(factory(goja.Undefined(), c.host.Builtin("Object"))).(*goja.Object)
 		fn := func(i string) goja.Callable {
 			f, _ := goja.AssertFunction(list.Get(i))
 			return f
 		}
-		c.anyKey2 = &properties{fn("0"), fn("1"), fn("2"), fn("3")}
+		c.propertyOps = &properties{fn("0"), fn("1"), fn("2"), fn("3")}
 	}
-	return c.anyKey2
+	return c.propertyOps
 }
 
 func (c *Codec) getWTF8(o *goja.Object, key string) goja.Value {
