@@ -103,7 +103,7 @@ func (p *parser) members(list []member) []member {
 		p.codec.host.Checkpoint()
 		key, _ := p.parseString()
 		p.expectColon()
-		list = append(list, member{key, uint32(p.pos)})
+		list = append(list, member{key: key, pos: uint32(p.pos)})
 		p.pos = p.valueEnd(p.pos)
 	}
 	return list

@@ -199,12 +199,15 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 // copyTokens writes the input up to end token by token, normalized as JSON.stringify would write it.
 func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 	rewriteNumbers := quirks&quirkNumbers != 0 && !w.literals
-	text, from := p.text, p.pos // text[from:] has not been written yet
+	text := p.text
+	from := p.pos // text[from:] has not been written yet
 	for i := from; i < end && (rewriteNumbers || quirks&quirkSpelling != 0); {
 		switch c := text[i]; {
 		case c <= ' ':
 			w.buf = append(w.buf, text[from:i]...)
-			for i++; text[i] <= ' '; i++ {
+			i++
+			for text[i] <= ' ' {
+				i++
 			}
 			from = i
 		case c == '"':

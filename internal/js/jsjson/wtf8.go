@@ -137,7 +137,7 @@ func (c *Codec) properties() *properties {
 			f, _ := goja.AssertFunction(list.Get(i))
 			return f
 		}
-		c.propertyOps = &properties{fn("0"), fn("1"), fn("2"), fn("3")}
+		c.propertyOps = &properties{get: fn("0"), define: fn("1"), remove: fn("2"), keys: fn("3")}
 	}
 	return c.propertyOps
 }
