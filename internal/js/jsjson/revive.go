@@ -20,6 +20,7 @@ func (c *Codec) Revive(v goja.Value, reviver goja.Callable) goja.Value {
 func (c *Codec) reviveProperty(reviver goja.Callable, holder *goja.Object, key string) goja.Value {
 	c.host.Checkpoint()
 	v := jsval.OrUndefined(c.getWTF8(holder, key))
+
 	if obj, ok := v.(*goja.Object); ok {
 		c.nest("JSON.parse")
 		reviveMember := func(key string) {
@@ -29,6 +30,7 @@ func (c *Codec) reviveProperty(reviver goja.Callable, holder *goja.Object, key s
 				c.defineWTF8(obj, key, v)
 			}
 		}
+
 		if jsval.IsArray(c.rt, obj) {
 			for i := range obj.Get("length").ToInteger() {
 				reviveMember(strconv.FormatInt(i, 10))
@@ -40,13 +42,14 @@ func (c *Codec) reviveProperty(reviver goja.Callable, holder *goja.Object, key s
 		}
 		c.depth--
 	}
+
 	return jsval.OrUndefined(jsval.Must(reviver(holder, c.fromWTF8(key), v)))
 }
 
 // restoreDepth, when deferred, undoes the calls of nest that an exception has unwound.
 func (c *Codec) restoreDepth(depth int) { c.depth = depth }
 
-// nest increments depth, and throws at the limit.
+// nest increments depth, and throws at the limit. function names the JavaScript function for the error message.
 func (c *Codec) nest(function string) {
 	if c.depth >= maxDepth {
 		c.host.ThrowRange(function + ": nested too deep")

@@ -100,12 +100,14 @@ func (s *scanner) scan(i int) int {
 	return s.pos
 }
 
+// scanContainer validates the array or object at start, and records its span if it is large.
 func (s *scanner) scanContainer(start int) (end int) {
 	s.codec.host.Checkpoint()
 	span := jsonSpan{start: start}
 	outerQuirks := s.quirks
 	deferredBefore := s.deferred
 	s.quirks = 0
+
 	s.pos = start
 	s.descend()
 	if s.text[start] == '{' {
@@ -114,12 +116,15 @@ func (s *scanner) scanContainer(start int) (end int) {
 		end = s.scanArray(&span)
 	}
 	s.depth--
+
 	span.size = end - start
 	span.quirks = s.quirks
 	s.quirks |= outerQuirks
+
 	if span.size-(s.deferred-deferredBefore) < s.lazyFrom {
 		return end
 	}
+
 	s.spans = append(s.spans, span)
 	// An array or object that will be parsed on demand counts as only lazyFrom/8 bytes when its parent's size is
 	// compared with lazyFrom. One that must be parsed eagerly counts in full, so that its parent is parsed on demand
@@ -130,10 +135,13 @@ func (s *scanner) scanContainer(start int) (end int) {
 	return end
 }
 
+// scanArray validates the array at span.start, fills in span, and returns the offset at which the array ends.
 func (s *scanner) scanArray(span *jsonSpan) int {
-	flat := true
+	flat := true // whether all elements so far are primitives
 	first := len(s.elements)
 	c, i := s.token(span.start + 1)
+
+	// Each iteration scans one element, and i++ skips the comma after it.
 	for empty := c == ']'; !empty; i++ {
 		c, i = s.token(i)
 		flat = flat && c != '{' && c != '['
@@ -147,6 +155,8 @@ func (s *scanner) scanArray(span *jsonSpan) int {
 			break
 		}
 	}
+
+	// Keep the offsets of the elements if the array is large and all of them are objects.
 	if i-span.start >= s.lazyFrom && len(s.elements)-first == span.count {
 		span.elements = slices.Clone(s.elements[first:])
 	}
@@ -159,15 +169,18 @@ func (s *scanner) scanArray(span *jsonSpan) int {
 func (s *scanner) expectClosing(i int, closing byte) {
 	if byteAt(s.text, i) != closing {
 		s.pos = i
-		s.next(closing)
+		s.next(closing) // reports the syntax error
 	}
 }
 
+// scanObject validates the object at span.start, fills in span, and returns the offset at which the object ends.
 func (s *scanner) scanObject(span *jsonSpan) int {
 	text := s.text
 	first := len(s.keys)
 	var seen [4]uint64 // a Bloom filter of the keys
 	c, i := s.token(span.start + 1)
+
+	// Each iteration scans one member, and i++ skips the comma after it.
 	for empty := c == '}'; !empty; i++ {
 		var key string
 		c, i = s.token(i)
@@ -177,9 +190,12 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 		} else {
 			key, i = s.scanKey(i, span)
 		}
+
+		// A cheap hash of the key selects one of the filter's 256 bits. Only if that is set can the key be a duplicate.
 		hash := byte(len(key))*37 + byteAt(key, 0)*11 + byteAt(key, len(key)/2)*5 + byteAt(key, len(key)-1)
 		word := &seen[hash>>6]
 		bit := uint64(1) << (hash & 63)
+
 		span.count++
 		checked := span.count <= maxCheckedKeys
 		reordered := checked && isDigit(byteAt(key, 0)) && arrayIndex(key) >= 0 // JavaScript lists such keys first
@@ -190,10 +206,11 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 			*word |= bit
 			s.keys = append(s.keys, key)
 		}
+
 		c, i = s.token(i)
 		if c != ':' {
 			s.pos = i
-			s.expectColon()
+			s.expectColon() // reports the syntax error
 		}
 		c, i = s.token(s.scan(i + 1))
 		if c != ',' {
@@ -201,6 +218,7 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 			break
 		}
 	}
+
 	s.keys = s.keys[:first]
 	return i + 1
 }
@@ -210,6 +228,7 @@ func (s *scanner) scanKey(i int, object *jsonSpan) (key string, end int) {
 	s.pos = i
 	s.expectKey()
 	key, _ = s.parseString()
+
 	// Parse the object eagerly if the key contains a lone surrogate or U+FFFD. The proxy traps of a lazy object receive
 	// keys as UTF-8, in which the two look the same.
 	if hasSurrogate(key) || strings.ContainsRune(key, utf8.RuneError) {
@@ -218,6 +237,7 @@ func (s *scanner) scanKey(i int, object *jsonSpan) (key string, end int) {
 	return key, s.scanRestOfString(i + 1)
 }
 
+// scanRestOfString validates a string from offset i, and returns the offset after its closing quote.
 func (s *scanner) scanRestOfString(i int) int {
 	for s.pos = i; ; {
 		s.pos = plainEnd(s.text, s.pos)

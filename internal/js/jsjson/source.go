@@ -63,13 +63,14 @@ func (s *source) valueEnd(pos int) int {
 	switch text[pos] {
 	case '"':
 		return stringEnd(text, pos+1)
-	case '{', '[':
-	default:
+	case '{', '[': // scanned below
+	default: // a number, true, false or null
 		for pos < len(text) && text[pos] > ' ' && text[pos] != ',' && text[pos] != ']' && text[pos] != '}' {
 			pos++
 		}
 		return pos
 	}
+
 	for {
 		switch text[pos] {
 		case '"':
@@ -91,6 +92,7 @@ func (s *source) valueEnd(pos int) int {
 	}
 }
 
+// member is a key of a JSON object, and the position of its value.
 type member struct {
 	key string // WTF-8; may be a slice of the input
 	pos uint32 // offset of the value in the text
@@ -119,6 +121,7 @@ func asProperties(members []member) []member {
 	if len(members) > fewMembers {
 		indexByKey = make(map[string]int32, len(members))
 	}
+
 	list := members[:0]
 	hasIndexKeys := false
 	for _, m := range members {
@@ -132,17 +135,19 @@ func asProperties(members []member) []member {
 		list = append(list, m)
 		hasIndexKeys = hasIndexKeys || arrayIndex(m.key) >= 0
 	}
+
 	if !hasIndexKeys {
 		return list
 	}
+
 	named := slices.DeleteFunc(slices.Clone(list), func(m member) bool { return arrayIndex(m.key) >= 0 })
 	list = slices.DeleteFunc(list, func(m member) bool { return arrayIndex(m.key) < 0 })
 	slices.SortFunc(list, func(a, b member) int { return compareIndexes(a.key, b.key) })
 	return append(list, named...)
 }
 
-// findMember returns the index in list of the last member with key, or -1. places maps keys to indexes; if it is nil,
-// list is searched linearly.
+// findMember returns the index in list of the last member with key, or -1. If indexByKey is nil, list is searched
+// linearly.
 func findMember(list []member, indexByKey map[string]int32, key string) int {
 	if indexByKey != nil {
 		if i, ok := indexByKey[key]; ok {
@@ -164,6 +169,7 @@ func arrayIndex(key string) int64 {
 	if key == "" || len(key) > len("4294967294") || zeroPadded {
 		return -1
 	}
+
 	var n int64
 	for i := range len(key) {
 		if !isDigit(key[i]) {
@@ -177,6 +183,7 @@ func arrayIndex(key string) int64 {
 	return n
 }
 
+// compareIndexes orders two array indexes numerically, without parsing them.
 func compareIndexes(a, b string) int {
 	return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }

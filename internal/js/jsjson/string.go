@@ -31,6 +31,7 @@ func asciiEnd(text string, i int) int {
 			return i + bits.TrailingZeros64(special)/8
 		}
 	}
+
 	for i < len(text) && plainByte[text[i]] {
 		i++
 	}
@@ -67,6 +68,7 @@ func (p *parser) stringValue() goja.Value {
 	case len(s) > maxInternedLen:
 		return p.codec.rt.ToValue(strings.Clone(s))
 	}
+
 	literal := p.text[start:p.pos]
 	recent := p.codec.recentFor(literal)
 	if recent.literal != literal {
@@ -84,6 +86,7 @@ func (p *parser) parseString() (s string, inText bool) {
 		p.pos++
 		return p.text[start : p.pos-1], true
 	}
+
 	var b strings.Builder
 	b.Grow(stringEnd(p.text, p.pos) - start)
 	for {
@@ -106,6 +109,7 @@ func (p *parser) parseString() (s string, inText bool) {
 	}
 }
 
+// writeRune appends r to b as WTF-8, and notes whether it is a lone surrogate.
 func (p *parser) writeRune(b *strings.Builder, r rune) {
 	if utf16.IsSurrogate(r) {
 		p.surrogate = true
@@ -142,7 +146,9 @@ func (p *parser) parseEscape() rune {
 	if unescaped := "\"\\/\b\f\n\r\t"; i < len(unescaped) {
 		return rune(unescaped[i])
 	}
+
 	r := p.hex4()
+	// Two escapes in a row may be a surrogate pair.
 	if utf16.IsSurrogate(r) && strings.HasPrefix(p.text[p.pos:], `\u`) {
 		afterFirst := p.pos
 		p.pos += 2
@@ -154,6 +160,7 @@ func (p *parser) parseEscape() rune {
 	return r
 }
 
+// hex4 parses the four hexadecimal digits of a \u escape.
 func (p *parser) hex4() rune {
 	var r rune
 	for range 4 {
@@ -175,8 +182,8 @@ func (p *parser) hex4() rune {
 }
 
 const (
-	maxInterned    = 512
-	maxInternedLen = 32
+	maxInterned    = 512 // the number of keys that a Codec shares
+	maxInternedLen = 32  // the length of the longest key or cached literal
 )
 
 // intern returns a copy of s, so that the result does not keep the whole input in memory. Equal strings may share a
@@ -185,6 +192,7 @@ func (c *Codec) intern(s string) string {
 	if t, ok := c.interned[s]; ok {
 		return t
 	}
+
 	t := strings.Clone(s)
 	if len(c.interned) < maxInterned && len(t) <= maxInternedLen {
 		if c.interned == nil {

@@ -68,9 +68,13 @@ func (k jsonKey) value(c *Codec) goja.Value {
 // marshal returns the JSON text of v, or nil if JSON.stringify would return undefined.
 func (w *writer) marshal(v goja.Value) []byte {
 	defer w.codec.restoreDepth(w.codec.depth)
-	exempt := w.codec.host.SetExempt(false) // progress may change it
+
+	// Read the current setting by changing it back and forth, and restore it at the end, because checkpoint may change
+	// it.
+	exempt := w.codec.host.SetExempt(false)
 	w.codec.host.SetExempt(exempt)
 	defer w.codec.host.SetExempt(exempt)
+
 	w.codec.digits.sweep()
 	w.buf = make([]byte, 0, 64) // fits many values, and skips the first reallocations
 	var holder *goja.Object
@@ -78,6 +82,7 @@ func (w *writer) marshal(v goja.Value) []byte {
 		holder = w.codec.rt.NewObject()
 		_ = holder.Set("", v)
 	}
+
 	if !w.value(holder, namedKey(""), v) {
 		return nil
 	}
@@ -106,6 +111,8 @@ func (w *writer) call(fn goja.Callable, this goja.Value, args ...goja.Value) goj
 // contains v, and may be nil if there is no replacer.
 func (w *writer) value(holder *goja.Object, key jsonKey, v goja.Value) bool {
 	w.checkpoint(0)
+
+	// A record or an untouched lazy value can often be copied from its source text.
 	obj, _ := v.(*goja.Object)
 	var lazy *lazyValue
 	if r := recordOf(v); r != nil {
@@ -120,6 +127,7 @@ func (w *writer) value(holder *goja.Object, key jsonKey, v goja.Value) bool {
 	} else if goja.IsBigInt(v) {
 		obj = v.ToObject(w.codec.rt)
 	}
+
 	if obj != nil {
 		if toJSON, ok := goja.AssertFunction(obj.Get("toJSON")); ok {
 			v = w.call(toJSON, v, key.value(w.codec))
@@ -128,6 +136,7 @@ func (w *writer) value(holder *goja.Object, key jsonKey, v goja.Value) bool {
 	if w.replacer != nil {
 		v = w.call(w.replacer, holder, key.value(w.codec), jsval.OrUndefined(v))
 	}
+
 	w.plainProtos = false
 	result, ok := v.(*goja.Object)
 	if !ok {
@@ -141,6 +150,7 @@ func (w *writer) value(holder *goja.Object, key jsonKey, v goja.Value) bool {
 	return written
 }
 
+// primitive writes a value that is not an object. It writes nothing and returns false for undefined and symbols.
 func (w *writer) primitive(v goja.Value) bool {
 	switch {
 	case v == nil || goja.IsUndefined(v):
@@ -149,12 +159,14 @@ func (w *writer) primitive(v goja.Value) bool {
 		w.buf = append(w.buf, "null"...)
 		return true
 	}
+
 	if s, ok := v.(goja.String); ok {
 		text := toWTF8(s)
 		w.checkpoint(len(text))
 		w.quote(text)
 		return true
 	}
+
 	t := v.ExportType()
 	if t == nil {
 		return false
@@ -172,6 +184,7 @@ func (w *writer) primitive(v goja.Value) bool {
 	return true
 }
 
+// number writes a number, using its original text where it was parsed and that matters.
 func (w *writer) number(v goja.Value) {
 	literal := w.codec.digits.literal(v)
 	switch {
@@ -192,8 +205,7 @@ var (
 )
 
 // object writes an object, or the primitive that it wraps. It returns false for a function. lazy is the lazyValue
-// behind
-// obj if obj is parsed on demand, and nil otherwise.
+// behind obj if obj is parsed on demand, and nil otherwise.
 func (w *writer) object(obj *goja.Object, lazy *lazyValue) bool {
 	class := obj.ClassName()
 	switch class {
@@ -211,15 +223,18 @@ func (w *writer) object(obj *goja.Object, lazy *lazyValue) bool {
 	case "Function":
 		return false
 	}
+
 	if _, ok := goja.AssertFunction(obj); ok { // a callable proxy
 		return false
 	}
+
 	t := obj.ExportType()
 	isSet := t == jsval.SetType && class != "Array"
 	losesContent := t == jsval.PromiseType || t == jsval.MapType || isSet
 	if w.warn && losesContent {
 		w.codec.host.Warn("a Promise, Map or Set becomes {} in JSON: await it, or convert it to an array")
 	}
+
 	mayBeGoValue := class != "Date" && t != objectType && t != jsval.SetType
 	if mayBeGoValue && t != nil && t.Implements(marshaler) {
 		data, err := obj.Export().(json.Marshaler).MarshalJSON()
@@ -229,6 +244,7 @@ func (w *writer) object(obj *goja.Object, lazy *lazyValue) bool {
 		w.buf = append(w.buf, data...)
 		return true
 	}
+
 	w.enter(obj)
 	outerIndent := w.indent
 	w.indent += w.gap
@@ -242,6 +258,7 @@ func (w *writer) object(obj *goja.Object, lazy *lazyValue) bool {
 	default:
 		w.properties(obj, outerIndent)
 	}
+
 	w.indent = outerIndent
 	w.leave(obj)
 	return true
@@ -252,6 +269,7 @@ func (w *writer) enter(obj *goja.Object) {
 	if slices.Contains(w.open, obj) || w.deep[obj] {
 		w.codec.host.ThrowType(Circular)
 	}
+
 	w.codec.nest("JSON.stringify")
 	switch {
 	case len(w.open) < shallowDepth:
@@ -263,6 +281,7 @@ func (w *writer) enter(obj *goja.Object) {
 	}
 }
 
+// leave undoes [writer.enter].
 func (w *writer) leave(obj *goja.Object) {
 	if len(w.deep) > 0 {
 		delete(w.deep, obj)
@@ -272,6 +291,7 @@ func (w *writer) leave(obj *goja.Object) {
 	w.codec.depth--
 }
 
+// elements writes the elements of an array in brackets.
 func (w *writer) elements(obj *goja.Object, outerIndent string) {
 	w.buf = append(w.buf, '[')
 	n := obj.Get("length").ToInteger()
@@ -290,6 +310,7 @@ func (w *writer) elements(obj *goja.Object, outerIndent string) {
 	w.buf = append(w.buf, ']')
 }
 
+// properties writes the properties of an object in braces.
 func (w *writer) properties(obj *goja.Object, outerIndent string) {
 	keys := w.keys
 	switch r := recordOf(obj); {
@@ -299,6 +320,7 @@ func (w *writer) properties(obj *goja.Object, outerIndent string) {
 	default:
 		keys = w.codec.keysWTF8(obj)
 	}
+
 	w.buf = append(w.buf, '{')
 	empty := true
 	for _, key := range keys {
@@ -315,9 +337,10 @@ func (w *writer) properties(obj *goja.Object, outerIndent string) {
 		if w.value(obj, namedKey(key), w.codec.getWTF8(obj, key)) {
 			empty = false
 		} else {
-			w.buf = w.buf[:before]
+			w.buf = w.buf[:before] // the value has no JSON, so take the key back
 		}
 	}
+
 	if !empty {
 		w.newline(outerIndent)
 	}

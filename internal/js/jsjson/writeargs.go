@@ -21,6 +21,7 @@ func (c *Codec) Stringify(call goja.FunctionCall) goja.Value {
 			w.selectKeys(replacer)
 		}
 	}
+
 	data := w.marshal(call.Argument(0))
 	if data == nil {
 		return goja.Undefined()
@@ -32,6 +33,7 @@ func (c *Codec) Stringify(call goja.FunctionCall) goja.Value {
 func (w *writer) selectKeys(list *goja.Object) {
 	w.hasKeyList = true
 	w.codec.host.CheckLength("JSON.stringify", list)
+
 	seen := map[string]bool{}
 	for i := range list.Get("length").ToInteger() {
 		w.codec.host.Checkpoint()
@@ -75,6 +77,7 @@ func (c *Codec) gap(v goja.Value) string {
 			return ""
 		}
 	}
+
 	if s, ok := v.(goja.String); ok {
 		return s.Substring(0, min(s.Length(), maxGap)).String()
 	}

@@ -26,8 +26,8 @@ func (c *Codec) hasToJSON(obj *goja.Object) bool {
 	return c.reflection.has.Call(c.toJSON[:]...).ToBoolean()
 }
 
-// copyIfUntouched copies the source text of n to the output, and reports whether it did. It does nothing if a script
-// has accessed n or if serializing n could give different output.
+// copyIfUntouched copies the source text of lv to the output, and reports whether it did. It does nothing if a script
+// has accessed lv or if serializing lv could give different output.
 func (w *writer) copyIfUntouched(lv *lazyValue) bool {
 	w.plainProtos = false // make canCopy check again
 	accessed := lv.filled || lv.values != nil
@@ -38,9 +38,11 @@ func (w *writer) copyIfUntouched(lv *lazyValue) bool {
 	return true
 }
 
+// lazyElements writes a lazy array, copying the elements that have not been parsed.
 func (w *writer) lazyElements(lv *lazyValue) {
 	lv.locateEntries()
 	w.reserve(lv.span.size - lv.dropped)
+
 	w.buf = append(w.buf, '[')
 	for i := range len(lv.values) {
 		if i > 0 {
@@ -53,9 +55,11 @@ func (w *writer) lazyElements(lv *lazyValue) {
 	w.buf = append(w.buf, ']')
 }
 
+// lazyMembers writes a lazy object, copying the members that have not been parsed.
 func (w *writer) lazyMembers(lv *lazyValue) {
 	lv.locateEntries()
 	w.reserve(lv.span.size - lv.dropped)
+
 	w.buf = append(w.buf, '{')
 	first := len(w.buf)
 	members := lv.members
@@ -75,7 +79,7 @@ func (w *writer) lazyMembers(lv *lazyValue) {
 }
 
 // copyEntry copies the source text of entry i if the entry is still unparsed, and reports whether it did. The
-// conditions are checked for every entry, because a toJSON method or a getter may change n or the prototypes.
+// conditions are checked for every entry, because a toJSON method or a getter may change lv or the prototypes.
 func (w *writer) copyEntry(lv *lazyValue, i int) bool {
 	if i >= len(lv.values) || lv.values[i] != nil || !w.canCopy() {
 		return false
@@ -90,6 +94,7 @@ func (w *writer) record(obj *goja.Object, r *record) bool {
 	if !w.canCopy() || r.shape == nil {
 		return false
 	}
+
 	shape := r.shape
 	src := r.src
 	w.reserve(len(src.text))
@@ -97,6 +102,7 @@ func (w *writer) record(obj *goja.Object, r *record) bool {
 		w.copyText(src.text, src.nested.quirks)
 		return true
 	}
+
 	w.enter(obj)
 	w.buf = append(w.buf, '{')
 	first := len(w.buf)
@@ -107,6 +113,7 @@ func (w *writer) record(obj *goja.Object, r *record) bool {
 			w.buf = append(w.buf, ',')
 		}
 		w.buf = append(append(append(w.buf, '"'), key...), '"', ':')
+
 		// The toJSON method of an earlier value may have changed the record or the prototypes.
 		inText := slot >= 0 && w.canCopy() && r.shape == shape
 		if inText && !(src.hasObjects && jsval.IsObject(src.parsed[slot])) {
@@ -115,6 +122,7 @@ func (w *writer) record(obj *goja.Object, r *record) bool {
 			w.buf = w.buf[:before]
 		}
 	}
+
 	w.buf = append(w.buf, '}')
 	w.leave(obj)
 	return true
@@ -138,7 +146,7 @@ func (w *writer) reserve(size int) {
 	}
 }
 
-// copy writes the JSON value that starts at offset pos of n.src.text.
+// copy writes the JSON value that starts at offset pos of lv.src.text.
 func (w *writer) copy(lv *lazyValue, pos int) {
 	p := lv.parserAt(pos)
 	size := p.valueEnd(pos) - pos
@@ -158,6 +166,7 @@ func (w *writer) copyValue(p *parser, quirks jsonQuirks) {
 			quirks = span.quirks
 		}
 	}
+
 	switch {
 	case !container || quirks&quirkKeys == 0:
 		w.copyTokens(p, p.valueEnd(p.pos), quirks)
@@ -181,6 +190,7 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 	first := len(w.members)
 	w.members = p.members(w.members)
 	end := p.pos
+
 	w.buf = append(w.buf, '{')
 	for i, m := range asProperties(w.members[first:]) {
 		if i > 0 {
@@ -191,6 +201,7 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 		p.pos = int(m.pos)
 		w.copyValue(p, quirks)
 	}
+
 	w.buf = append(w.buf, '}')
 	p.pos = end
 	w.members = w.members[:first]
@@ -215,6 +226,7 @@ func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 				i = j + 1
 				continue
 			}
+
 			w.buf = append(w.buf, text[from:i]...)
 			p.pos = i
 			s, _ := p.parseString()
@@ -232,6 +244,7 @@ func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 			i++
 		}
 	}
+
 	w.buf = append(w.buf, text[from:end]...)
 	p.pos = end
 }

@@ -48,6 +48,7 @@ func toWTF8(s goja.String) string {
 	if !strings.ContainsRune(text, utf8.RuneError) {
 		return text
 	}
+
 	var b strings.Builder
 	eachCharacter(s, func(c rune, surrogate bool) {
 		if surrogate {
@@ -78,10 +79,12 @@ func eachCharacter(s goja.String, f func(c rune, surrogate bool)) {
 	}
 }
 
+// fromWTF8 converts a WTF-8 string to a JavaScript string.
 func (c *Codec) fromWTF8(text string) goja.String {
 	if !hasSurrogate(text) {
 		return c.rt.ToValue(text).(goja.String)
 	}
+
 	units := make([]uint16, 0, len(text))
 	for i := 0; i < len(text); {
 		if unit := surrogateAt(text, i); unit != 0 {
@@ -102,6 +105,7 @@ func Input(s goja.String) string {
 	if !strings.ContainsRune(text, utf8.RuneError) {
 		return text
 	}
+
 	const hex = "0123456789abcdef"
 	var b strings.Builder
 	escaped := false // whether the previous character was a backslash that starts an escape
@@ -171,6 +175,7 @@ func (c *Codec) deleteWTF8(o *goja.Object, key string) {
 func (c *Codec) keysWTF8(o *goja.Object) []string {
 	keys := o.Keys()
 	for _, key := range keys {
+		// U+FFFD may stand for a lone surrogate, so read all keys again through JavaScript.
 		if strings.ContainsRune(key, utf8.RuneError) {
 			list := jsval.Must(c.properties().keys(goja.Undefined(), o)).(*goja.Object)
 			keys = keys[:0]
