@@ -77,7 +77,7 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 	if !ok { // an import from a CommonJS module, or a constant
 		if dot, ok := value.(*ast.DotExpression); ok {
 			u.Foreign = true
-			u.Used = len(f.imports[string(dot.Identifier.Name)]) > 0 || !f.relevant(dot.Identifier.Name)
+			u.Used = len(f.imports[string(dot.Identifier.Name)]) > 0 || !f.isHookName(dot.Identifier.Name)
 		}
 		return u, value != nil
 	}
@@ -108,8 +108,8 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 // isOwn reports whether a position is in the entry module's source file, as opposed to a file that it imports.
 func (f *hookFinder) isOwn(at file.Idx) bool {
 	name := f.position(at).Filename
-	if name != f.own || !f.original.mapped {
-		return name == f.own
+	if name != f.entryFile || !f.original.mapped {
+		return name == f.entryFile
 	}
 	// The entry module was itself bundled from several files, and f.own names the last of them. Normally that is the
 	// author's entry file. However, an entry file that only re-exports contributes no code, and f.own then names an

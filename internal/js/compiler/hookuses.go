@@ -24,7 +24,7 @@ type hookFinder struct {
 	hooks []string
 
 	exported, declared map[string]ast.Expression // members of __dgate__.exported and __dgate__.declared, by name
-	own                string                    // name of the entry module's source file
+	entryFile          string                    // name of the entry module's source file
 	generated          span                      // the generated code visited last; hook names inside it are ignored
 	ignored            map[ast.Expression]bool   // references that do not count as uses, as in typeof x
 
@@ -40,18 +40,18 @@ type hookFinder struct {
 	objects   map[unistring.String]span // the object literal that a variable holds
 }
 
-func (f *hookFinder) relevant(name unistring.String) bool {
+func (f *hookFinder) isHookName(name unistring.String) bool {
 	return slices.ContainsFunc(f.hooks, func(hook string) bool { return strings.HasPrefix(string(name), hook) })
 }
 
-func (f *hookFinder) record(in map[string][]span, name unistring.String, n ast.Node) {
-	if f.relevant(name) && !f.generated.has(n.Idx0()) {
+func (f *hookFinder) recordSpan(in map[string][]span, name unistring.String, n ast.Node) {
+	if f.isHookName(name) && !f.generated.has(n.Idx0()) {
 		in[string(name)] = append(in[string(name)], spanOf(n))
 	}
 }
 
-func (f *hookFinder) use(in map[string][]file.Idx, id *ast.Identifier, e ast.Expression) {
-	if f.relevant(id.Name) && !f.ignored[e] && !f.generated.has(id.Idx) {
+func (f *hookFinder) recordUse(in map[string][]file.Idx, id *ast.Identifier, e ast.Expression) {
+	if f.isHookName(id.Name) && !f.ignored[e] && !f.generated.has(id.Idx) {
 		in[string(id.Name)] = append(in[string(id.Name)], id.Idx)
 	}
 }
@@ -62,7 +62,7 @@ func (f *hookFinder) ignore(operands ...ast.Expression) {
 		if dot, ok := e.(*ast.DotExpression); ok {
 			id = &dot.Identifier
 		}
-		if id != nil && f.relevant(id.Name) {
+		if id != nil && f.isHookName(id.Name) {
 			f.ignored[e] = true
 		}
 	}
@@ -77,7 +77,7 @@ func (f *hookFinder) define(target, whole ast.Node) {
 			}
 		}
 		f.ignore(id)
-		f.record(f.definitions, id.Name, whole)
+		f.recordSpan(f.definitions, id.Name, whole)
 	})
 }
 
@@ -85,10 +85,10 @@ func (f *hookFinder) visit(node any) {
 	switch n := node.(type) {
 	case *ast.Expression:
 		if id, ok := (*n).(*ast.Identifier); ok {
-			f.use(f.uses, id, id)
+			f.recordUse(f.uses, id, id)
 		}
 	case *ast.PropertyShort:
-		f.use(f.uses, &n.Name, &n.Name)
+		f.recordUse(f.uses, &n.Name, &n.Name)
 	case *ast.FunctionDeclaration:
 		f.define(n.Function.Name, n)
 	case *ast.Binding:
@@ -98,7 +98,7 @@ func (f *hookFinder) visit(node any) {
 			f.define(n.Target, &ast.AssignExpression{Left: n.Target, Right: n.Initializer})
 		}
 	case *ast.AssignExpression:
-		f.assignment(n)
+		f.visitAssignment(n)
 	case *ast.UnaryExpression: // an operand, as in typeof hook or !hook, does not count as a use
 		f.ignore(n.Operand)
 	case *ast.IfStatement:
@@ -112,13 +112,13 @@ func (f *hookFinder) visit(node any) {
 			f.ignore(n.Left, n.Right)
 		}
 	case *ast.DotExpression:
-		f.read(n)
+		f.visitMemberAccess(n)
 	case *ast.CallExpression:
-		f.call(n)
+		f.visitCall(n)
 	case *ast.ObjectLiteral:
 		for _, property := range n.Value {
-			if name := memberName(property); f.relevant(name) {
-				f.record(f.owners, name, n)
+			if name := memberName(property); f.isHookName(name) {
+				f.recordSpan(f.owners, name, n)
 				f.literals[spanOf(n)] = true
 			}
 		}
@@ -126,12 +126,12 @@ func (f *hookFinder) visit(node any) {
 		f.leaveClasses(n.Idx0())
 		f.classes = append(f.classes, spanOf(n))
 		for _, element := range n.Body {
-			f.record(f.owners, memberName(element), n)
+			f.recordSpan(f.owners, memberName(element), n)
 		}
 	}
 }
 
-func (f *hookFinder) read(n *ast.DotExpression) {
+func (f *hookFinder) visitMemberAccess(n *ast.DotExpression) {
 	name := n.Identifier.Name
 	if name != "call" && name != "apply" && name != "bind" {
 		f.ignore(n.Left)
@@ -142,13 +142,13 @@ func (f *hookFinder) read(n *ast.DotExpression) {
 	}
 	switch {
 	case isGlobalObject(n.Left):
-		f.use(f.uses, &n.Identifier, n)
+		f.recordUse(f.uses, &n.Identifier, n)
 	case !self:
-		f.use(f.imports, &n.Identifier, n)
+		f.recordUse(f.imports, &n.Identifier, n)
 	case !f.assigned[name].has(n.Identifier.Idx):
 		// The object reads its own member. The condition above skips a read that only serves to reassign the member, as
 		// in this.hook = this.hook.bind(this).
-		f.use(f.selfReads, &n.Identifier, n)
+		f.recordUse(f.selfReads, &n.Identifier, n)
 	}
 }
 
@@ -156,7 +156,7 @@ func (f *hookFinder) leaveClasses(at file.Idx) {
 	f.classes = slices.DeleteFunc(f.classes, func(class span) bool { return !class.has(at) })
 }
 
-func (f *hookFinder) assignment(n *ast.AssignExpression) {
+func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 	var object ast.Expression
 	var name unistring.String
 	switch left := n.Left.(type) {
@@ -174,8 +174,8 @@ func (f *hookFinder) assignment(n *ast.AssignExpression) {
 		f.generated, f.exported = spanOf(n), members(n.Right)
 	case isNamed(object, runtimeParam) && name == "declared":
 		// This assignment was appended to the entry module, so its source position identifies that module's file.
-		f.generated, f.declared, f.own = spanOf(n), members(n.Right), f.position(n.Idx0()).Filename
-	case !f.relevant(name):
+		f.generated, f.declared, f.entryFile = spanOf(n), members(n.Right), f.position(n.Idx0()).Filename
+	case !f.isHookName(name):
 	case isGlobalObject(object):
 		f.setGlobal(name, n.Right, n)
 		f.ignored[n.Left] = true
@@ -186,7 +186,7 @@ func (f *hookFinder) assignment(n *ast.AssignExpression) {
 	}
 }
 
-func (f *hookFinder) call(n *ast.CallExpression) {
+func (f *hookFinder) visitCall(n *ast.CallExpression) {
 	if method, ok := n.Callee.(*ast.DotExpression); ok && isNamed(method.Left, "console") {
 		f.ignore(n.ArgumentList...)
 	}
@@ -200,7 +200,7 @@ func (f *hookFinder) call(n *ast.CallExpression) {
 		f.generated = spanOf(n)
 	// as in Object.defineProperty(globalThis, ...) or Object.assign(globalThis, ...)
 	case isGlobalObject(n.ArgumentList[0]):
-		f.record(f.definitions, keyName(n.ArgumentList[1]), n)
+		f.recordSpan(f.definitions, keyName(n.ArgumentList[1]), n)
 		for name, value := range members(n.ArgumentList[1]) {
 			f.setGlobal(unistring.String(name), value, value)
 		}
@@ -211,5 +211,5 @@ func (f *hookFinder) setGlobal(name unistring.String, value ast.Expression, whol
 	if isNamed(value, name) {
 		f.ignore(value)
 	}
-	f.record(f.definitions, name, whole)
+	f.recordSpan(f.definitions, name, whole)
 }

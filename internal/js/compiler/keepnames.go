@@ -28,7 +28,7 @@ type nameHelper struct {
 
 // keepNames removes redundant __name calls. code is the text of the program.
 func keepNames(program *ast.Program, code string) {
-	n := nameHelpers{}
+	helpers := nameHelpers{}
 	var defProp *ast.Binding
 	walk(program, func(node any) {
 		switch node := node.(type) {
@@ -40,42 +40,42 @@ func keepNames(program *ast.Program, code string) {
 			if id.Name == "__defProp" {
 				defProp = node
 			}
-			if strings.HasPrefix(id.Name.String(), "__name") && isNameHelper(n.unwrap(node.Initializer)) {
-				n[id.Name] = &nameHelper{binding: node}
+			if strings.HasPrefix(id.Name.String(), "__name") && isNameHelper(helpers.unwrap(node.Initializer)) {
+				helpers[id.Name] = &nameHelper{binding: node}
 			}
-			node.Initializer = n.dropInferred(node.Initializer, id.Name)
+			node.Initializer = helpers.dropInferred(node.Initializer, id.Name)
 		case *ast.AssignExpression:
 			if id, ok := node.Left.(*ast.Identifier); ok {
-				node.Right = n.dropInferred(node.Right, id.Name)
+				node.Right = helpers.dropInferred(node.Right, id.Name)
 			}
 		case *ast.PropertyShort:
-			node.Initializer = n.dropInferred(node.Initializer, node.Name.Name)
+			node.Initializer = helpers.dropInferred(node.Initializer, node.Name.Name)
 		case *ast.PropertyKeyed:
-			node.Value = n.dropInferred(node.Value, keyName(node.Key))
+			node.Value = helpers.dropInferred(node.Value, keyName(node.Key))
 		case *ast.FieldDefinition:
-			node.Initializer = n.dropInferred(node.Initializer, keyName(node.Key))
+			node.Initializer = helpers.dropInferred(node.Initializer, keyName(node.Key))
 		case *ast.ClassLiteral:
 			if node.Name != nil {
-				n.class(node, node.Name.Name)
+				helpers.dropNameBlock(node, node.Name.Name)
 			}
 		case *ast.ExpressionStatement: // __name(a, "a")
-			if f, name, ok := n.call(node.Expression); ok && isNamed(f, name) {
+			if f, name, ok := helpers.parseCall(node.Expression); ok && isNamed(f, name) {
 				node.Expression = &ast.NullLiteral{Idx: f.Idx0()}
 			}
 		case *ast.Expression:
-			*node = n.inline(*node)
+			*node = helpers.inline(*node)
 		case *ast.CallExpression:
-			if _, _, ok := n.call(node); ok {
-				n[node.Callee.(*ast.Identifier).Name].called = true
+			if _, _, ok := helpers.parseCall(node); ok {
+				helpers[node.Callee.(*ast.Identifier).Name].called = true
 			}
 		}
 	})
 	unused := true
-	for _, nameHelper := range n {
-		if !nameHelper.called {
-			nameHelper.binding.Initializer = &ast.NullLiteral{Idx: nameHelper.binding.Idx0()}
+	for _, helper := range helpers {
+		if !helper.called {
+			helper.binding.Initializer = &ast.NullLiteral{Idx: helper.binding.Idx0()}
 		}
-		unused = unused && !nameHelper.called
+		unused = unused && !helper.called
 	}
 	// __defProp occurs only in its declaration and in __name
 	if unused && defProp != nil && strings.Count(code, "__defProp") == 2 {
@@ -92,14 +92,14 @@ func isNameHelper(e ast.Expression) bool {
 		strings.HasSuffix(f.Source, ", configurable: true })")
 }
 
-// call returns the arguments of e if it is a __name call.
-func (n nameHelpers) call(e ast.Expression) (f ast.Expression, name unistring.String, ok bool) {
+// parseCall returns the arguments of e if it is a __name call.
+func (helpers nameHelpers) parseCall(e ast.Expression) (f ast.Expression, name unistring.String, ok bool) {
 	call, ok := e.(*ast.CallExpression)
 	if !ok || len(call.ArgumentList) != 2 {
 		return nil, "", false
 	}
 	id, ok := call.Callee.(*ast.Identifier)
-	if !ok || n[id.Name] == nil {
+	if !ok || helpers[id.Name] == nil {
 		return nil, "", false
 	}
 	s, ok := call.ArgumentList[1].(*ast.StringLiteral)
@@ -110,8 +110,8 @@ func (n nameHelpers) call(e ast.Expression) (f ast.Expression, name unistring.St
 }
 
 // unwrap returns the first argument of a __name call, or else e.
-func (n nameHelpers) unwrap(e ast.Expression) ast.Expression {
-	if f, _, ok := n.call(e); ok {
+func (helpers nameHelpers) unwrap(e ast.Expression) ast.Expression {
+	if f, _, ok := helpers.parseCall(e); ok {
 		return f
 	}
 	return e
@@ -119,18 +119,18 @@ func (n nameHelpers) unwrap(e ast.Expression) ast.Expression {
 
 // dropInferred returns e without its __name call if the call is redundant. e is being assigned to the variable or
 // property called name, and JavaScript gives that name to an anonymous function or class automatically.
-func (n nameHelpers) dropInferred(e ast.Expression, name unistring.String) ast.Expression {
-	if f, called, ok := n.call(e); ok && called == name && isAnonymous(f) {
+func (helpers nameHelpers) dropInferred(e ast.Expression, name unistring.String) ast.Expression {
+	if f, called, ok := helpers.parseCall(e); ok && called == name && isAnonymous(f) {
 		return f
 	}
 	if class, ok := e.(*ast.ClassLiteral); ok && class.Name == nil {
-		n.class(class, name)
+		helpers.dropNameBlock(class, name)
 	}
 	return e
 }
 
-// class removes the static block that sets a class's name if the class already has that name.
-func (n nameHelpers) class(class *ast.ClassLiteral, name unistring.String) {
+// dropNameBlock removes the static block that sets a class's name if the class already has that name.
+func (helpers nameHelpers) dropNameBlock(class *ast.ClassLiteral, name unistring.String) {
 	if len(class.Body) == 0 {
 		return
 	}
@@ -142,7 +142,7 @@ func (n nameHelpers) class(class *ast.ClassLiteral, name unistring.String) {
 	if !ok {
 		return
 	}
-	f, called, ok := n.call(s.Expression)
+	f, called, ok := helpers.parseCall(s.Expression)
 	if _, this := f.(*ast.ThisExpression); ok && this && called == name {
 		class.Body = class.Body[1:]
 	}
@@ -150,8 +150,8 @@ func (n nameHelpers) class(class *ast.ClassLiteral, name unistring.String) {
 
 // inline replaces a __name call with a cheaper expression. A function that already has the name is used directly. An
 // anonymous function f becomes {name: f}["name"], which names f by inference.
-func (n nameHelpers) inline(e ast.Expression) ast.Expression {
-	f, name, ok := n.call(e)
+func (helpers nameHelpers) inline(e ast.Expression) ast.Expression {
+	f, name, ok := helpers.parseCall(e)
 	switch {
 	case !ok:
 		return e

@@ -47,11 +47,11 @@ func correctNewTarget(program *ast.Program, code string) {
 // guardedNewTarget returns the expression "new.target && this instanceof new.target ? new.target : undefined".
 func guardedNewTarget(target *ast.MetaProperty) ast.Expression {
 	at := target.Meta.Idx
-	made := &ast.BinaryExpression{
+	isInstance := &ast.BinaryExpression{
 		Operator: jstoken.INSTANCEOF, Left: &ast.ThisExpression{Idx: at}, Right: target, Comparison: true,
 	}
 	return &ast.ConditionalExpression{
-		Test:       &ast.BinaryExpression{Operator: jstoken.LOGICAL_AND, Left: target, Right: made},
+		Test:       &ast.BinaryExpression{Operator: jstoken.LOGICAL_AND, Left: target, Right: isInstance},
 		Consequent: target,
 		Alternate: &ast.UnaryExpression{
 			Operator: jstoken.VOID, Idx: at, Operand: &ast.NumberLiteral{Idx: at, Literal: "0", Value: int64(0)},

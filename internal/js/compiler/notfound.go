@@ -20,14 +20,14 @@ type importSite struct{ file, text string }
 // the calls to modules that throw.
 func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	message := b.notFoundMessage(args.Path, args.Importer)
-	call := args.Kind == api.ResolveJSDynamicImport || args.Kind == api.ResolveJSRequireCall
+	isCall := args.Kind == api.ResolveJSDynamicImport || args.Kind == api.ResolveJSRequireCall
 	// Returning an empty result, as the end of this function does, hands the import to esbuild's own resolver. That is
 	// safe for a file path, because the resolver reads no files if args.ResolveDir is empty. But the resolver would
 	// accept URLs, including data: URLs, so they must be rejected here.
-	url := strings.Contains(strings.TrimPrefix(args.Path, "node:"), ":") || strings.HasPrefix(args.Path, "//")
-	safeForResolver := !url && args.ResolveDir == ""
+	isURL := strings.Contains(strings.TrimPrefix(args.Path, "node:"), ":") || strings.HasPrefix(args.Path, "//")
+	safeForResolver := !isURL && args.ResolveDir == ""
 	switch {
-	case !call || !safeForResolver || isReserved(args.Path):
+	case !isCall || !safeForResolver || isReserved(args.Path):
 		return api.OnResolveResult{Errors: []api.Message{{Text: message}}}
 	case b.allowAbsent && args.Kind == api.ResolveJSRequireCall:
 		return api.OnResolveResult{Path: "MODULE_NOT_FOUND:" + args.Path, Namespace: nsAbsent}

@@ -18,29 +18,29 @@ func FindName(src Source, name string) (line, column int) {
 	)
 	pos := -1
 	best := -1
-	how := mentioned
+	context := mentioned
 	braces := 0
 	s := scanner{src: string(src.Code)}
 	for s.next() != tokEOF {
 		switch {
 		case s.text == "export", s.text == "exports":
-			how = exported
+			context = exported
 			braces = 0
 		case s.text == "const", s.text == "let", s.text == "var", s.text == "function", s.text == "class":
-			how = max(how, declared)
+			context = max(context, declared)
 		case s.tok == tokOperand && s.text == name:
-			if how > best {
+			if context > best {
 				pos = s.start
-				best = how
+				best = context
 			}
-			how = mentioned
+			context = mentioned
 		case s.tok == tokKeyword: // a keyword such as "default", "async" or "as"
 		case s.tok == tokOperator && (s.last == '.' || s.last == '*'): // as in "exports.name" or "function* name"
 		case s.tok == tokOpen && s.last == '{':
 			braces++
-		case how == exported && braces == 1 && (s.tok == tokOperand || s.tok == tokComma): // export { other, name }
+		case context == exported && braces == 1 && (s.tok == tokOperand || s.tok == tokComma): // export { other, name }
 		default:
-			how = mentioned
+			context = mentioned
 			braces = 0
 		}
 	}

@@ -11,7 +11,7 @@ const (
 	maxNesting = 500       // nested brackets
 	maxChain   = 10000     // operators, calls, members or commas in one expression
 	maxArrows  = 200       // a => b => c => …, or class extends class extends …
-	maxDeep    = 20000     // operators, arrows and else branches, summed over all open brackets
+	maxDepth   = 20000     // operators, arrows and else branches, summed over all open brackets
 	maxSquares = 100000000 // sum of length² over all operator chains; at the limit, parsing takes about a second
 	maxCubes   = 500000000 // sum of length³ over all arrow chains; at the limit, parsing takes about a second
 	// alternative tokenizations, caused by slashes that may be a division or a regular expression
@@ -28,13 +28,13 @@ func Precheck(src Source) error {
 	}
 	text := string(src.Code)
 	todo := []*branch{{scanner: &scanner{src: text}, frames: []frame{{sequence: true}}}}
-	for n := 1; len(todo) > 0; {
-		r := todo[len(todo)-1]
+	for forks := 1; len(todo) > 0; {
+		current := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
-		if err := r.scan(&src, func(other *branch) bool {
+		if err := current.scan(&src, func(other *branch) bool {
 			todo = append(todo, other)
-			n++
-			return n <= maxForks
+			forks++
+			return forks <= maxForks
 		}); err != nil {
 			return err
 		}
@@ -55,46 +55,46 @@ type frame struct {
 }
 
 // branch is one possible tokenization of a source. There are several if a slash could be either a division or a regular
-// expression. deep, squares and cubes are the running totals that maxDeep, maxSquares and maxCubes limit.
+// expression. deep, squares and cubes are the running totals that maxDepth, maxSquares and maxCubes limit.
 type branch struct {
 	*scanner
 	frames  []frame
-	deep    int
+	depth   int
 	squares int
 	cubes   int
 }
 
-func (r *branch) top() *frame { return &r.frames[len(r.frames)-1] }
+func (b *branch) top() *frame { return &b.frames[len(b.frames)-1] }
 
 // scan reads the source to its end. If a slash could be either a division or a regular expression, scan follows one
 // interpretation and passes the other to fork.
-func (r *branch) scan(src *Source, fork func(*branch) bool) error {
+func (b *branch) scan(src *Source, fork func(*branch) bool) error {
 	for {
-		p := previousToken{
-			operand: r.operand,
-			ended:   r.tok == tokSemicolon || r.tok == tokClose,
-			control: r.tok == tokClose && !r.operand,
+		prev := previousToken{
+			operand: b.operand,
+			ended:   b.tok == tokSemicolon || b.tok == tokClose,
+			control: b.tok == tokClose && !b.operand,
 		}
-		r.next()
-		if r.fork != nil {
-			other := *r
-			other.scanner, other.frames = r.fork, append([]frame(nil), r.frames...)
-			r.fork = nil
+		b.next()
+		if b.fork != nil {
+			other := *b
+			other.scanner, other.frames = b.fork, append([]frame(nil), b.frames...)
+			b.fork = nil
 			if !fork(&other) {
 				return src.errorAt(
 					TooLarge,
-					r.start,
+					b.start,
 					"too many slashes that could be a division or a regular expression; parenthesize regular expressions that begin a statement",
 				)
 			}
-			if err := other.step(src, p); err != nil {
+			if err := other.step(src, prev); err != nil {
 				return err
 			}
 		}
-		if r.tok == tokEOF {
+		if b.tok == tokEOF {
 			return nil
 		}
-		if err := r.step(src, p); err != nil {
+		if err := b.step(src, prev); err != nil {
 			return err
 		}
 	}
@@ -108,154 +108,154 @@ type previousToken struct {
 }
 
 // step counts one token and checks the limits.
-func (r *branch) step(src *Source, p previousToken) error {
-	f := r.top()
-	if p.ended && r.text != "else" && !p.control {
-		r.deep -= f.elses
+func (b *branch) step(src *Source, prev previousToken) error {
+	f := b.top()
+	if prev.ended && b.text != "else" && !prev.control {
+		b.depth -= f.elses
 		f.elses = 0
 	}
 	// An operand directly after another operand starts a new statement, by automatic semicolon insertion.
-	beginsOperand := r.tok == tokOperand && !r.isTemplate() // a template would be a tagged one
-	beginsStatement := r.tok == tokKeyword && r.startsStatement()
-	if p.operand && (beginsOperand || beginsStatement) {
-		r.endStatement(f)
+	beginsOperand := b.tok == tokOperand && !b.isTemplate() // a template would be a tagged one
+	beginsStatement := b.tok == tokKeyword && b.startsStatement()
+	if prev.operand && (beginsOperand || beginsStatement) {
+		b.endStatement(f)
 	}
-	if r.regex {
-		if at := DeepGroup(r.text); at >= 0 {
+	if b.regex {
+		if at := DeepGroup(b.text); at >= 0 {
 			return src.errorAt(
-				TooLarge, r.start+at, fmt.Sprintf("groups of a regular expression nest deeper than %d", maxGroups),
+				TooLarge, b.start+at, fmt.Sprintf("groups of a regular expression nest deeper than %d", maxGroups),
 			)
 		}
 	}
-	r.count(p)
-	if msg := r.exceeded(); msg != "" {
-		return src.errorAt(TooLarge, r.start, msg)
+	b.count(prev)
+	if msg := b.exceededLimit(); msg != "" {
+		return src.errorAt(TooLarge, b.start, msg)
 	}
-	rest := r.src[r.start:]
-	opensComment := r.tok == tokOperator && strings.HasPrefix(rest, "<!--")
-	closesComment := r.tok == tokPostfix && r.newline && strings.HasPrefix(rest, "-->")
+	rest := b.src[b.start:]
+	opensComment := b.tok == tokOperator && strings.HasPrefix(rest, "<!--")
+	closesComment := b.tok == tokPostfix && b.newline && strings.HasPrefix(rest, "-->")
 	if opensComment || closesComment {
-		return src.errorAt(Syntax, r.start, "HTML-like comments are not supported")
+		return src.errorAt(Syntax, b.start, "HTML-like comments are not supported")
 	}
 	return nil
 }
 
-func (r *branch) count(p previousToken) {
-	f := r.top()
-	switch r.tok {
+func (b *branch) count(prev previousToken) {
+	f := b.top()
+	switch b.tok {
 	case tokOperand:
-		if p.operand && r.isTemplate() {
-			r.op(f) // a tagged template counts as a call
+		if prev.operand && b.isTemplate() {
+			b.countOperator(f) // a tagged template counts as a call
 		}
 	case tokKeyword:
-		switch r.text {
+		switch b.text {
 		case "else":
 			f.elses++
-			r.deep++
+			b.depth++
 		case "case":
 			f.cases++
 		case "extends":
 			f.arrows++
-			r.deep++
+			b.depth++
 		default:
-			r.op(f)
+			b.countOperator(f)
 		}
 	case tokOperator, tokPostfix:
-		r.op(f)
+		b.countOperator(f)
 	case tokQuestion:
 		f.ternary++
-		r.op(f)
+		b.countOperator(f)
 	case tokColon:
 		if f.ternary > 0 {
 			f.ternary--
 		} else {
 			f.labelled = true
 		}
-		r.op(f)
+		b.countOperator(f)
 	case tokArrow:
 		f.arrows++
-		r.deep++
+		b.depth++
 	case tokComma:
 		if f.sequence && !f.labelled {
 			f.commas++
 		}
-		r.endExpression(f)
+		b.endExpression(f)
 	case tokSemicolon:
-		r.endStatement(f)
+		b.endStatement(f)
 	case tokOpen:
-		r.open(p)
+		b.open(prev)
 	case tokClose:
-		r.closeBracket()
+		b.closeBracket()
 	}
 }
 
 // open pushes a frame for an opening bracket or a template's "${". The text between two substitutions, "}...${", is a
 // single token, so in that case open first pops the frame of the previous substitution.
-func (r *branch) open(p previousToken) {
-	c := r.src[r.pos-1]
-	if r.last == '}' {
-		r.closeBracket()
-	} else if p.operand && (c != '{' || r.last == '`') {
-		r.op(r.top()) // a call, an index or a tagged template counts as an operator
+func (b *branch) open(prev previousToken) {
+	c := b.src[b.pos-1]
+	if b.last == '}' {
+		b.closeBracket()
+	} else if prev.operand && (c != '{' || b.last == '`') {
+		b.countOperator(b.top()) // a call, an index or a tagged template counts as an operator
 	}
-	isGrouping := c == '(' && !p.operand // and not a call
-	isIndex := c == '[' && p.operand     // and not an array literal
+	isGrouping := c == '(' && !prev.operand // and not a call
+	isIndex := c == '[' && prev.operand     // and not an array literal
 	sequence := c == '{' || isGrouping || isIndex
-	r.frames = append(r.frames, frame{sequence: sequence})
+	b.frames = append(b.frames, frame{sequence: sequence})
 }
 
-func (r *branch) closeBracket() {
-	if len(r.frames) == 1 {
+func (b *branch) closeBracket() {
+	if len(b.frames) == 1 {
 		return
 	}
-	f := r.top()
-	r.endStatement(f)
-	r.deep -= f.elses
-	r.squares += f.cases * f.cases
-	r.frames = r.frames[:len(r.frames)-1]
+	f := b.top()
+	b.endStatement(f)
+	b.depth -= f.elses
+	b.squares += f.cases * f.cases
+	b.frames = b.frames[:len(b.frames)-1]
 }
 
 // isTemplate reports whether the token is a template literal. After an operand, it forms a tagged template.
-func (r *branch) isTemplate() bool { return r.src[r.start] == '`' }
+func (b *branch) isTemplate() bool { return b.src[b.start] == '`' }
 
 // startsStatement reports whether a keyword after an operand begins a new statement.
-func (r *branch) startsStatement() bool {
-	switch r.text {
+func (b *branch) startsStatement() bool {
+	switch b.text {
 	case "in", "instanceof", "of", "as", "satisfies", "is", "extends", "else", "infer", "keyof", "asserts", "readonly",
 		"unique":
 		return false
 	case "async", "await", "yield":
-		return r.newline
+		return b.newline
 	}
 	return true
 }
 
-func (r *branch) op(f *frame) {
+func (b *branch) countOperator(f *frame) {
 	f.ops++
-	r.deep++
+	b.depth++
 }
 
-func (r *branch) endExpression(f *frame) {
-	r.deep -= f.ops + f.arrows
-	r.squares += f.ops * f.ops
-	r.cubes += f.arrows * f.arrows * f.arrows
+func (b *branch) endExpression(f *frame) {
+	b.depth -= f.ops + f.arrows
+	b.squares += f.ops * f.ops
+	b.cubes += f.arrows * f.arrows * f.arrows
 	f.ops = 0
 	f.arrows = 0
 	f.ternary = 0
 	f.labelled = false
 }
 
-func (r *branch) endStatement(f *frame) {
-	r.endExpression(f)
-	r.squares += f.commas * f.commas
+func (b *branch) endStatement(f *frame) {
+	b.endExpression(f)
+	b.squares += f.commas * f.commas
 	f.commas = 0
 }
 
-// exceeded returns the message for an exceeded limit, or "".
-func (r *branch) exceeded() string {
-	f := r.top()
+// exceededLimit returns the message for an exceeded limit, or "".
+func (b *branch) exceededLimit() string {
+	f := b.top()
 	switch {
-	case len(r.frames) > maxNesting:
+	case len(b.frames) > maxNesting:
 		return fmt.Sprintf("brackets nest deeper than %d", maxNesting)
 	case f.ops > maxChain, f.commas > maxChain, f.elses > maxChain:
 		return fmt.Sprintf(
@@ -263,9 +263,9 @@ func (r *branch) exceeded() string {
 		)
 	case f.arrows > maxArrows:
 		return fmt.Sprintf("more than %d chained arrow functions", maxArrows)
-	case r.deep > maxDeep:
+	case b.depth > maxDepth:
 		return "expressions are nested too deeply"
-	case r.squares > maxSquares, r.cubes > maxCubes:
+	case b.squares > maxSquares, b.cubes > maxCubes:
 		return "too many long expressions"
 	}
 	return ""
@@ -274,17 +274,17 @@ func (r *branch) exceeded() string {
 // DeepGroup returns the offset of the first group of a regular expression that is nested too deeply, or -1.
 func DeepGroup(text string) int {
 	depth := 0
-	class := false
+	inClass := false
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
 		case '\\':
 			i++
 		case '[':
-			class = true
+			inClass = true
 		case ']':
-			class = false
+			inClass = false
 		case '(':
-			if class {
+			if inClass {
 				break
 			}
 			depth++
@@ -292,7 +292,7 @@ func DeepGroup(text string) int {
 				return i
 			}
 		case ')':
-			if !class {
+			if !inClass {
 				depth--
 			}
 		}

@@ -47,13 +47,13 @@ func usageOf(code string) *usage {
 	u := &usage{
 		whole: map[string]int{}, partial: map[string]int{}, members: map[[2]string]bool{}, thisFree: map[string]bool{},
 	}
-	var in enclosing
+	var tracker functionTracker
 	for s := (scanner{src: code}); s.next() != tokEOF; {
 		if s.fork != nil {
 			return nil
 		}
-		constructs := in.previous == "new"
-		in.follow(&s, u.thisFree)
+		constructs := tracker.previous == "new"
+		tracker.follow(&s, u.thisFree)
 		if !isWordByte(code[s.start]) {
 			continue
 		}
@@ -77,8 +77,8 @@ func usageOf(code string) *usage {
 	return u
 }
 
-// enclosing tracks the function to which a token belongs.
-type enclosing struct {
+// functionTracker tracks the function to which a token belongs.
+type functionTracker struct {
 	function string   // the top-level function, or ""
 	nested   int      // bracket depth of a nested function with its own this binding, or 0
 	previous string   // text of the previous token
@@ -88,33 +88,33 @@ type enclosing struct {
 
 // follow updates the state for the scanner's current token. It records in thisFree which top-level functions do not use
 // "this".
-func (in *enclosing) follow(s *scanner, thisFree map[string]bool) {
+func (t *functionTracker) follow(s *scanner, thisFree map[string]bool) {
 	text := s.src[s.start:s.pos]
 	depth := len(s.control)
 	switch {
-	case depth < in.nested:
-		in.nested = 0
+	case depth < t.nested:
+		t.nested = 0
 	case depth == 0 && s.newline && isWordByte(text[0]):
 		line, _, _ := strings.Cut(s.src[s.start:], "\n")
-		in.function = ""
+		t.function = ""
 		if m := topFunction.FindStringSubmatch(line); m != nil {
-			in.function = m[1] + m[2]
-			thisFree[in.function] = true
+			t.function = m[1] + m[2]
+			thisFree[t.function] = true
 		}
-	case in.nested > 0:
+	case t.nested > 0:
 	case text == "this":
-		delete(thisFree, in.function)
+		delete(thisFree, t.function)
 	case text == "(":
-		in.heads = append(in.heads, in.previous)
-	case text == ")" && len(in.heads) > 0:
-		in.head = in.heads[len(in.heads)-1]
-		in.heads = in.heads[:len(in.heads)-1]
-	case text == "{" && depth > 1 && in.previous == ")":
-		if !slices.Contains([]string{"if", "for", "await", "while", "with", "switch", "catch"}, in.head) {
-			in.nested = depth
+		t.heads = append(t.heads, t.previous)
+	case text == ")" && len(t.heads) > 0:
+		t.head = t.heads[len(t.heads)-1]
+		t.heads = t.heads[:len(t.heads)-1]
+	case text == "{" && depth > 1 && t.previous == ")":
+		if !slices.Contains([]string{"if", "for", "await", "while", "with", "switch", "catch"}, t.head) {
+			t.nested = depth
 		}
 	}
-	in.previous = text
+	t.previous = text
 }
 
 // pruneNamespaces removes the unused members of __export calls, and unneeded __name calls, from code, which is an
@@ -139,11 +139,11 @@ func pruneNamespaces(code string) string {
 			}
 			usedAsWhole := u.whole[call[1]] != 2 // the declaration and this call are two uses
 			declaredAbove := strings.HasSuffix(code[:at], "\nvar "+call[1]+" = {};\n")
-			if usedAsWhole || !declaredAbove || u.reflects(call[1]) {
+			if usedAsWhole || !declaredAbove || u.isInspected(call[1]) {
 				continue
 			}
 			u.whole[call[1]] = 0 // skip this namespace in later passes
-			for at, value := range u.unused(call[1], code, at+len(call[0])) {
+			for at, value := range u.unusedMembers(call[1], code, at+len(call[0])) {
 				blank(at)
 				u.whole[value]--
 			}
@@ -158,9 +158,9 @@ func pruneNamespaces(code string) string {
 	return string(out)
 }
 
-// unused finds the members of a namespace object that are never read. The member list starts at code[at]. The result
-// maps the offset of each unused member's line to the exported variable. It is nil if pruning is unsafe.
-func (u *usage) unused(object, code string, at int) map[int]string {
+// unusedMembers finds the members of a namespace object that are never read. The member list starts at code[at]. The
+// result maps the offset of each unused member's line to the exported variable. It is nil if pruning is unsafe.
+func (u *usage) unusedMembers(object, code string, at int) map[int]string {
 	values := map[int]string{}
 	for line := range strings.Lines(code[at:]) {
 		if line == "});\n" {
@@ -180,9 +180,9 @@ func (u *usage) unused(object, code string, at int) map[int]string {
 	return values
 }
 
-// reflects reports whether the bundle uses an Object.prototype method on the object, such as hasOwnProperty. Such a
+// isInspected reports whether the bundle uses an Object.prototype method on the object, such as hasOwnProperty. Such a
 // method could detect that members were removed.
-func (u *usage) reflects(object string) bool {
+func (u *usage) isInspected(object string) bool {
 	return slices.ContainsFunc([]string{
 		"hasOwnProperty", "propertyIsEnumerable", "valueOf", "__lookupGetter__",
 	}, func(method string) bool {

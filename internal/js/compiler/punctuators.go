@@ -5,9 +5,9 @@ import (
 	"unicode/utf8"
 )
 
-// slash reads a token that starts with "/": a division operator or a regular expression. If it could be either and the
-// choice affects later tokens, slash sets s.fork to a scanner that made the other choice.
-func (s *scanner) slash() {
+// scanSlash reads a token that starts with "/": a division operator or a regular expression. If it could be either and
+// the choice affects later tokens, slash sets s.fork to a scanner that made the other choice.
+func (s *scanner) scanSlash() {
 	end, risky := regexEnd(s.src[s.pos:])
 	divide := s.operand
 	mayStartStatement := s.operand && s.newline
@@ -50,7 +50,7 @@ func (s *scanner) takeRegex(end int) {
 // regexEnd returns the length of the regular expression literal at the start of s, or 0 if there is none. risky reports
 // whether treating the slash as a division would change how the rest of the source is tokenized.
 func regexEnd(s string) (end int, risky bool) {
-	class := false
+	inClass := false
 	for i := 1; i < len(s); i++ {
 		switch c := s[i]; c {
 		case '\n', '\r':
@@ -62,17 +62,17 @@ func regexEnd(s string) (end int, risky bool) {
 				return 0, false
 			}
 		case '[':
-			class = true
+			inClass = true
 			risky = true
 		case ']':
-			class = false
+			inClass = false
 			risky = true
 		case '(', ')', '{', '}', '"', '\'', '`', ';', ',':
 			risky = true
 		case '*':
 			risky = risky || s[i-1] == '/'
 		case '/':
-			if !class {
+			if !inClass {
 				opensComment := i+1 < len(s) && (s[i+1] == '/' || s[i+1] == '*')
 				return i + 1, risky || opensComment
 			}
@@ -82,34 +82,34 @@ func regexEnd(s string) (end int, risky bool) {
 	return 0, false
 }
 
-// punctuator reads a punctuator other than a bracket or a slash.
-func (s *scanner) punctuator(c byte) {
+// scanPunctuator reads a punctuator other than a bracket or a slash.
+func (s *scanner) scanPunctuator(c byte) {
 	rest := s.src[s.pos:]
 	switch {
 	case c == ',':
-		s.one(tokComma, 1)
+		s.take(tokComma, 1)
 	case c == ';':
-		s.one(tokSemicolon, 1)
+		s.take(tokSemicolon, 1)
 	case c == ':':
-		s.one(tokColon, 1)
+		s.take(tokColon, 1)
 	case strings.HasPrefix(rest, "=>"):
-		s.one(tokArrow, 2)
+		s.take(tokArrow, 2)
 	case strings.HasPrefix(rest, "?."):
-		s.one(tokOperator, 2)
+		s.take(tokOperator, 2)
 		s.member = true
 	case strings.HasPrefix(rest, "??="):
-		s.one(tokOperator, 3)
+		s.take(tokOperator, 3)
 	case strings.HasPrefix(rest, "??"):
-		s.one(tokOperator, 2)
+		s.take(tokOperator, 2)
 	case c == '?':
-		s.one(tokQuestion, 1)
+		s.take(tokQuestion, 1)
 	case strings.HasPrefix(rest, "++"), strings.HasPrefix(rest, "--"):
 		operand := s.operand
-		s.one(tokPostfix, 2)
+		s.take(tokPostfix, 2)
 		s.operand = operand
 		s.ambiguous = true
 	case c == '!' && s.operand && !strings.HasPrefix(rest, "!="):
-		s.one(tokPostfix, 1) // TypeScript's non-null assertion, x!
+		s.take(tokPostfix, 1) // TypeScript's non-null assertion, x!
 		s.operand = true
 		s.ambiguous = true
 	case c == '.':
@@ -117,10 +117,10 @@ func (s *scanner) punctuator(c byte) {
 		if strings.HasPrefix(rest, "...") {
 			n = 3
 		}
-		s.one(tokOperator, n)
+		s.take(tokOperator, n)
 		s.member = n == 1
 	default:
-		s.one(tokOperator, operatorLen(rest))
+		s.take(tokOperator, operatorLen(rest))
 	}
 }
 
@@ -143,7 +143,7 @@ func operatorLen(s string) int {
 	return 1
 }
 
-func (s *scanner) one(tok token, n int) {
+func (s *scanner) take(tok token, n int) {
 	s.pos += n
 	s.set(tok, false, false)
 }

@@ -98,13 +98,13 @@ func (s *scanner) next() token {
 		s.pos++
 		s.template()
 	case c == '/':
-		s.slash()
+		s.scanSlash()
 	case strings.IndexByte("([{", c) >= 0:
 		s.open(c, c == '(' && s.isControl())
 	case strings.IndexByte(")]}", c) >= 0:
 		s.close(c)
 	default:
-		s.punctuator(c)
+		s.scanPunctuator(c)
 	}
 	return s.tok
 }
