@@ -164,25 +164,35 @@ func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 		object = left.Left
 		name = left.Identifier.Name
 	case *ast.BracketExpression:
-		object, name = left.Left, keyName(left.Member)
+		object = left.Left
+		name = keyName(left.Member)
 	default:
 		f.define(left, n)
 		return
 	}
 	switch {
 	case isNamed(object, runtimeParam) && name == "exported":
-		f.generated, f.exported = spanOf(n), members(n.Right)
+		f.generated = spanOf(n)
+		f.exported = members(n.Right)
 	case isNamed(object, runtimeParam) && name == "declared":
 		// This assignment was appended to the entry module, so its source position identifies that module's file.
-		f.generated, f.declared, f.entryFile = spanOf(n), members(n.Right), f.position(n.Idx0()).Filename
+		f.entryFile = f.position(n.Idx0()).Filename
+		f.generated = spanOf(n)
+		f.declared = members(n.Right)
 	case !f.isHookName(name):
 	case isGlobalObject(object):
 		f.setGlobal(name, n.Right, n)
 		f.ignored[n.Left] = true
 	default:
+		// The member belongs to the outermost enclosing class. Outside of a class, the assignment stands for its owner.
 		f.leaveClasses(n.Idx0())
-		f.owners[string(name)] = append(f.owners[string(name)], append(f.classes, spanOf(n))[0])
-		f.ignored[n.Left], f.assigned[name] = true, spanOf(n)
+		owner := spanOf(n)
+		if len(f.classes) > 0 {
+			owner = f.classes[0]
+		}
+		f.owners[string(name)] = append(f.owners[string(name)], owner)
+		f.ignored[n.Left] = true
+		f.assigned[name] = spanOf(n)
 	}
 }
 

@@ -69,9 +69,11 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 		if hook, ok := contentHook(node); ok {
 			found.ContentHooks = append(found.ContentHooks, hook)
 		}
-		rule, warning := lint.WorkersDifference, cmp.Or(workersWarning(node), worker.warning(node))
+		rule := lint.WorkersDifference
+		warning := cmp.Or(workersWarning(node), worker.warning(node))
 		if w, ok := constantPattern(node); ok {
-			rule, warning = lint.RegexpSyntax, regex.Warning(w)
+			rule = lint.RegexpSyntax
+			warning = regex.Warning(w)
 		}
 		if warning != "" {
 			add(rule, node.(ast.Node), warning)

@@ -31,7 +31,8 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	}
 	comment := noSourceMap
 	if src.inline != nil {
-		code, comment = pruneNamespaces(code), "\n"+src.inline.Comment()
+		code = pruneNamespaces(code)
+		comment = "\n" + src.inline.Comment()
 	}
 	code += jsx.Runtime(code)
 	if args.Path == b.entry.Name {

@@ -36,7 +36,8 @@ func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.unresolved[importSite{nsUser + ":" + args.Importer, fmt.Sprintf("Could not resolve %q", args.Path)}] = message
+	site := importSite{file: nsUser + ":" + args.Importer, text: fmt.Sprintf("Could not resolve %q", args.Path)}
+	b.unresolved[site] = message
 	return api.OnResolveResult{}
 }
 

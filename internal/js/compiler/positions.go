@@ -76,7 +76,7 @@ func superCalls(src Source) []string {
 // advance returns the line and column at the end of text, given those at its start.
 func advance(line, column int, text []byte) (int, int) {
 	if i := bytes.LastIndexByte(text, '\n'); i >= 0 {
-		line = line + bytes.Count(text, []byte("\n"))
+		line += bytes.Count(text, []byte("\n"))
 		column = 1
 		text = text[i+1:]
 	}

@@ -31,11 +31,12 @@ func Precheck(src Source) error {
 	for forks := 1; len(todo) > 0; {
 		current := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
-		if err := current.scan(&src, func(other *branch) bool {
+		addFork := func(other *branch) bool {
 			todo = append(todo, other)
 			forks++
 			return forks <= maxForks
-		}); err != nil {
+		}
+		if err := current.scan(&src, addFork); err != nil {
 			return err
 		}
 	}
@@ -78,7 +79,8 @@ func (b *branch) scan(src *Source, fork func(*branch) bool) error {
 		b.next()
 		if b.fork != nil {
 			other := *b
-			other.scanner, other.frames = b.fork, append([]frame(nil), b.frames...)
+			other.scanner = b.fork
+			other.frames = append([]frame(nil), b.frames...)
 			b.fork = nil
 			if !fork(&other) {
 				return src.errorAt(

@@ -61,7 +61,8 @@ func usageOf(code string) *usage {
 		if rest, ok := strings.CutPrefix(code[s.pos:], "."); ok && rest != "" && isWordByte(rest[0]) {
 			member := scanner{src: rest}
 			member.next()
-			key, after := [2]string{name, rest[:member.pos]}, strings.TrimPrefix(rest[member.pos:], "?.")
+			key := [2]string{name, rest[:member.pos]}
+			after := strings.TrimPrefix(rest[member.pos:], "?.")
 			called := !constructs && strings.HasPrefix(after, "(")
 			tagsTemplate := strings.HasPrefix(after, "`")
 			u.members[key] = u.members[key] || called || tagsTemplate
@@ -150,8 +151,14 @@ func pruneNamespaces(code string) string {
 		}
 	}
 	for _, at := range u.calls {
-		if m := nameCall.FindStringSubmatch(line(at)); m != nil &&
-			(m[1] == m[2] || u.whole[m[1]]+u.partial[m[1]] == 2) {
+		m := nameCall.FindStringSubmatch(line(at))
+		if m == nil {
+			continue
+		}
+
+		keepsName := m[1] == m[2]
+		isUnused := u.whole[m[1]]+u.partial[m[1]] == 2 // the declaration and this call are two uses
+		if keepsName || isUnused {
 			blank(at)
 		}
 	}
