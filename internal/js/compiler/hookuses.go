@@ -40,22 +40,26 @@ type hookFinder struct {
 	objects   map[unistring.String]span // the object literal that a variable holds
 }
 
+// isHookName reports whether name may belong to a hook. A prefix is enough, because esbuild appends numbers to names.
 func (f *hookFinder) isHookName(name unistring.String) bool {
 	return slices.ContainsFunc(f.hooks, func(hook string) bool { return strings.HasPrefix(string(name), hook) })
 }
 
+// recordSpan adds the span of n to in, if name may be a hook's and n is not generated code.
 func (f *hookFinder) recordSpan(in map[string][]span, name unistring.String, n ast.Node) {
 	if f.isHookName(name) && !f.generated.has(n.Idx0()) {
 		in[string(name)] = append(in[string(name)], spanOf(n))
 	}
 }
 
+// recordUse adds the position of id to in, if it may name a hook, unless the expression e is ignored or generated.
 func (f *hookFinder) recordUse(in map[string][]file.Idx, id *ast.Identifier, e ast.Expression) {
 	if f.isHookName(id.Name) && !f.ignored[e] && !f.generated.has(id.Idx) {
 		in[string(id.Name)] = append(in[string(id.Name)], id.Idx)
 	}
 }
 
+// ignore marks references to hook names that do not count as uses.
 func (f *hookFinder) ignore(operands ...ast.Expression) {
 	for _, e := range operands {
 		id, _ := e.(*ast.Identifier)
@@ -81,6 +85,7 @@ func (f *hookFinder) define(target, whole ast.Node) {
 	})
 }
 
+// visit records the definitions and uses of hook names in one node.
 func (f *hookFinder) visit(node any) {
 	switch n := node.(type) {
 	case *ast.Expression:
@@ -131,15 +136,18 @@ func (f *hookFinder) visit(node any) {
 	}
 }
 
+// visitMemberAccess classifies x.name as the use of a global, of an import, or of the object's own member.
 func (f *hookFinder) visitMemberAccess(n *ast.DotExpression) {
 	name := n.Identifier.Name
 	if name != "call" && name != "apply" && name != "bind" {
 		f.ignore(n.Left)
 	}
+
 	_, self := n.Left.(*ast.ThisExpression)
 	if id, ok := n.Left.(*ast.Identifier); ok { // an object can also refer to itself by name
 		self = f.objects[id.Name].has(id.Idx)
 	}
+
 	switch {
 	case isGlobalObject(n.Left):
 		f.recordUse(f.uses, &n.Identifier, n)
@@ -152,10 +160,13 @@ func (f *hookFinder) visitMemberAccess(n *ast.DotExpression) {
 	}
 }
 
+// leaveClasses drops the classes that do not enclose the given position.
 func (f *hookFinder) leaveClasses(at file.Idx) {
 	f.classes = slices.DeleteFunc(f.classes, func(class span) bool { return !class.has(at) })
 }
 
+// visitAssignment records what an assignment defines: a variable, a global, a member, or the bundle's generated lists
+// of hooks.
 func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 	var object ast.Expression
 	var name unistring.String
@@ -170,6 +181,7 @@ func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 		f.define(left, n)
 		return
 	}
+
 	switch {
 	case isNamed(object, runtimeParam) && name == "exported":
 		f.generated = spanOf(n)
@@ -196,6 +208,8 @@ func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 	}
 }
 
+// visitCall handles the calls that define globals, and those whose arguments do not count as uses: logging and
+// esbuild's helpers.
 func (f *hookFinder) visitCall(n *ast.CallExpression) {
 	if method, ok := n.Callee.(*ast.DotExpression); ok && isNamed(method.Left, "console") {
 		f.ignore(n.ArgumentList...)
@@ -203,6 +217,7 @@ func (f *hookFinder) visitCall(n *ast.CallExpression) {
 	if len(n.ArgumentList) < 2 {
 		return
 	}
+
 	switch id, _ := n.Callee.(*ast.Identifier); {
 	case id != nil && strings.HasPrefix(string(id.Name), "__name"):
 		f.ignore(n.ArgumentList[0])
@@ -217,6 +232,7 @@ func (f *hookFinder) visitCall(n *ast.CallExpression) {
 	}
 }
 
+// setGlobal records that the node whole defines a global. Copying a variable of the same name is not a use of it.
 func (f *hookFinder) setGlobal(name unistring.String, value ast.Expression, whole ast.Node) {
 	if isNamed(value, name) {
 		f.ignore(value)

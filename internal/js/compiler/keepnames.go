@@ -30,6 +30,7 @@ type nameHelper struct {
 func keepNames(program *ast.Program, code string) {
 	helpers := nameHelpers{}
 	var defProp *ast.Binding
+
 	walk(program, func(node any) {
 		switch node := node.(type) {
 		case *ast.Binding:
@@ -70,6 +71,7 @@ func keepNames(program *ast.Program, code string) {
 			}
 		}
 	})
+
 	unused := true
 	for _, helper := range helpers {
 		if !helper.called {
@@ -77,7 +79,8 @@ func keepNames(program *ast.Program, code string) {
 		}
 		unused = unused && !helper.called
 	}
-	// __defProp occurs only in its declaration and in __name
+
+	// __defProp is unused too if it occurs only in its declaration and in __name.
 	if unused && defProp != nil && strings.Count(code, "__defProp") == 2 {
 		defProp.Initializer = nil
 	}
@@ -98,10 +101,12 @@ func (helpers nameHelpers) parseCall(e ast.Expression) (f ast.Expression, name u
 	if !ok || len(call.ArgumentList) != 2 {
 		return nil, "", false
 	}
+
 	id, ok := call.Callee.(*ast.Identifier)
 	if !ok || helpers[id.Name] == nil {
 		return nil, "", false
 	}
+
 	s, ok := call.ArgumentList[1].(*ast.StringLiteral)
 	if !ok {
 		return nil, "", false
@@ -134,6 +139,7 @@ func (helpers nameHelpers) dropNameBlock(class *ast.ClassLiteral, name unistring
 	if len(class.Body) == 0 {
 		return
 	}
+
 	block, ok := class.Body[0].(*ast.ClassStaticBlock)
 	if !ok || len(block.Block.List) != 1 {
 		return
@@ -142,6 +148,7 @@ func (helpers nameHelpers) dropNameBlock(class *ast.ClassLiteral, name unistring
 	if !ok {
 		return
 	}
+
 	f, called, ok := helpers.parseCall(s.Expression)
 	if _, this := f.(*ast.ThisExpression); ok && this && called == name {
 		class.Body = class.Body[1:]
@@ -166,6 +173,7 @@ func (helpers nameHelpers) inline(e ast.Expression) ast.Expression {
 			Member: key,
 		}
 	}
+
 	if f, ok := f.(*ast.FunctionLiteral); ok && f.Name.Name == name {
 		return f
 	}

@@ -18,15 +18,15 @@ type Findings struct {
 	// Globals lists the first use of each undefined global. A use is omitted if the code defines the global itself, or
 	// if a feature test such as typeof x guards the use.
 	Globals []Reference
-	// Patterns holds warnings about regular expressions, Cloudflare Workers features and [constantTestFinder]. Each
-	// warning includes its source position.
+	// Patterns holds warnings about regular expressions, Cloudflare Workers features and tests with a constant result.
+	// Each warning includes its source position.
 	Patterns lint.Findings
 	// ContentHooks names the hooks that return a successful response, which is a bug if they run before a guard.
 	ContentHooks []string
 }
 
-// Lint returns the findings for all of src. It also checks the exports that tree shaking removed from p, because other
-// modules may import them. If there are such exports, Lint bundles src again. p must have been compiled from src alone.
+// Lint returns the findings for all of src. It also checks the exports that tree shaking removed from s, because other
+// modules may import them. If there are such exports, Lint bundles src again. s must have been compiled from src alone.
 func (s *Script) Lint(src Source, o Options) Findings {
 	s.lintOnce.Do(func() {
 		s.fullFindings = s.Findings
@@ -36,6 +36,7 @@ func (s *Script) Lint(src Source, o Options) Findings {
 		if !slices.ContainsFunc(exportsOf(string(src.Code)), omitted) {
 			return
 		}
+
 		o.StubMissing = true
 		b := newBundler([]Source{src}, o)
 		b.keepAllExports = true
@@ -49,6 +50,7 @@ func (s *Script) Lint(src Source, o Options) Findings {
 	return s.fullFindings
 }
 
+// lint returns the findings for a parsed bundle.
 func (t *tree) lint(entry Source, o Options) (found Findings) {
 	g := &globals{
 		tree:    t,
@@ -56,6 +58,7 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 		defined: map[string]bool{"arguments": true, "require": true, "module": true, "exports": true},
 	}
 	worker := workerOf(t)
+
 	add := func(rule lint.Rule, node ast.Node, warning string) {
 		if len(found.Patterns) < MaxFindings {
 			if at := t.editable(node.Idx0()); at != "" {
@@ -63,12 +66,14 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 			}
 		}
 	}
+
 	walk(t.Program, func(node any) {
 		g.collect(node)
 		findConstantTests(node, entry.StandardObjects, add)
 		if hook, ok := contentHook(node); ok {
 			found.ContentHooks = append(found.ContentHooks, hook)
 		}
+
 		rule := lint.WorkersDifference
 		warning := cmp.Or(workersWarning(node), worker.warning(node))
 		if w, ok := constantPattern(node); ok {
@@ -97,6 +102,7 @@ func constantPattern(node any) (regex.Written, bool) {
 		callee = n.Callee
 		args = n.ArgumentList
 	}
+
 	if !isNamed(callee, "RegExp") || len(args) == 0 {
 		return regex.Written{}, false
 	}
@@ -115,6 +121,7 @@ func exportsOf(code string) (names []string) {
 		if s.tok != tokKeyword || s.text != "export" {
 			continue
 		}
+
 		s.next()
 		if s.tok != tokOpen {
 			for slices.Contains([]string{"async", "function", "const", "let", "var"}, s.text) {
@@ -125,6 +132,8 @@ func exportsOf(code string) (names []string) {
 			}
 			continue
 		}
+
+		// In export { a, b as c }, each exported name is the token before a comma or the closing brace.
 		for last := ""; s.tok != tokClose && s.next() != tokEOF; last = s.text {
 			if last != "" && (s.tok == tokComma || s.tok == tokClose) {
 				names = append(names, last)

@@ -16,29 +16,35 @@ import (
 // This works because esbuild uses only the last such comment, and ignores URLs with an unknown scheme.
 const noSourceMap = "\n//# sourceMappingURL=none:"
 
+// loadUser returns a user module's code for esbuild, with generated code appended, and selects its loader.
 func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	src := &loaded{Source: b.byName[args.Path]}
 	src.script, src.inline = sourcemap.Split(src.Code)
+
 	b.mu.Lock()
 	b.loaded[args.Path] = src
 	if args.Path != b.entry.Name {
 		b.imported[args.Path] = true
 	}
 	b.mu.Unlock()
+
 	code := string(src.script)
 	if src.isJSON() {
 		return api.OnLoadResult{Contents: &code, Loader: api.LoaderJSON}, nil
 	}
+
 	comment := noSourceMap
 	if src.inline != nil {
 		code = pruneNamespaces(code)
 		comment = "\n" + src.inline.Comment()
 	}
+
 	code += jsx.Runtime(code)
 	if args.Path == b.entry.Name {
 		code += b.declaredHooksCode(src)
 	}
 	code += comment
+
 	loader := api.LoaderTS
 	switch {
 	case src.Lang == JavaScript:
@@ -65,6 +71,7 @@ func (b *bundler) loadHost(args api.OnLoadArgs) (api.OnLoadResult, error) {
 			args.Path, name,
 		)
 	}
+
 	if !hasDefault {
 		fmt.Fprintf(&s, "export default /* @__PURE__ */ %s.host(%q);\n", runtimeParam, args.Path)
 	}

@@ -27,6 +27,7 @@ func positionEmptyLoop(test ast.Expression, body *ast.Statement, loop ast.Node) 
 	default:
 		return
 	}
+
 	switch b := (*body).(type) {
 	case *ast.EmptyStatement:
 	case *ast.BlockStatement:
@@ -36,5 +37,6 @@ func positionEmptyLoop(test ast.Expression, body *ast.Statement, loop ast.Node) 
 	default:
 		return
 	}
+
 	*body = &ast.ExpressionStatement{Expression: &ast.Identifier{Name: "undefined", Idx: loop.Idx0()}}
 }

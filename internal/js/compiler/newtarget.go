@@ -14,9 +14,11 @@ func correctNewTarget(program *ast.Program, code string) {
 	if !strings.Contains(code, "new.target") {
 		return
 	}
+
 	var functions []*ast.FunctionLiteral // in pre-order: enclosing functions first
 	constructors := map[*ast.FunctionLiteral]bool{}
 	seen := map[*ast.MetaProperty]bool{}
+
 	walk(program, func(node any) {
 		switch node := node.(type) {
 		case *ast.MethodDefinition:
@@ -28,6 +30,7 @@ func correctNewTarget(program *ast.Program, code string) {
 			if !ok || seen[target] || target.Meta.Name != "new" {
 				return
 			}
+
 			seen[target] = true
 			at := target.Meta.Idx // goja does not set target.Idx
 			for _, f := range slices.Backward(functions) {

@@ -16,16 +16,18 @@ type importSite struct{ file, text string }
 
 // notFound handles an import that matches no module. Such an import is an error, except for an import() or require()
 // whose failure the code catches. Only esbuild can tell whether the failure is caught, so the first build leaves these
-// calls unresolved, and esbuild rejects the uncaught ones. If that build succeeds, a second build (b.absent) resolves
-// the calls to modules that throw.
+// calls unresolved, and esbuild rejects the uncaught ones. If that build succeeds, a second build (b.allowAbsent)
+// resolves the calls to modules that throw.
 func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	message := b.notFoundMessage(args.Path, args.Importer)
 	isCall := args.Kind == api.ResolveJSDynamicImport || args.Kind == api.ResolveJSRequireCall
+
 	// Returning an empty result, as the end of this function does, hands the import to esbuild's own resolver. That is
 	// safe for a file path, because the resolver reads no files if args.ResolveDir is empty. But the resolver would
 	// accept URLs, including data: URLs, so they must be rejected here.
 	isURL := strings.Contains(strings.TrimPrefix(args.Path, "node:"), ":") || strings.HasPrefix(args.Path, "//")
 	safeForResolver := !isURL && args.ResolveDir == ""
+
 	switch {
 	case !isCall || !safeForResolver || isReserved(args.Path):
 		return api.OnResolveResult{Errors: []api.Message{{Text: message}}}
@@ -34,6 +36,7 @@ func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	case b.allowAbsent:
 		return api.OnResolveResult{Path: "ERR_MODULE_NOT_FOUND:" + args.Path, Namespace: nsAbsent}
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	site := importSite{file: nsUser + ":" + args.Importer, text: fmt.Sprintf("Could not resolve %q", args.Path)}
@@ -49,6 +52,7 @@ func loadAbsent(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, err
 }
 
+// notFoundMessage returns the error message for an unresolved import, with advice on what can be imported.
 func (b *bundler) notFoundMessage(spec, importer string) string {
 	msg := fmt.Sprintf("module %q not found", spec)
 	if name := relativeName(spec, importer); name != "" {
@@ -56,15 +60,18 @@ func (b *bundler) notFoundMessage(spec, importer string) string {
 			"%s: list its file as a module named %s, and add %[2]s to the imports of the module", msg, name,
 		)
 	}
+
 	if names := b.dependencyNames(); len(names) > 0 && !isReserved(spec) {
 		msg += "; modules: " + strings.Join(names, ", ")
 	}
+
 	host := slices.DeleteFunc(slices.Sorted(maps.Keys(b.Host)), func(name string) bool {
 		return b.Host[name].Unavailable != ""
 	})
 	if len(host) > 0 {
 		msg += "; built in: " + strings.Join(host, ", ")
 	}
+
 	if !isReserved(spec) {
 		msg += "; other imports must be listed in the module's imports, or be npm packages installed next to the file"
 	}

@@ -11,15 +11,18 @@ import (
 // FindName returns the position of name in src. It prefers an export, then a declaration, then the first occurrence. It
 // returns zeros if the name does not occur.
 func FindName(src Source, name string) (line, column int) {
+	// The contexts in which the name can occur, from least to most preferred.
 	const (
 		mentioned = iota
 		declared
 		exported
 	)
+
 	pos := -1
 	best := -1
 	context := mentioned
 	braces := 0
+
 	s := scanner{src: string(src.Code)}
 	for s.next() != tokEOF {
 		switch {
@@ -44,6 +47,7 @@ func FindName(src Source, name string) (line, column int) {
 			braces = 0
 		}
 	}
+
 	if pos < 0 {
 		return 0, 0
 	}
@@ -95,6 +99,7 @@ func findWord(re *regexp.Regexp, code []byte) []int {
 		if at == nil {
 			return nil
 		}
+
 		start := from + at[0]
 		member := bytes.HasSuffix(code[:start], []byte(".")) && !bytes.HasSuffix(code[:start], []byte("..."))
 		if start == 0 || (!isASCIIName(code[start-1]) && !member) {

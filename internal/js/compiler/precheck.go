@@ -26,6 +26,7 @@ func Precheck(src Source) error {
 			TooLarge, 0, fmt.Sprintf("source is %d bytes, at most %d are allowed", len(src.Code), MaxSource),
 		)
 	}
+
 	text := string(src.Code)
 	todo := []*branch{{scanner: &scanner{src: text}, frames: []frame{{sequence: true}}}}
 	for forks := 1; len(todo) > 0; {
@@ -56,7 +57,7 @@ type frame struct {
 }
 
 // branch is one possible tokenization of a source. There are several if a slash could be either a division or a regular
-// expression. deep, squares and cubes are the running totals that maxDepth, maxSquares and maxCubes limit.
+// expression. depth, squares and cubes are the running totals that maxDepth, maxSquares and maxCubes limit.
 type branch struct {
 	*scanner
 	frames  []frame
@@ -77,6 +78,7 @@ func (b *branch) scan(src *Source, fork func(*branch) bool) error {
 			control: b.tok == tokClose && !b.operand,
 		}
 		b.next()
+
 		if b.fork != nil {
 			other := *b
 			other.scanner = b.fork
@@ -93,6 +95,7 @@ func (b *branch) scan(src *Source, fork func(*branch) bool) error {
 				return err
 			}
 		}
+
 		if b.tok == tokEOF {
 			return nil
 		}
@@ -116,12 +119,14 @@ func (b *branch) step(src *Source, prev previousToken) error {
 		b.depth -= f.elses
 		f.elses = 0
 	}
+
 	// An operand directly after another operand starts a new statement, by automatic semicolon insertion.
 	beginsOperand := b.tok == tokOperand && !b.isTemplate() // a template would be a tagged one
 	beginsStatement := b.tok == tokKeyword && b.startsStatement()
 	if prev.operand && (beginsOperand || beginsStatement) {
 		b.endStatement(f)
 	}
+
 	if b.regex {
 		if at := DeepGroup(b.text); at >= 0 {
 			return src.errorAt(
@@ -129,10 +134,12 @@ func (b *branch) step(src *Source, prev previousToken) error {
 			)
 		}
 	}
+
 	b.count(prev)
 	if msg := b.exceededLimit(); msg != "" {
 		return src.errorAt(TooLarge, b.start, msg)
 	}
+
 	rest := b.src[b.start:]
 	opensComment := b.tok == tokOperator && strings.HasPrefix(rest, "<!--")
 	closesComment := b.tok == tokPostfix && b.newline && strings.HasPrefix(rest, "-->")
@@ -142,6 +149,7 @@ func (b *branch) step(src *Source, prev previousToken) error {
 	return nil
 }
 
+// count updates the complexity counters for the current token.
 func (b *branch) count(prev previousToken) {
 	f := b.top()
 	switch b.tok {
@@ -200,16 +208,19 @@ func (b *branch) open(prev previousToken) {
 	} else if prev.operand && (c != '{' || b.last == '`') {
 		b.countOperator(b.top()) // a call, an index or a tagged template counts as an operator
 	}
+
 	isGrouping := c == '(' && !prev.operand // and not a call
 	isIndex := c == '[' && prev.operand     // and not an array literal
 	sequence := c == '{' || isGrouping || isIndex
 	b.frames = append(b.frames, frame{sequence: sequence})
 }
 
+// closeBracket pops the innermost frame and adds its cost to the totals. An unmatched bracket is ignored.
 func (b *branch) closeBracket() {
 	if len(b.frames) == 1 {
 		return
 	}
+
 	f := b.top()
 	b.endStatement(f)
 	b.depth -= f.elses
@@ -237,6 +248,7 @@ func (b *branch) countOperator(f *frame) {
 	b.depth++
 }
 
+// endExpression adds the cost of the frame's current expression to the totals, and resets its counters.
 func (b *branch) endExpression(f *frame) {
 	b.depth -= f.ops + f.arrows
 	b.squares += f.ops * f.ops
@@ -247,6 +259,7 @@ func (b *branch) endExpression(f *frame) {
 	f.labelled = false
 }
 
+// endStatement is like endExpression, but also ends a sequence of comma operators.
 func (b *branch) endStatement(f *frame) {
 	b.endExpression(f)
 	b.squares += f.commas * f.commas

@@ -47,16 +47,19 @@ func usageOf(code string) *usage {
 	u := &usage{
 		whole: map[string]int{}, partial: map[string]int{}, members: map[[2]string]bool{}, thisFree: map[string]bool{},
 	}
+
 	var tracker functionTracker
 	for s := (scanner{src: code}); s.next() != tokEOF; {
 		if s.fork != nil {
 			return nil
 		}
+
 		constructs := tracker.previous == "new"
 		tracker.follow(&s, u.thisFree)
 		if !isWordByte(code[s.start]) {
 			continue
 		}
+
 		name := code[s.start:s.pos]
 		if rest, ok := strings.CutPrefix(code[s.pos:], "."); ok && rest != "" && isWordByte(rest[0]) {
 			member := scanner{src: rest}
@@ -69,6 +72,7 @@ func usageOf(code string) *usage {
 			u.partial[name]++
 			continue
 		}
+
 		u.whole[name]++
 		startsTopLevelLine := len(s.control) == 0 && strings.HasSuffix(code[:s.start], "\n")
 		if startsTopLevelLine && (name == "__export" || name == "__name") {
@@ -129,9 +133,11 @@ func pruneNamespaces(code string) string {
 	if u == nil {
 		return code
 	}
+
 	out := []byte(code)
 	line := func(at int) string { return code[at : at+strings.IndexByte(code[at:], '\n')+1] }
 	blank := func(at int) { copy(out[at:], strings.Repeat(" ", len(line(at))-1)) }
+
 	for range maxNamespaceDepth {
 		for _, at := range u.calls {
 			call := exportCall.FindStringSubmatch(line(at))
@@ -143,6 +149,7 @@ func pruneNamespaces(code string) string {
 			if usedAsWhole || !declaredAbove || u.isInspected(call[1]) {
 				continue
 			}
+
 			u.whole[call[1]] = 0 // skip this namespace in later passes
 			for at, value := range u.unusedMembers(call[1], code, at+len(call[0])) {
 				blank(at)
@@ -150,6 +157,7 @@ func pruneNamespaces(code string) string {
 			}
 		}
 	}
+
 	for _, at := range u.calls {
 		m := nameCall.FindStringSubmatch(line(at))
 		if m == nil {

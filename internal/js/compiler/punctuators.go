@@ -6,13 +6,14 @@ import (
 )
 
 // scanSlash reads a token that starts with "/": a division operator or a regular expression. If it could be either and
-// the choice affects later tokens, slash sets s.fork to a scanner that made the other choice.
+// the choice affects later tokens, it sets s.fork to a scanner that made the other choice.
 func (s *scanner) scanSlash() {
 	end, risky := regexEnd(s.src[s.pos:])
 	divide := s.operand
 	mayStartStatement := s.operand && s.newline
 	mayFollowOperand := s.last == '>' || s.last == '+' || s.last == '-' || s.tok == tokPostfix // as in f<T> or i++
 	couldBeEither := s.ambiguous || mayStartStatement || mayFollowOperand
+
 	if end > 0 && risky && couldBeEither {
 		other := s.clone()
 		if divide {
@@ -22,6 +23,7 @@ func (s *scanner) scanSlash() {
 		}
 		s.fork = other
 	}
+
 	if divide || end == 0 {
 		s.takeDivision()
 	} else {
@@ -37,6 +39,7 @@ func (s *scanner) takeDivision() {
 	s.set(tokOperator, false, false)
 }
 
+// takeRegex consumes a regular expression literal of length end, and its flags.
 func (s *scanner) takeRegex(end int) {
 	s.pos += end
 	for s.pos < len(s.src) && isWordByte(s.src[s.pos]) && s.src[s.pos] < utf8.RuneSelf {
@@ -131,6 +134,7 @@ var operators = [...]string{
 	"+=", "-=", "*=", "%=", "&=", "|=", "^=",
 }
 
+// operatorLen returns the length of the operator at the start of s.
 func operatorLen(s string) int {
 	if len(s) < 2 || strings.IndexByte("=&|*<>", s[1]) < 0 {
 		return 1
@@ -143,6 +147,7 @@ func operatorLen(s string) int {
 	return 1
 }
 
+// take consumes a token of n bytes that does not end an operand.
 func (s *scanner) take(tok token, n int) {
 	s.pos += n
 	s.set(tok, false, false)
