@@ -55,10 +55,10 @@ type Upstreams struct {
 
 // Upstreams returns the upstreams that are unhealthy on any node.
 func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
-	p := r.poll()
+	p := r.newQuery()
 	var all, merged []Upstream
 	var omitted int
-	for _, n := range p.ask(ctx, topicUpstreams, q) {
+	for _, n := range p.askNodes(ctx, topicUpstreams, q) {
 		name := r.Cluster.NameOf(n.id)
 		for _, up := range n.Upstreams {
 			up.Nodes = []string{name}
@@ -74,14 +74,14 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 			merged = append(merged, up)
 			continue
 		}
-		same := &merged[len(merged)-1]
-		same.Nodes = slices.Compact(append(same.Nodes, up.Nodes...))
-		if same.Since.IsZero() || (!up.Since.IsZero() && up.Since.Before(same.Since)) {
-			same.Since = up.Since
+		existing := &merged[len(merged)-1]
+		existing.Nodes = slices.Compact(append(existing.Nodes, up.Nodes...))
+		if existing.Since.IsZero() || (!up.Since.IsZero() && up.Since.Before(existing.Since)) {
+			existing.Since = up.Since
 		}
-		if up.Healthy < same.Healthy {
-			same.Healthy = up.Healthy
-			same.Total = up.Total
+		if up.Healthy < existing.Healthy {
+			existing.Healthy = up.Healthy
+			existing.Total = up.Total
 		}
 	}
 	merged, more := truncate(merged, MaxRows)
@@ -115,10 +115,10 @@ type Certificates struct {
 
 // Certificates returns the expiring certificates of all nodes.
 func (r *Reporter) Certificates(ctx context.Context, q Query) Certificates {
-	p := r.poll()
+	p := r.newQuery()
 	var all []Certificate
 	var omitted int
-	for _, n := range p.ask(ctx, topicCertificates, q) {
+	for _, n := range p.askNodes(ctx, topicCertificates, q) {
 		all = append(all, n.Certificates...)
 		omitted = max(omitted, n.More)
 	}

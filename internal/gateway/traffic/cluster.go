@@ -86,7 +86,7 @@ func (r *Reporter) Respond(request []byte) ([]byte, error) {
 	if err := json.Unmarshal(request, &req); err != nil {
 		return nil, fmt.Errorf("statistics query: %w", err)
 	}
-	res := r.local(req.Topic, &req.Query)
+	res := r.respondLocally(req.Topic, &req.Query)
 	if res == nil {
 		return nil, fmt.Errorf("statistics query: unknown topic %q", req.Topic)
 	}
@@ -99,8 +99,8 @@ func (r *Reporter) Respond(request []byte) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// local returns the response of this node, or nil for an unknown topic.
-func (r *Reporter) local(t topic, q *Query) *nodeResponse {
+// respondLocally returns the response of this node, or nil for an unknown topic.
+func (r *Reporter) respondLocally(t topic, q *Query) *nodeResponse {
 	res := new(nodeResponse)
 	switch t {
 	case topicTimeline:
@@ -117,7 +117,7 @@ func (r *Reporter) local(t topic, q *Query) *nodeResponse {
 		slices.Reverse(res.Failures)
 		res.Failures, res.More = truncate(res.Failures, q.Limit)
 	case topicEvents:
-		r.Recorder.events(q, res)
+		r.Recorder.fillEvents(q, res)
 	case topicRuns:
 		res.Runs, res.More = newestRuns(slices.DeleteFunc(r.Recorder.Events.Runs(event.MaxRuns), q.hidesRun), q.Limit)
 	case topicUpstreams:
@@ -143,27 +143,27 @@ func truncate[T any](list []T, limit int) (first []T, more int) {
 	return list[:n], len(list) - n
 }
 
-// poll is one query, which may take several rounds. A node that has failed is not asked again.
-type poll struct {
+// clusterQuery is one query, which may take several rounds. A node that has failed is not asked again.
+type clusterQuery struct {
 	*Reporter
 	others  []string
 	missing []string // names
 }
 
-func (r *Reporter) poll() *poll {
-	return &poll{Reporter: r, others: r.Cluster.Others(), missing: []string{}}
+func (r *Reporter) newQuery() *clusterQuery {
+	return &clusterQuery{Reporter: r, others: r.Cluster.Others(), missing: []string{}}
 }
 
-// ask returns the responses of the nodes, this one's first.
-func (p *poll) ask(ctx context.Context, t topic, q Query) []*nodeResponse {
+// askNodes returns the responses of the nodes, this one's first.
+func (p *clusterQuery) askNodes(ctx context.Context, t topic, q Query) []*nodeResponse {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	responses := make([]*nodeResponse, len(p.others))
 	var wg sync.WaitGroup
 	for i, id := range p.others {
-		wg.Go(func() { responses[i] = p.remote(ctx, id, nodeRequest{t, q, true}) })
+		wg.Go(func() { responses[i] = p.askRemote(ctx, id, nodeRequest{t, q, true}) })
 	}
-	all := []*nodeResponse{p.local(t, &q)}
+	all := []*nodeResponse{p.respondLocally(t, &q)}
 	all[0].id = p.Cluster.Self()
 	wg.Wait()
 	var responding []string
@@ -180,8 +180,8 @@ func (p *poll) ask(ctx context.Context, t topic, q Query) []*nodeResponse {
 	return all
 }
 
-// remote returns the response of another node, or nil.
-func (p *poll) remote(ctx context.Context, id string, req nodeRequest) *nodeResponse {
+// askRemote returns the response of another node, or nil.
+func (p *clusterQuery) askRemote(ctx context.Context, id string, req nodeRequest) *nodeResponse {
 	data, err := json.Marshal(req)
 	if err == nil {
 		data, err = p.Cluster.Ask(ctx, id, data)
@@ -235,10 +235,10 @@ func unix(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
 
 // Series returns the requests of a route, the attempts of a service, or else the requests of the namespaces.
 func (r *Reporter) Series(ctx context.Context, q Query) Series {
-	p := r.poll()
-	nodes := p.ask(ctx, topicTimeline, q)
+	p := r.newQuery()
+	nodes := p.askNodes(ctx, topicTimeline, q)
 	byStep := func(a, b *nodeResponse) int { return cmp.Compare(a.Timeline.Step, b.Timeline.Step) }
-	for step := int64(0); ; nodes = p.ask(ctx, topicTimeline, q) {
+	for step := int64(0); ; nodes = p.askNodes(ctx, topicTimeline, q) {
 		coarsest := slices.MaxFunc(nodes, byStep).Timeline.Step
 		if coarsest == slices.MinFunc(nodes, byStep).Timeline.Step || coarsest <= step {
 			break
@@ -246,14 +246,14 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 		step = coarsest
 		q.Step = time.Duration(coarsest) * time.Second
 	}
-	t := nodes[0].Timeline
+	timeline := nodes[0].Timeline
 	out := Series{
-		Range: Range{unix(t.Start), unix(t.Start + t.Step*int64(len(t.Points))), p.missing},
-		Step:  time.Duration(t.Step) * time.Second, Points: make([]Point, len(t.Points)), Bounds: Bounds[:],
+		Range: Range{unix(timeline.Start), unix(timeline.Start + timeline.Step*int64(len(timeline.Points))), p.missing},
+		Step:  time.Duration(timeline.Step) * time.Second, Points: make([]Point, len(timeline.Points)), Bounds: Bounds[:],
 		InFlight: mergeInFlight(nodes),
 	}
 	var total Counts
-	for i := range t.Points {
+	for i := range timeline.Points {
 		var c Counts
 		for _, n := range nodes {
 			if i < len(n.Timeline.Points) {
@@ -261,7 +261,7 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 			}
 		}
 		total.add(&c)
-		out.Points[i] = Point{unix(t.Start + t.Step*int64(i)), c.summary()}
+		out.Points[i] = Point{unix(timeline.Start + timeline.Step*int64(i)), c.summary()}
 	}
 	coarse := total.coarse()
 	out.Total = Total{total.summary(), coarse[firstBucket:]}
@@ -286,18 +286,18 @@ type Row struct {
 // Ranking returns the routes or services with the most failures or requests. It considers those that are among the
 // first MaxRows of any node.
 func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
-	p := r.poll()
+	p := r.newQuery()
 	t := topicRanking
 	if q.ByAddress {
 		t = topicInstances
 	}
-	nodes := p.ask(ctx, t, q)
+	nodes := p.askNodes(ctx, t, q)
 	rows := mergeRows(nodes, &q)
 	if len(nodes) > 1 && slices.ContainsFunc(nodes, func(n *nodeResponse) bool { return n.Ranking.Truncated }) {
 		for _, row := range rows { // a node may have left out its part of a row
 			q.Only = append(q.Only, row.Key)
 		}
-		nodes = p.ask(ctx, t, q)
+		nodes = p.askNodes(ctx, t, q)
 		rows = mergeRows(nodes, &q)
 	}
 	from, to := q.seconds()
@@ -343,10 +343,10 @@ type Failures struct {
 // Failures returns the failed requests that the nodes have kept. Without q.To there is no upper bound, so that a
 // node whose clock is ahead shows its newest.
 func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
-	p := r.poll()
+	p := r.newQuery()
 	var events []tail.Event
 	var omitted int
-	for _, n := range p.ask(ctx, topicFailures, q) {
+	for _, n := range p.askNodes(ctx, topicFailures, q) {
 		for _, e := range n.Failures {
 			if e.NodeName == "" { // otherwise, it is from a node that has left
 				e.Node = n.id

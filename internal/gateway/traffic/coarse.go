@@ -24,12 +24,12 @@ func (c *coarseCounts) fine() (out Counts) {
 	copy(out[:], c[:firstBucket])
 	var lower time.Duration
 	for i, upper := range Bounds {
-		if left := c[firstBucket+i]; left > 0 {
-			density := float64(left) / float64(upper-lower)
+		if remaining := c[firstBucket+i]; remaining > 0 {
+			density := float64(remaining) / float64(upper-lower)
 			last := bucketOf(upper)
 			for bucket := bucketOf(lower + 1); bucket <= last; bucket++ {
-				above := min(uint64(density*float64(upper-upperBound(bucket))+.5), left)
-				out[firstBucket+bucket], left = left-above, above
+				above := min(uint64(density*float64(upper-upperBound(bucket))+.5), remaining)
+				out[firstBucket+bucket], remaining = remaining-above, above
 			}
 		}
 		lower = upper
@@ -40,17 +40,17 @@ func (c *coarseCounts) fine() (out Counts) {
 
 // upgrade converts the data of a frame from format 1, and reports whether it is valid. In that format, a record has
 // the distance to the previous ID, a bit mask of the columns that are not zero, and their values.
-func (w *writer) upgrade(f *frame) bool {
-	r := reader{rest: f.Data}
+func (w *recordWriter) upgrade(f *frame) bool {
+	r := recordReader{rest: f.Data}
 	for len(r.rest) > 0 {
 		var c coarseCounts
-		r.id += uint32(r.number())
-		mask := r.number()
+		r.id += uint32(r.readUvarint())
+		mask := r.readUvarint()
 		if mask>>len(c) != 0 {
 			return false
 		}
 		for ; mask != 0; mask &= mask - 1 {
-			c[bits.TrailingZeros64(mask)] = r.number()
+			c[bits.TrailingZeros64(mask)] = r.readUvarint()
 		}
 		fine := c.fine()
 		w.write(r.id, &fine)

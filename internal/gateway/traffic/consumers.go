@@ -67,14 +67,14 @@ type consumerLog struct {
 	completeFrom int64 // when the node started, or the end of the last list that was dropped
 }
 
-func (g *consumerLog) add(l *consumerList) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.lists = append(g.lists, l)
-	if len(g.lists) > maxLists {
-		g.completeFrom = g.lists[0].start + minute
-		g.lists[0] = nil
-		g.lists = g.lists[1:]
+func (cl *consumerLog) add(l *consumerList) {
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	cl.lists = append(cl.lists, l)
+	if len(cl.lists) > maxLists {
+		cl.completeFrom = cl.lists[0].start + minute
+		cl.lists[0] = nil
+		cl.lists = cl.lists[1:]
 	}
 }
 
@@ -128,26 +128,26 @@ func (c *Consumers) setRows(counts map[Key]uint64) {
 }
 
 // busiest adds up the lists of this node that a query selects.
-func (g *consumerLog) busiest(q *Query) Consumers {
-	g.mu.Lock()
-	lists := slices.Clone(g.lists)
-	out := Consumers{CompleteFrom: unix(g.completeFrom)}
-	g.mu.Unlock()
+func (cl *consumerLog) busiest(q *Query) Consumers {
+	cl.mu.Lock()
+	lists := slices.Clone(cl.lists)
+	out := Consumers{CompleteFrom: unix(cl.completeFrom)}
+	cl.mu.Unlock()
 	from, to := q.seconds()
 	counts := map[Key]uint64{}
 	for _, l := range lists {
 		inRange := l.start >= from && l.start < to
-		if !inRange || !q.Sees(l.route.Namespace) || !passes(q.Route, l.route.Name) {
+		if !inRange || !q.Sees(l.route.Namespace) || !matchesFilter(q.Route, l.route.Name) {
 			continue
 		}
 		l.mu.Lock()
 		for _, c := range l.counters {
-			if passes(q.Service, c.service) {
+			if matchesFilter(q.Service, c.service) {
 				counts[Key{Namespace: l.route.Namespace, Name: c.consumer}] += c.requests
 			}
 		}
 		for _, service := range l.services {
-			if passes(q.Service, service) {
+			if matchesFilter(q.Service, service) {
 				out.Undercount += l.decrements
 			}
 		}
@@ -162,9 +162,9 @@ func (g *consumerLog) busiest(q *Query) Consumers {
 func (r *Reporter) Consumers(ctx context.Context, q Query) (out Consumers) {
 	from, to := q.seconds()
 	q.From, q.To = unix(floor(from, minute)), unix(ceil(to, minute))
-	p := r.poll()
+	p := r.newQuery()
 	counts := map[Key]uint64{}
-	for _, n := range p.ask(ctx, topicConsumers, q) {
+	for _, n := range p.askNodes(ctx, topicConsumers, q) {
 		for _, row := range n.Consumers.Rows {
 			counts[Key{Namespace: row.Namespace, Name: row.Name}] += row.Requests
 		}

@@ -52,8 +52,8 @@ func newestRuns(runs []event.Run, limit int) (newest []event.Run, more int) {
 	return truncate(runs, limit)
 }
 
-// events fills in this node's events, its failing tasks, and its last run of each job.
-func (r *Recorder) events(q *Query, res *nodeResponse) {
+// fillEvents fills in this node's events, its failing tasks, and its last run of each job.
+func (r *Recorder) fillEvents(q *Query, res *nodeResponse) {
 	res.Events, res.More = newestEvents(slices.DeleteFunc(r.Events.Events(), func(e event.Event) bool {
 		inRange := !e.Time.Before(q.From) && (q.To.IsZero() || e.Time.Before(q.To))
 		return !inRange || q.hides(e)
@@ -74,7 +74,7 @@ func limitFailing(failing []event.Event) []event.Event {
 
 // Events returns the events of all nodes.
 func (r *Reporter) Events(ctx context.Context, q Query) Events {
-	p := r.poll()
+	p := r.newQuery()
 	all := p.collect(ctx, topicEvents, q)
 	runs, _ := newestRuns(all.Runs, len(all.Runs))
 	seen := map[event.Subject]bool{}
@@ -92,15 +92,15 @@ func (r *Reporter) Events(ctx context.Context, q Query) Events {
 
 // Runs returns the runs of all nodes.
 func (r *Reporter) Runs(ctx context.Context, q Query) Runs {
-	p := r.poll()
+	p := r.newQuery()
 	all := p.collect(ctx, topicRuns, q)
 	runs, more := newestRuns(all.Runs, q.Limit)
 	return Runs{runs, all.More + more, p.missing}
 }
 
 // collect concatenates the events and runs of the nodes, and adds the name of its node to each.
-func (p *poll) collect(ctx context.Context, t topic, q Query) (all nodeResponse) {
-	for _, n := range p.ask(ctx, t, q) {
+func (p *clusterQuery) collect(ctx context.Context, t topic, q Query) (all nodeResponse) {
+	for _, n := range p.askNodes(ctx, t, q) {
 		name := p.Cluster.NameOf(n.id)
 		for _, e := range n.Events {
 			e.Node = name

@@ -24,44 +24,44 @@ const (
 // half of them: 4xx, or all others. Within the class, it is one of the largest flood, or else the oldest.
 type failureLog struct {
 	mu      sync.Mutex
-	classes [2]class
-	groups  map[groupKey]*group
-	spare   *entry
+	classes [2]failureClass
+	groups  map[groupKey]*failureGroup
+	spare   *failureEntry
 	added   uint64
 }
 
-// class is a list of entries in the order of their arrival.
-type class struct {
-	oldest, newest *entry
+// failureClass is a list of entries in the order of their arrival.
+type failureClass struct {
+	oldest, newest *failureEntry
 	size           int
-	floods         []*group
+	floods         []*failureGroup
 }
 
 // groupKey is equal for failures that repeat each other.
 type groupKey struct {
-	namespace, route, who string
-	status                int
+	namespace, route, client string
+	status                   int
 }
 
-// group is a queue of the entries with one key.
-type group struct {
+// failureGroup is a queue of the entries with one key.
+type failureGroup struct {
 	key            groupKey
-	oldest, newest *entry
-	samples        []*entry // older than the queue, oldest first
-	size           int      // of both
+	oldest, newest *failureEntry
+	samples        []*failureEntry // older than the queue, oldest first
+	size           int             // of both
 }
 
-type entry struct {
+type failureEntry struct {
 	event        tail.Event
 	end          int64 // of the request, in milliseconds since the epoch
-	group        *group
-	older, newer *entry // in its class
-	next         *entry // in its group
+	group        *failureGroup
+	older, newer *failureEntry // in its class
+	next         *failureEntry // in its group
 }
 
-// detach bounds the strings that come from a client or a script, and copies them into one allocation. Otherwise
+// detachStrings bounds the strings that come from a client or a script, and copies them into one allocation. Otherwise
 // a short path could keep a long request line in memory.
-func detach(e *tail.Event) {
+func detachStrings(e *tail.Event) {
 	fields := [...]struct {
 		value *string
 		limit int
@@ -95,9 +95,9 @@ func detach(e *tail.Event) {
 }
 
 func (l *failureLog) add(event *tail.Event) {
-	own := *event
-	detach(&own)
-	key := groupKey{own.Namespace, own.Route, cmp.Or(own.Consumer, own.User), own.Status}
+	stored := *event
+	detachStrings(&stored)
+	key := groupKey{stored.Namespace, stored.Route, cmp.Or(stored.Consumer, stored.User), stored.Status}
 	c := &l.classes[0]
 	if key.status/100 == 4 {
 		c = &l.classes[1]
@@ -108,17 +108,17 @@ func (l *failureLog) add(event *tail.Event) {
 	g := l.groups[key]
 	if g == nil {
 		if l.groups == nil {
-			l.groups = map[groupKey]*group{}
+			l.groups = map[groupKey]*failureGroup{}
 		}
-		g = &group{key: key}
+		g = &failureGroup{key: key}
 		l.groups[key] = g
 	}
 	e := l.spare
 	l.spare = nil
 	if e == nil {
-		e = new(entry)
+		e = new(failureEntry)
 	}
-	e.event, e.end, e.group = own, own.End().UnixMilli(), g
+	e.event, e.end, e.group = stored, stored.End().UnixMilli(), g
 	c.push(e)
 	l.added++
 	if l.classes[0].size+l.classes[1].size <= MaxFailures {
@@ -134,7 +134,7 @@ func (l *failureLog) add(event *tail.Event) {
 	}
 }
 
-func (c *class) push(e *entry) {
+func (c *failureClass) push(e *failureEntry) {
 	e.older = c.newest
 	e.newer = nil
 	e.next = nil
@@ -158,7 +158,7 @@ func (c *class) push(e *entry) {
 }
 
 // evict removes an entry of a class that has several.
-func (c *class) evict() *entry {
+func (c *failureClass) evict() *failureEntry {
 	g := c.oldest.group
 	for _, flood := range c.floods {
 		if flood.size > g.size {
@@ -168,7 +168,7 @@ func (c *class) evict() *entry {
 	e := g.take()
 	g.size--
 	if g.size == floodSize {
-		c.floods = slices.DeleteFunc(c.floods, func(flood *group) bool { return flood == g })
+		c.floods = slices.DeleteFunc(c.floods, func(flood *failureGroup) bool { return flood == g })
 	}
 	c.size--
 	if e.older == nil {
@@ -186,19 +186,19 @@ func (c *class) evict() *entry {
 
 // take removes the oldest entry. A flood instead gives up the sample that follows its predecessor most closely for its
 // age, so that it keeps the first failure after a pause, and others spread over time.
-func (g *group) take() *entry {
-	flood := g.size > floodSize
-	for len(g.samples) == 0 || (flood && len(g.samples) <= floodSamples) {
+func (g *failureGroup) take() *failureEntry {
+	isFlood := g.size > floodSize
+	for len(g.samples) == 0 || (isFlood && len(g.samples) <= floodSamples) {
 		g.samples = append(g.samples, g.oldest)
 		g.oldest = g.oldest.next
 	}
 	chosen := 0
-	least := math.Inf(1)
-	for i := floodStart; flood && i < len(g.samples); i++ {
+	smallestGap := math.Inf(1)
+	for i := floodStart; isFlood && i < len(g.samples); i++ {
 		end := g.samples[i].end
-		if gap := float64(end-g.samples[i-1].end) / float64(max(g.newest.end-end, 1)); gap <= least {
+		if gap := float64(end-g.samples[i-1].end) / float64(max(g.newest.end-end, 1)); gap <= smallestGap {
 			chosen = i
-			least = gap
+			smallestGap = gap
 		}
 	}
 	e := g.samples[chosen]

@@ -140,7 +140,7 @@ func (h *history) canAppend(f frame) bool {
 	if !wellFormed || !inOrder {
 		return false
 	}
-	r := reader{rest: f.Data}
+	r := recordReader{rest: f.Data}
 	var c Counts
 	for r.next() {
 		r.addTo(&c)
@@ -151,8 +151,8 @@ func (h *history) canAppend(f frame) bool {
 	return !r.damaged
 }
 
-// keeper saves a recorder to a file.
-type keeper struct {
+// fileSaver saves a recorder to a file.
+type fileSaver struct {
 	recorder *Recorder
 	path     string // empty: there is no file
 	logger   func() *zap.Logger
@@ -162,26 +162,26 @@ type keeper struct {
 	failing bool
 }
 
-func (k *keeper) version() uint64 {
-	k.recorder.mu.Lock()
-	defer k.recorder.mu.Unlock()
-	return k.recorder.version + k.recorder.failures.version() + k.recorder.keys.changes.Load() +
-		k.recorder.Events.Version()
+func (s *fileSaver) version() uint64 {
+	s.recorder.mu.Lock()
+	defer s.recorder.mu.Unlock()
+	return s.recorder.version + s.recorder.failures.version() + s.recorder.keys.changes.Load() +
+		s.recorder.Events.Version()
 }
 
-func (k *keeper) load() {
-	if k.path == "" {
+func (s *fileSaver) load() {
+	if s.path == "" {
 		return
 	}
-	if err := k.read(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		k.logger().Warn(
-			"failed to load request statistics; starting without them", zap.String("file", k.path), zap.Error(err),
+	if err := s.read(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.logger().Warn(
+			"failed to load request statistics; starting without them", zap.String("file", s.path), zap.Error(err),
 		)
 	}
 }
 
-func (k *keeper) read() error {
-	f, err := os.Open(k.path)
+func (s *fileSaver) read() error {
+	f, err := os.Open(s.path)
 	if err != nil {
 		return err
 	}
@@ -190,7 +190,7 @@ func (k *keeper) read() error {
 	if err != nil {
 		return err
 	}
-	return k.recorder.decode(f, info.Size())
+	return s.recorder.decode(f, info.Size())
 }
 
 // savePause is the time until a file of a size is saved again: 64 KiB a second on average, but at least every 5
@@ -199,28 +199,28 @@ func savePause(size int64) time.Duration {
 	return min(time.Duration(size>>16)*time.Second, 5*time.Minute)
 }
 
-func (k *keeper) saveIfDue() {
-	if !time.Now().Before(k.due) {
-		k.save()
+func (s *fileSaver) saveIfDue() {
+	if !time.Now().Before(s.due) {
+		s.save()
 	}
 }
 
 // save writes the file if there is something new. Of a series of errors, it logs the first.
-func (k *keeper) save() {
-	version := k.version()
-	if k.path == "" || version == k.saved {
+func (s *fileSaver) save() {
+	version := s.version()
+	if s.path == "" || version == s.saved {
 		return
 	}
-	size, err := k.write()
+	size, err := s.write()
 	pause := savePause(size)
 	switch {
 	case err == nil:
-		k.saved = version
-		if k.failing {
-			k.logger().Info("request statistics are saved again", event.StateOf("statistics"))
+		s.saved = version
+		if s.failing {
+			s.logger().Info("request statistics are saved again", event.StateOf("statistics"))
 		}
-	case !k.failing:
-		k.logger().Warn(
+	case !s.failing:
+		s.logger().Warn(
 			"failed to save request statistics; a restart would lose the newest", zap.Error(err),
 			event.StateOf("statistics"),
 		)
@@ -228,14 +228,14 @@ func (k *keeper) save() {
 	default:
 		pause = max(pause, time.Minute)
 	}
-	k.due = time.Now().Add(pause)
-	k.failing = err != nil
+	s.due = time.Now().Add(pause)
+	s.failing = err != nil
 }
 
 // write replaces the file atomically.
-func (k *keeper) write() (size int64, err error) {
-	err = atomicfile.Stream(k.path, atomicfile.Options{}, func(f *os.File) (err error) {
-		if err = k.recorder.encode(f); err == nil {
+func (s *fileSaver) write() (size int64, err error) {
+	err = atomicfile.Stream(s.path, atomicfile.Options{}, func(f *os.File) (err error) {
+		if err = s.recorder.encode(f); err == nil {
 			size, err = f.Seek(0, io.SeekCurrent)
 		}
 		return err

@@ -22,14 +22,14 @@ const frameOverhead = 80
 
 func (f frame) size() int { return cap(f.Data) + frameOverhead }
 
-type reader struct {
+type recordReader struct {
 	rest    []byte
 	id      uint32
 	unread  bool // the columns of the current record come next
 	damaged bool
 }
 
-func (r *reader) number() uint64 {
+func (r *recordReader) readUvarint() uint64 {
 	if len(r.rest) > 0 && r.rest[0] < 0x80 {
 		n := r.rest[0]
 		r.rest = r.rest[1:]
@@ -46,22 +46,22 @@ func (r *reader) number() uint64 {
 }
 
 // next moves to the next record, and reports whether there is one.
-func (r *reader) next() bool {
+func (r *recordReader) next() bool {
 	for r.unread {
-		r.unread = r.number() != 0
+		r.unread = r.readUvarint() != 0
 	}
 	if len(r.rest) == 0 {
 		return false
 	}
-	r.id += uint32(r.number())
+	r.id += uint32(r.readUvarint())
 	r.unread = true
 	return !r.damaged
 }
 
 // addTo adds the current record to c.
-func (r *reader) addTo(c *Counts) {
+func (r *recordReader) addTo(c *Counts) {
 	for column := uint64(0); r.unread; {
-		switch n := r.number(); {
+		switch n := r.readUvarint(); {
 		case n == 0:
 			r.unread = false
 		case column >= columns:
@@ -76,14 +76,14 @@ func (r *reader) addTo(c *Counts) {
 	}
 }
 
-// writer encodes the records of a frame. Its buffer is reused.
-type writer struct {
+// recordWriter encodes the records of a frame. Its buffer is reused.
+type recordWriter struct {
 	data []byte
 	id   uint32
 }
 
 // write appends a record, unless it is empty. IDs must not decrease.
-func (w *writer) write(id uint32, c *Counts) {
+func (w *recordWriter) write(id uint32, c *Counts) {
 	next := 0 // the column after the last one written
 	for i, n := range c[:] {
 		if n == 0 {
@@ -105,7 +105,7 @@ func (w *writer) write(id uint32, c *Counts) {
 }
 
 // finish returns the records, and resets the writer.
-func (w *writer) finish() []byte {
+func (w *recordWriter) finish() []byte {
 	data := bytes.Clone(w.data)
 	w.data = w.data[:0]
 	w.id = 0
@@ -113,13 +113,13 @@ func (w *writer) finish() []byte {
 }
 
 // merge returns the records of the sum of frames.
-func (w *writer) merge(frames []frame) []byte {
+func (w *recordWriter) merge(frames []frame) []byte {
 	if len(frames) == 1 {
 		return frames[0].Data
 	}
-	readers := make([]reader, 0, len(frames))
+	readers := make([]recordReader, 0, len(frames))
 	for _, f := range frames {
-		if r := (reader{rest: f.Data}); r.next() {
+		if r := (recordReader{rest: f.Data}); r.next() {
 			readers = append(readers, r)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 
 // The budgets for frames that are handed over. They leave half of a 4 MiB message for names, failures and keys.
 const (
-	handedTotals  = 1 << 19
-	handedDetails = 3 << 19
+	handoverTotalsBudget  = 1 << 19
+	handoverDetailsBudget = 3 << 19
 )
 
 // HandOver calls send with a message for another node's [Recorder.TakeOver]. The recorder must have stopped, and id and
@@ -31,7 +31,7 @@ func (r *Recorder) HandOver(id, name, path string, send func(message []byte) err
 	handed.addKeys(r.keys.list())
 	var message bytes.Buffer
 	r.mu.Lock()
-	r.totals.budget, r.details.budget = handedTotals, handedDetails
+	r.totals.budget, r.details.budget = handoverTotalsBudget, handoverDetailsBudget
 	r.sample(time.Now().Unix()) // applies the budgets
 	err := handed.encode(&message)
 	r.mu.Unlock()
@@ -41,9 +41,9 @@ func (r *Recorder) HandOver(id, name, path string, send func(message []byte) err
 	if err != nil || path == "" {
 		return err
 	}
-	rest := keeper{recorder: NewRecorder(), path: path}
-	rest.recorder.Events.Restore(r.Events.Events(), r.Events.Runs(event.MaxRuns))
-	_, err = rest.write()
+	saver := fileSaver{recorder: NewRecorder(), path: path}
+	saver.recorder.Events.Restore(r.Events.Events(), r.Events.Runs(event.MaxRuns))
+	_, err = saver.write()
 	return err
 }
 
@@ -69,8 +69,8 @@ func (r *Recorder) TakeOver(message []byte) error {
 func (h *history) absorb(other *history) {
 	for _, f := range other.frames {
 		records := map[uint32]*Counts{}
-		for r := (reader{rest: f.Data}); r.next(); {
-			id := h.id(other.series[r.id].Key, f.end()-1)
+		for r := (recordReader{rest: f.Data}); r.next(); {
+			id := h.idFor(other.series[r.id].Key, f.end()-1)
 			records[id] = cmp.Or(records[id], new(Counts))
 			r.addTo(records[id])
 		}

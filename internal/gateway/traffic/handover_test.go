@@ -41,10 +41,10 @@ func TestHandOverChangesNoReport(t *testing.T) {
 			want := []any{rows, failures, nodes["a"].Series(t.Context(), q).Total, []int64{20, 20}}
 
 			path := filepath.Join(t.TempDir(), "statistics")
-			_, err := (&keeper{recorder: leaves, path: path}).write()
+			_, err := (&fileSaver{recorder: leaves, path: path}).write()
 			err = errors.Join(err, leaves.HandOver("b", "B", path, stays.TakeOver))
 			nodes["b"].Recorder = NewRecorder() // the node returns with its file
-			if err := errors.Join(err, (&keeper{recorder: nodes["b"].Recorder, path: path}).read()); err != nil {
+			if err := errors.Join(err, (&fileSaver{recorder: nodes["b"].Recorder, path: path}).read()); err != nil {
 				t.Fatal(err)
 			}
 			if diff := cmp.Diff(want, []any{

@@ -63,13 +63,13 @@ type history struct {
 	free   []uint32
 	frames []frame // sorted, and without overlaps
 	size   int     // of frames
-	out    writer
+	out    recordWriter
 }
 
 func newHistory(budget int) *history { return &history{budget: budget, ids: map[Key]uint32{}} }
 
-// id returns the ID of a series that has counts at a time.
-func (h *history) id(key Key, at int64) uint32 {
+// idFor returns the ID of a series that has counts at a time.
+func (h *history) idFor(key Key, at int64) uint32 {
 	id, ok := h.ids[key]
 	if !ok && len(h.ids) >= maxSeries/2 {
 		key.Address = ""

@@ -115,13 +115,13 @@ func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
 	if err != nil {
 		return KeyUses{}, err
 	}
-	p := r.poll()
+	p := r.newQuery()
 	for some := range slices.Chunk(keys, keysPerMessage) {
 		ids := make([]uint64, len(some))
 		for i := range some {
 			ids[i] = some[i].ID
 		}
-		for _, n := range p.ask(ctx, topicKeys, Query{KeyIDs: ids}) {
+		for _, n := range p.askNodes(ctx, topicKeys, Query{KeyIDs: ids}) {
 			for i, at := range n.KeysUsed {
 				if i < len(some) && at != 0 && unix(at).After(some[i].LastUsed) {
 					some[i].LastUsed = unix(at)

@@ -68,7 +68,7 @@ func (q *Query) seconds() (from, to int64) {
 }
 
 // scan calls count with each record of the selected series in frames. It must call addTo, or nothing.
-func (h *history) scan(frames []frame, selected func(Key) bool, count func(*frame, *reader)) {
+func (h *history) scan(frames []frame, selected func(Key) bool, count func(*frame, *recordReader)) {
 	wanted := make([]bool, len(h.series))
 	last := -1
 	for id, s := range h.series {
@@ -77,7 +77,7 @@ func (h *history) scan(frames []frame, selected func(Key) bool, count func(*fram
 		}
 	}
 	for i := range frames {
-		for r := (&reader{rest: frames[i].Data}); r.next() && int(r.id) <= last; {
+		for r := (&recordReader{rest: frames[i].Data}); r.next() && int(r.id) <= last; {
 			if wanted[r.id] {
 				count(&frames[i], r)
 			}
@@ -128,9 +128,9 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	t := timeline{from, step, make([]Counts, max(to-from, 0)/step)}
 	first, end = h.span(from, to)
 	h.scan(h.frames[first:end], func(k Key) bool {
-		return k.Kind == kind && passes(name, cmp.Or(k.Name, noRoute)) && q.Sees(k.Namespace)
+		return k.Kind == kind && matchesFilter(name, cmp.Or(k.Name, noRoute)) && q.Sees(k.Namespace)
 	},
-		func(f *frame, record *reader) { record.addTo(&t.Points[(f.Start-from)/step]) })
+		func(f *frame, record *recordReader) { record.addTo(&t.Points[(f.Start-from)/step]) })
 	return t
 }
 
@@ -176,7 +176,7 @@ func (q *Query) ranks(k Key) bool {
 	if k.Kind != q.Kind || !q.Sees(k.Namespace) {
 		return false
 	}
-	return !q.ByAddress || (k.Address != "" && passes(q.Service, k.Name))
+	return !q.ByAddress || (k.Address != "" && matchesFilter(q.Service, k.Name))
 }
 
 // ranking returns up to MaxRows series. It reads the frames twice, which spares a histogram for each of the others.
@@ -206,7 +206,7 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	for id, s := range h.series {
 		rows[id] = byKey[q.row(s.Key)]
 	}
-	h.scan(frames, func(k Key) bool { return rows[h.ids[k]] != nil }, func(_ *frame, record *reader) {
+	h.scan(frames, func(k Key) bool { return rows[h.ids[k]] != nil }, func(_ *frame, record *recordReader) {
 		record.addTo(rows[record.id])
 	})
 	return out
@@ -215,7 +215,7 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 // ranked returns the rows that have requests in frames, best first, and at most one more than MaxRows.
 func (h *history) ranked(frames []frame, q *Query) []Key {
 	scores := make([]score, len(h.series))
-	h.scan(frames, q.ranks, func(_ *frame, record *reader) {
+	h.scan(frames, q.ranks, func(_ *frame, record *recordReader) {
 		var c Counts
 		record.addTo(&c)
 		for i, n := range q.score(&c) {
@@ -240,11 +240,11 @@ func (h *history) ranked(frames []frame, q *Query) []Key {
 // selects reports whether a failed request matches the query. Like the counts, it goes by the end of the request.
 func (q *Query) selects(e *tail.Event) bool {
 	inPeriod := !e.End().Before(q.From) && (q.To.IsZero() || e.End().Before(q.To))
-	inScope := q.Sees(e.Namespace) && passes(q.Route, cmp.Or(e.Route, noRoute)) && passes(q.Service, e.Service)
-	byClient := passes(q.Consumer, e.Consumer) || passes(q.Consumer, e.User)
+	inScope := q.Sees(e.Namespace) && matchesFilter(q.Route, cmp.Or(e.Route, noRoute)) && matchesFilter(q.Service, e.Service)
+	byClient := matchesFilter(q.Consumer, e.Consumer) || matchesFilter(q.Consumer, e.User)
 	inStatusRange := e.Status >= q.MinStatus && (q.MaxStatus == 0 || e.Status <= q.MaxStatus)
 	return inPeriod && inScope && byClient && inStatusRange
 }
 
-// passes reports whether a name passes a filter of a query. An empty filter selects all names.
-func passes(filter, name string) bool { return filter == "" || filter == name }
+// matchesFilter reports whether a name passes a filter of a query. An empty filter selects all names.
+func matchesFilter(filter, name string) bool { return filter == "" || filter == name }

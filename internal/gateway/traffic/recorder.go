@@ -84,7 +84,7 @@ func (r *Recorder) sample(now int64) {
 func (r *Recorder) recordDetails(queue []changed, at int64) map[string]*Counts {
 	order := make([]uint64, len(queue)) // ID and index
 	for i := range queue {
-		order[i] = uint64(r.details.id(queue[i].key, at))<<32 | uint64(i)
+		order[i] = uint64(r.details.idFor(queue[i].key, at))<<32 | uint64(i)
 	}
 	slices.Sort(order)
 	namespaces := map[string]*Counts{}
@@ -115,7 +115,7 @@ func (r *Recorder) recordTotals(namespaces map[string]*Counts, at int64) {
 	}
 	records := make([]record, 0, len(namespaces))
 	for name, c := range namespaces {
-		records = append(records, record{r.totals.id(Key{Kind: Namespace, Namespace: name}, at), c})
+		records = append(records, record{r.totals.idFor(Key{Kind: Namespace, Namespace: name}, at), c})
 	}
 	slices.SortFunc(records, func(a, b record) int { return cmp.Compare(a.id, b.id) })
 	for _, rec := range records {
@@ -141,7 +141,7 @@ func (r *Recorder) Tick(now time.Time) {
 // Start loads a file, unless path is empty. The function that it returns takes samples and saves them until its context
 // ends, and then once more.
 func (r *Recorder) Start(path string, logger func() *zap.Logger) func(context.Context) {
-	file := &keeper{recorder: r, path: path, logger: logger}
+	file := &fileSaver{recorder: r, path: path, logger: logger}
 	file.load()
 	r.Tick(time.Now()) // the first frame begins
 	return func(ctx context.Context) {
