@@ -85,7 +85,7 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 		}
 	}
 	merged, more := truncate(merged, MaxRows)
-	return Upstreams{merged, max(more, omitted), p.missing}
+	return Upstreams{Upstreams: merged, More: max(more, omitted), Missing: p.missing}
 }
 
 // Certificate is a certificate of a domain.
@@ -123,10 +123,9 @@ func (r *Reporter) Certificates(ctx context.Context, q Query) Certificates {
 		omitted = max(omitted, n.More)
 	}
 	slices.SortFunc(all, compareCertificates)
-	all, more := truncate(
-		slices.CompactFunc(all, func(a, b Certificate) bool { return compareCertificates(a, b) == 0 }), MaxRows,
-	)
-	return Certificates{all, max(more, omitted), p.missing}
+	all = slices.CompactFunc(all, func(a, b Certificate) bool { return compareCertificates(a, b) == 0 })
+	all, more := truncate(all, MaxRows)
+	return Certificates{Certificates: all, More: max(more, omitted), Missing: p.missing}
 }
 
 // Quota is a limit that a consumer has nearly used up.
@@ -153,7 +152,7 @@ func (q *Quotas) Truncate(limit int) {
 	slices.SortStableFunc(q.Quotas, func(a, b Quota) int { return cmp.Compare(share(&b), share(&a)) })
 	first, more := truncate(q.Quotas, limit)
 	q.Quotas = slices.Clone(first)
-	q.More = q.More + more
+	q.More += more
 }
 
 // Quotas returns the consumers that are near a quota.

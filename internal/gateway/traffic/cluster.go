@@ -161,7 +161,7 @@ func (p *clusterQuery) askNodes(ctx context.Context, t topic, q Query) []*nodeRe
 	responses := make([]*nodeResponse, len(p.others))
 	var wg sync.WaitGroup
 	for i, id := range p.others {
-		wg.Go(func() { responses[i] = p.askRemote(ctx, id, nodeRequest{t, q, true}) })
+		wg.Go(func() { responses[i] = p.askRemote(ctx, id, nodeRequest{Topic: t, Query: q, Fine: true}) })
 	}
 	all := []*nodeResponse{p.respondLocally(t, &q)}
 	all[0].id = p.Cluster.Self()
@@ -189,11 +189,15 @@ func (p *clusterQuery) askRemote(ctx context.Context, id string, req nodeRequest
 	if err != nil {
 		return nil
 	}
-	if res := (&nodeResponse{id: id}); gob.NewDecoder(bytes.NewReader(data)).Decode(res) == nil {
+	res := &nodeResponse{id: id}
+	if gob.NewDecoder(bytes.NewReader(data)).Decode(res) == nil {
 		return res
 	}
-	if res := (&responseOf[coarseCounts]{id: id}); gob.NewDecoder(bytes.NewReader(data)).Decode(res) == nil {
-		return convert(res, (*coarseCounts).fine)
+
+	// A node of an older release responds with coarse counts.
+	coarse := &responseOf[coarseCounts]{id: id}
+	if gob.NewDecoder(bytes.NewReader(data)).Decode(coarse) == nil {
+		return convert(coarse, (*coarseCounts).fine)
 	}
 	return nil
 }
@@ -248,8 +252,14 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 	}
 	timeline := nodes[0].Timeline
 	out := Series{
-		Range: Range{unix(timeline.Start), unix(timeline.Start + timeline.Step*int64(len(timeline.Points))), p.missing},
-		Step:  time.Duration(timeline.Step) * time.Second, Points: make([]Point, len(timeline.Points)), Bounds: Bounds[:],
+		Range: Range{
+			From:    unix(timeline.Start),
+			To:      unix(timeline.Start + timeline.Step*int64(len(timeline.Points))),
+			Missing: p.missing,
+		},
+		Step:     time.Duration(timeline.Step) * time.Second,
+		Points:   make([]Point, len(timeline.Points)),
+		Bounds:   Bounds[:],
 		InFlight: mergeInFlight(nodes),
 	}
 	var total Counts
@@ -261,10 +271,10 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 			}
 		}
 		total.add(&c)
-		out.Points[i] = Point{unix(timeline.Start + timeline.Step*int64(i)), c.summary()}
+		out.Points[i] = Point{Time: unix(timeline.Start + timeline.Step*int64(i)), Summary: c.summary()}
 	}
 	coarse := total.coarse()
-	out.Total = Total{total.summary(), coarse[firstBucket:]}
+	out.Total = Total{Summary: total.summary(), Histogram: coarse[firstBucket:]}
 	return out
 }
 
@@ -305,9 +315,14 @@ func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
 		from = min(from, n.Ranking.From)
 		to = max(to, n.Ranking.To)
 	}
-	out := Ranking{Range{unix(from), unix(to), p.missing}, make([]Row, len(rows))}
+	out := Ranking{Range: Range{From: unix(from), To: unix(to), Missing: p.missing}, Rows: make([]Row, len(rows))}
 	for i, row := range rows {
-		out.Rows[i] = Row{row.Key.Namespace, row.Key.Name, row.Key.Address, row.Counts.summary()}
+		out.Rows[i] = Row{
+			Namespace: row.Key.Namespace,
+			Name:      row.Key.Name,
+			Address:   row.Key.Address,
+			Summary:   row.Counts.summary(),
+		}
 	}
 	return out
 }
@@ -317,7 +332,8 @@ func mergeRows(nodes []*nodeResponse, q *Query) (rows []*rankedRow) {
 	for _, n := range nodes {
 		for i := range n.Ranking.Rows {
 			if row := &n.Ranking.Rows[i]; byKey[row.Key] == nil {
-				byKey[row.Key], rows = row, append(rows, row)
+				byKey[row.Key] = row
+				rows = append(rows, row)
 			} else {
 				byKey[row.Key].Counts.add(&row.Counts)
 			}
@@ -358,5 +374,9 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 	slices.SortStableFunc(events, func(a, b tail.Event) int { return byEnd(b, a) })
 	events, more := truncate(events, q.Limit)
 	r.NodeNamer()(events)
-	return Failures{Range{q.From.UTC(), cmp.Or(q.To, time.Now()).UTC(), p.missing}, events, omitted + more}
+	return Failures{
+		Range:  Range{From: q.From.UTC(), To: cmp.Or(q.To, time.Now()).UTC(), Missing: p.missing},
+		Events: events,
+		More:   omitted + more,
+	}
 }

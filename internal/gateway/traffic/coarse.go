@@ -29,7 +29,8 @@ func (c *coarseCounts) fine() (out Counts) {
 			last := bucketOf(upper)
 			for bucket := bucketOf(lower + 1); bucket <= last; bucket++ {
 				above := min(uint64(density*float64(upper-upperBound(bucket))+.5), remaining)
-				out[firstBucket+bucket], remaining = remaining-above, above
+				out[firstBucket+bucket] = remaining - above
+				remaining = above
 			}
 		}
 		lower = upper
@@ -62,10 +63,14 @@ func (w *recordWriter) upgrade(f *frame) bool {
 // convert returns a response with another type of counts.
 func convert[A, B any](in *responseOf[A], counts func(*A) B) *responseOf[B] {
 	out := &responseOf[B]{
-		Timeline: timelineOf[B]{Start: in.Timeline.Start, Step: in.Timeline.Step},
-		Ranking:  rankingOf[B]{From: in.Ranking.From, To: in.Ranking.To, Truncated: in.Ranking.Truncated},
-		Failures: in.Failures, Upstreams: in.Upstreams, Certificates: in.Certificates, KeysUsed: in.KeysUsed,
-		More: in.More, id: in.id,
+		Timeline:     timelineOf[B]{Start: in.Timeline.Start, Step: in.Timeline.Step},
+		Ranking:      rankingOf[B]{From: in.Ranking.From, To: in.Ranking.To, Truncated: in.Ranking.Truncated},
+		Failures:     in.Failures,
+		Upstreams:    in.Upstreams,
+		Certificates: in.Certificates,
+		KeysUsed:     in.KeysUsed,
+		More:         in.More,
+		id:           in.id,
 	}
 	for i := range in.Timeline.Points {
 		out.Timeline.Points = append(out.Timeline.Points, counts(&in.Timeline.Points[i]))

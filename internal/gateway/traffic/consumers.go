@@ -50,7 +50,7 @@ func (l *consumerList) add(consumer, service string) {
 		l.services = append(l.services, service)
 	}
 	if len(l.counters) < listSize {
-		l.counters = append(l.counters, consumerCounter{consumer, service, 1})
+		l.counters = append(l.counters, consumerCounter{consumer: consumer, service: service, requests: 1})
 		return
 	}
 	l.decrements++
@@ -85,8 +85,10 @@ func (r *Recorder) CountConsumer(route Key, m *ConsumerMeter, consumer, service 
 		return
 	}
 	l := m.current.Load()
-	if start := floor(time.Now().Unix(), minute); l == nil || l.start != start {
-		if next := (&consumerList{route: route, start: start}); m.current.CompareAndSwap(l, next) {
+	start := floor(time.Now().Unix(), minute)
+	if l == nil || l.start != start {
+		next := &consumerList{route: route, start: start}
+		if m.current.CompareAndSwap(l, next) {
 			r.consumers.add(next)
 		}
 	}
@@ -114,7 +116,7 @@ type ConsumerRow struct {
 func (c *Consumers) setRows(counts map[Key]uint64) {
 	c.Rows = make([]ConsumerRow, 0, len(counts))
 	for key, n := range counts {
-		c.Rows = append(c.Rows, ConsumerRow{key.Namespace, key.Name, n})
+		c.Rows = append(c.Rows, ConsumerRow{Namespace: key.Namespace, Name: key.Name, Requests: n})
 	}
 	slices.SortFunc(c.Rows, func(a, b ConsumerRow) int {
 		return cmp.Or(
@@ -161,7 +163,8 @@ func (cl *consumerLog) busiest(q *Query) Consumers {
 // of releases that do not count consumers are reported as missing.
 func (r *Reporter) Consumers(ctx context.Context, q Query) (out Consumers) {
 	from, to := q.seconds()
-	q.From, q.To = unix(floor(from, minute)), unix(ceil(to, minute))
+	q.From = unix(floor(from, minute))
+	q.To = unix(ceil(to, minute))
 	p := r.newQuery()
 	counts := map[Key]uint64{}
 	for _, n := range p.askNodes(ctx, topicConsumers, q) {
@@ -173,7 +176,7 @@ func (r *Reporter) Consumers(ctx context.Context, q Query) (out Consumers) {
 			out.CompleteFrom = n.Consumers.CompleteFrom
 		}
 	}
-	out.Range = Range{q.From, q.To, p.missing}
+	out.Range = Range{From: q.From, To: q.To, Missing: p.missing}
 	out.setRows(counts)
 	return out
 }

@@ -100,10 +100,19 @@ type Classes struct {
 
 func (c *Counts) summary() Summary {
 	return Summary{
-		Requests:  c.requests(),
-		Status:    Classes{c[status1xx], c[status2xx], c[status3xx], c.clientErrors(), c[status5xx]},
-		Throttled: c[status429], Canceled: c[status499], P50: c.quantile(.5), P95: c.quantile(.95),
-		P99: c.quantile(.99),
+		Requests: c.requests(),
+		Status: Classes{
+			Informational: c[status1xx],
+			Successful:    c[status2xx],
+			Redirection:   c[status3xx],
+			ClientError:   c.clientErrors(),
+			ServerError:   c[status5xx],
+		},
+		Throttled: c[status429],
+		Canceled:  c[status499],
+		P50:       c.quantile(.5),
+		P95:       c.quantile(.95),
+		P99:       c.quantile(.99),
 	}
 }
 

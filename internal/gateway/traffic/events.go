@@ -87,7 +87,7 @@ func (r *Reporter) Events(ctx context.Context, q Query) Events {
 		seen[run.Job()] = true
 	}
 	events, more := newestEvents(all.Events, q.Limit)
-	return Events{events, all.More + more, limitFailing(all.Failing), p.missing}
+	return Events{Events: events, More: all.More + more, Failing: limitFailing(all.Failing), Missing: p.missing}
 }
 
 // Runs returns the runs of all nodes.
@@ -95,7 +95,7 @@ func (r *Reporter) Runs(ctx context.Context, q Query) Runs {
 	p := r.newQuery()
 	all := p.collect(ctx, topicRuns, q)
 	runs, more := newestRuns(all.Runs, q.Limit)
-	return Runs{runs, all.More + more, p.missing}
+	return Runs{Runs: runs, More: all.More + more, Missing: p.missing}
 }
 
 // collect concatenates the events and runs of the nodes, and adds the name of its node to each.

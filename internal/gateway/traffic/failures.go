@@ -15,9 +15,11 @@ const (
 	MaxFailures = 1000
 	// floodSize is the size above which a group loses its entries before all others.
 	floodSize = 50
+
 	// floodSamples is the number of older entries that a flood keeps beside its newest ones. The first floodStart of
 	// them are its first entries.
-	floodSamples, floodStart = 40, 3
+	floodSamples = 40
+	floodStart   = 3
 )
 
 // failureLog keeps the last failed requests. When it is full, an entry is evicted from the class that has more than
@@ -86,7 +88,8 @@ func detachStrings(e *tail.Event) {
 	var all strings.Builder
 	all.Grow(size)
 	for _, f := range &fields {
-		if start := all.Len(); *f.value != "" {
+		if *f.value != "" {
+			start := all.Len()
 			all.WriteString(*f.value)
 			*f.value = all.String()[start:]
 		}
@@ -97,7 +100,12 @@ func detachStrings(e *tail.Event) {
 func (l *failureLog) add(event *tail.Event) {
 	stored := *event
 	detachStrings(&stored)
-	key := groupKey{stored.Namespace, stored.Route, cmp.Or(stored.Consumer, stored.User), stored.Status}
+	key := groupKey{
+		namespace: stored.Namespace,
+		route:     stored.Route,
+		client:    cmp.Or(stored.Consumer, stored.User),
+		status:    stored.Status,
+	}
 	c := &l.classes[0]
 	if key.status/100 == 4 {
 		c = &l.classes[1]
@@ -118,7 +126,9 @@ func (l *failureLog) add(event *tail.Event) {
 	if e == nil {
 		e = new(failureEntry)
 	}
-	e.event, e.end, e.group = stored, stored.End().UnixMilli(), g
+	e.event = stored
+	e.end = stored.End().UnixMilli()
+	e.group = g
 	c.push(e)
 	l.added++
 	if l.classes[0].size+l.classes[1].size <= MaxFailures {
@@ -151,7 +161,8 @@ func (c *failureClass) push(e *failureEntry) {
 	} else {
 		g.newest.next = e
 	}
-	c.newest, g.newest = e, e
+	c.newest = e
+	g.newest = e
 	if g.size == floodSize+1 {
 		c.floods = append(c.floods, g)
 	}

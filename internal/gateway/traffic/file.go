@@ -44,12 +44,14 @@ var errDamaged = errors.New("the file is damaged, or has the format of another r
 // encode writes the file format.
 func (r *Recorder) encode(to io.Writer) error {
 	header := fileHeader{Failures: r.failures.all(), Keys: r.keys.list()}
-	header.Events, header.Runs = r.Events.Events(), r.Events.Runs(event.MaxRuns)
+	header.Events = r.Events.Events()
+	header.Runs = r.Events.Runs(event.MaxRuns)
 	var frames []frame
 	r.mu.Lock()
 	header.Sampled = r.sampled
 	for i, h := range [...]*history{r.totals, r.details} {
-		header.Series[i], header.Frames[i] = slices.Clone(h.series), len(h.frames)
+		header.Series[i] = slices.Clone(h.series)
+		header.Frames[i] = len(h.frames)
 		frames = append(frames, h.frames...)
 	}
 	r.mu.Unlock()
@@ -108,7 +110,9 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.totals, r.details, r.sampled = histories[0], histories[1], header.Sampled
+	r.totals = histories[0]
+	r.details = histories[1]
+	r.sampled = header.Sampled
 	return nil
 }
 
@@ -235,7 +239,8 @@ func (s *fileSaver) save() {
 // write replaces the file atomically.
 func (s *fileSaver) write() (size int64, err error) {
 	err = atomicfile.Stream(s.path, atomicfile.Options{}, func(f *os.File) (err error) {
-		if err = s.recorder.encode(f); err == nil {
+		err = s.recorder.encode(f)
+		if err == nil {
 			size, err = f.Seek(0, io.SeekCurrent)
 		}
 		return err

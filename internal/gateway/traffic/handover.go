@@ -31,7 +31,8 @@ func (r *Recorder) HandOver(id, name, path string, send func(message []byte) err
 	handed.addKeys(r.keys.list())
 	var message bytes.Buffer
 	r.mu.Lock()
-	r.totals.budget, r.details.budget = handoverTotalsBudget, handoverDetailsBudget
+	r.totals.budget = handoverTotalsBudget
+	r.details.budget = handoverDetailsBudget
 	r.sample(time.Now().Unix()) // applies the budgets
 	err := handed.encode(&message)
 	r.mu.Unlock()
@@ -77,6 +78,6 @@ func (h *history) absorb(other *history) {
 		for _, id := range slices.Sorted(maps.Keys(records)) {
 			h.out.write(id, records[id])
 		}
-		h.insert(frame{f.Start, f.Width, h.out.finish()})
+		h.insert(frame{Start: f.Start, Width: f.Width, Data: h.out.finish()})
 	}
 }

@@ -84,9 +84,11 @@ func (h *history) idFor(key Key, at int64) uint32 {
 			id = h.free[n-1]
 			h.free = h.free[:n-1]
 		} else {
-			id, h.series = uint32(len(h.series)), append(h.series, series{})
+			id = uint32(len(h.series))
+			h.series = append(h.series, series{})
 		}
-		h.ids[key], h.series[id].Key = id, key
+		h.ids[key] = id
+		h.series[id].Key = key
 	}
 	h.series[id].Last = max(h.series[id].Last, at, 1)
 	return id
@@ -110,7 +112,9 @@ func (h *history) replace(first, end int, with ...frame) {
 }
 
 // commit adds the records that were written to h.out at a time.
-func (h *history) commit(at int64) { h.insert(frame{floor(at, tick), tick, h.out.finish()}) }
+func (h *history) commit(at int64) {
+	h.insert(frame{Start: floor(at, tick), Width: tick, Data: h.out.finish()})
+}
 
 // insert merges a frame with those that it overlaps. Of two such frames, the wider one contains the other.
 func (h *history) insert(f frame) {
@@ -119,8 +123,9 @@ func (h *history) insert(f frame) {
 	}
 	first, end := h.span(f.Start, f.end())
 	if first < end {
-		old, data := h.frames[first], h.out.merge(append([]frame{f}, h.frames[first:end]...))
-		f = frame{min(old.Start, f.Start), max(old.Width, f.Width), data}
+		old := h.frames[first]
+		data := h.out.merge(append([]frame{f}, h.frames[first:end]...))
+		f = frame{Start: min(old.Start, f.Start), Width: max(old.Width, f.Width), Data: data}
 	}
 	h.replace(first, end, f)
 }
@@ -163,7 +168,8 @@ func (h *history) expire(now int64) {
 		s.Last = min(s.Last, now+day+widths[len(widths)-1])
 		if s.Last != 0 && (len(h.frames) == 0 || s.Last < h.frames[0].Start) {
 			delete(h.ids, s.Key)
-			*s, h.free = series{}, append(h.free, uint32(id))
+			*s = series{}
+			h.free = append(h.free, uint32(id))
 		}
 	}
 }
