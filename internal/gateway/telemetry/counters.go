@@ -7,19 +7,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 )
 
-// Bounds are the upper bounds of the buckets that durations are counted in. Hooks take
-// microseconds, event streams hours.
+// Bounds are the upper bounds of the buckets that durations are counted in. They cover a wide range, because hooks take
+// microseconds and event streams hours.
 var Bounds = traffic.Bounds //nolint:gochecknoglobals // it never changes
 
-// Durations counts how long something took. It is a fifth of the size of a Prometheus histogram,
-// of which every route, service and hook would need its own. Its methods may be called from any
-// goroutine.
+// Durations is a histogram of durations. It is a fifth of the size of a Prometheus histogram, which matters because
+// every route, service and hook has its own. It is safe for concurrent use.
 type Durations struct {
 	buckets [len(Bounds) + 1]atomic.Uint64
 	sum     atomic.Int64 // nanoseconds
 }
 
-// Observe counts one.
+// Observe adds one duration.
 func (d *Durations) Observe(took time.Duration) {
 	i := 0
 	for i < len(Bounds) && took > Bounds[i] {
@@ -29,8 +28,7 @@ func (d *Durations) Observe(took time.Duration) {
 	d.sum.Add(int64(took))
 }
 
-// Read returns how many took at most as long as each of [Bounds], how many there were, and how
-// long they took together.
+// Read returns the cumulative count for each of [Bounds], the total count, and the sum of all durations.
 func (d *Durations) Read() (atMost [len(Bounds)]uint64, count uint64, sum time.Duration) {
 	for i := range atMost {
 		count += d.buckets[i].Load()
@@ -39,7 +37,7 @@ func (d *Durations) Read() (atMost [len(Bounds)]uint64, count uint64, sum time.D
 	return atMost, count + d.buckets[len(Bounds)].Load(), time.Duration(d.sum.Load())
 }
 
-// Counters is a lock-free list of counters, for keys of which few are ever used.
+// Counters is a lock-free list of counters. It suits keys of which only a few are ever used.
 type Counters[K comparable] struct{ first atomic.Pointer[counter[K]] }
 
 type counter[K comparable] struct {
@@ -48,6 +46,7 @@ type counter[K comparable] struct {
 	next  *counter[K]
 }
 
+// Add increments the counter of a key.
 func (l *Counters[K]) Add(key K) { l.Of(key).Add(1) }
 
 // Of finds or adds the counter of a key.
@@ -59,10 +58,11 @@ func (l *Counters[K]) Of(key K) *atomic.Uint64 {
 				return &c.value
 			}
 		}
-		l.first.CompareAndSwap(first, &counter[K]{key: key, next: first})
+		l.first.CompareAndSwap(first, &counter[K]{key: key, next: first}) // either way, the next round looks again
 	}
 }
 
+// All yields each key with its count.
 func (l *Counters[K]) All(yield func(K, uint64) bool) {
 	for c := l.first.Load(); c != nil && yield(c.key, c.value.Load()); {
 		c = c.next

@@ -12,8 +12,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Traced reports whether the trace of a request is recorded. The lookup is the main cost of tracing for other requests,
-// so callers keep the result.
+// Traced reports whether the trace of a request is recorded. For requests that are not traced, this lookup is the main
+// cost of tracing, so callers keep the result.
 func Traced(ctx context.Context) bool { return trace.SpanFromContext(ctx).IsRecording() }
 
 // StartSpan starts a child of the span in ctx, which is [Traced]. Like the labels of metrics, attributes name

@@ -29,7 +29,7 @@ type Upstream struct {
 	// URL has no query.
 	URL     string `json:"url,omitempty"`
 	Address string `json:"address,omitempty"`
-	// Nodes are the names of those that report it.
+	// Nodes are the names of the nodes that report it.
 	Nodes []string  `json:"nodes"`
 	Since time.Time `json:"since,omitzero"`
 	Error string    `json:"error"`
@@ -48,7 +48,7 @@ func compareUpstreams(a, b Upstream) int {
 // Upstreams lists unhealthy upstreams.
 type Upstreams struct {
 	Upstreams []Upstream `json:"upstreams"`
-	// More is a lower bound of the number of others.
+	// More is a lower bound of the number of upstreams that are left out.
 	More    int      `json:"more"`
 	Missing []string `json:"missing"`
 }
@@ -66,6 +66,8 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 		}
 		omitted = max(omitted, n.More)
 	}
+
+	// The reports of several nodes about the same upstream are merged.
 	slices.SortFunc(all, func(a, b Upstream) int {
 		return cmp.Or(compareUpstreams(a, b), slices.Compare(a.Nodes, b.Nodes))
 	})
@@ -84,6 +86,7 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 			existing.Total = up.Total
 		}
 	}
+
 	merged, more := truncate(merged, MaxRows)
 	return Upstreams{Upstreams: merged, More: max(more, omitted), Missing: p.missing}
 }
@@ -108,7 +111,7 @@ func compareCertificates(a, b Certificate) int {
 // Certificates lists expiring certificates, the earliest first.
 type Certificates struct {
 	Certificates []Certificate `json:"certificates"`
-	// More is a lower bound of the number of others.
+	// More is a lower bound of the number of certificates that are left out.
 	More    int      `json:"more"`
 	Missing []string `json:"missing"`
 }
@@ -122,6 +125,7 @@ func (r *Reporter) Certificates(ctx context.Context, q Query) Certificates {
 		all = append(all, n.Certificates...)
 		omitted = max(omitted, n.More)
 	}
+
 	slices.SortFunc(all, compareCertificates)
 	all = slices.CompactFunc(all, func(a, b Certificate) bool { return compareCertificates(a, b) == 0 })
 	all, more := truncate(all, MaxRows)

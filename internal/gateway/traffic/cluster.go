@@ -21,9 +21,9 @@ const askTimeout = 3 * time.Second
 
 // Cluster connects the nodes.
 type Cluster interface {
-	// Self is the ID of this node.
+	// Self returns the ID of this node.
 	Self() string
-	// Others are the IDs of the other nodes.
+	// Others returns the IDs of the other nodes.
 	Others() []string
 	// NameOf returns the name of a node.
 	NameOf(id string) string
@@ -62,7 +62,8 @@ type nodeRequest struct {
 	Fine  bool // false if the sender expects [coarseCounts]
 }
 
-// responseOf has the field of its topic. It is sent as a gob, whose size does not depend on what JSON would escape.
+// responseOf is a node's response, in which only the fields for the topic are set. C is the type of its counts. It is
+// sent as a gob, whose size does not depend on what JSON would escape.
 type responseOf[C any] struct {
 	Timeline     timelineOf[C]
 	InFlight     []InFlight // with Timeline
@@ -86,14 +87,17 @@ func (r *Reporter) Respond(request []byte) ([]byte, error) {
 	if err := json.Unmarshal(request, &req); err != nil {
 		return nil, fmt.Errorf("statistics query: %w", err)
 	}
+
 	res := r.respondLocally(req.Topic, &req.Query)
 	if res == nil {
 		return nil, fmt.Errorf("statistics query: unknown topic %q", req.Topic)
 	}
+
 	var message any = res
 	if !req.Fine {
 		message = convert(res, (*Counts).coarse)
 	}
+
 	var out bytes.Buffer
 	err := gob.NewEncoder(&out).Encode(message)
 	return out.Bytes(), err
@@ -146,18 +150,19 @@ func truncate[T any](list []T, limit int) (first []T, more int) {
 // clusterQuery is one query, which may take several rounds. A node that has failed is not asked again.
 type clusterQuery struct {
 	*Reporter
-	others  []string
-	missing []string // names
+	others  []string // the IDs of the nodes that have responded so far
+	missing []string // the names of those that have not
 }
 
 func (r *Reporter) newQuery() *clusterQuery {
 	return &clusterQuery{Reporter: r, others: r.Cluster.Others(), missing: []string{}}
 }
 
-// askNodes returns the responses of the nodes, this one's first.
+// askNodes sends a query to all nodes, and returns their responses, with that of this node first.
 func (p *clusterQuery) askNodes(ctx context.Context, t topic, q Query) []*nodeResponse {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+
 	responses := make([]*nodeResponse, len(p.others))
 	var wg sync.WaitGroup
 	for i, id := range p.others {
@@ -166,6 +171,7 @@ func (p *clusterQuery) askNodes(ctx context.Context, t topic, q Query) []*nodeRe
 	all := []*nodeResponse{p.respondLocally(t, &q)}
 	all[0].id = p.Cluster.Self()
 	wg.Wait()
+
 	var responding []string
 	for i, id := range p.others {
 		if responses[i] == nil {
@@ -175,6 +181,7 @@ func (p *clusterQuery) askNodes(ctx context.Context, t topic, q Query) []*nodeRe
 			responding = append(responding, id)
 		}
 	}
+
 	p.others = responding
 	slices.Sort(p.missing)
 	return all
@@ -189,6 +196,7 @@ func (p *clusterQuery) askRemote(ctx context.Context, id string, req nodeRequest
 	if err != nil {
 		return nil
 	}
+
 	res := &nodeResponse{id: id}
 	if gob.NewDecoder(bytes.NewReader(data)).Decode(res) == nil {
 		return res
@@ -216,7 +224,7 @@ type Series struct {
 	Step   time.Duration `json:"step"`
 	Points []Point       `json:"points"`
 	Total  Total         `json:"total"`
-	// Bounds are those of the histogram.
+	// Bounds are the upper bounds of the histogram's buckets.
 	Bounds []time.Duration `json:"bounds"`
 	// InFlight lists the routes with requests in flight now, whatever the range. A service's series has none.
 	InFlight []InFlight `json:"inFlight,omitempty"`
@@ -241,6 +249,8 @@ func unix(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
 func (r *Reporter) Series(ctx context.Context, q Query) Series {
 	p := r.newQuery()
 	nodes := p.askNodes(ctx, topicTimeline, q)
+
+	// Nodes may respond with different steps. They are then asked again for the coarsest, as long as that grows.
 	byStep := func(a, b *nodeResponse) int { return cmp.Compare(a.Timeline.Step, b.Timeline.Step) }
 	for step := int64(0); ; nodes = p.askNodes(ctx, topicTimeline, q) {
 		coarsest := slices.MaxFunc(nodes, byStep).Timeline.Step
@@ -250,6 +260,7 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 		step = coarsest
 		q.Step = time.Duration(coarsest) * time.Second
 	}
+
 	timeline := nodes[0].Timeline
 	out := Series{
 		Range: Range{
@@ -262,6 +273,7 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 		Bounds:   Bounds[:],
 		InFlight: mergeInFlight(nodes),
 	}
+
 	var total Counts
 	for i := range timeline.Points {
 		var c Counts
@@ -273,6 +285,7 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 		total.add(&c)
 		out.Points[i] = Point{Time: unix(timeline.Start + timeline.Step*int64(i)), Summary: c.summary()}
 	}
+
 	coarse := total.coarse()
 	out.Total = Total{Summary: total.summary(), Histogram: coarse[firstBucket:]}
 	return out
@@ -301,20 +314,25 @@ func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
 	if q.ByAddress {
 		t = topicInstances
 	}
+
 	nodes := p.askNodes(ctx, t, q)
 	rows := mergeRows(nodes, &q)
+
+	// A node that has truncated its ranking may have left out its part of a row, so all are asked for these rows.
 	if len(nodes) > 1 && slices.ContainsFunc(nodes, func(n *nodeResponse) bool { return n.Ranking.Truncated }) {
-		for _, row := range rows { // a node may have left out its part of a row
+		for _, row := range rows {
 			q.Only = append(q.Only, row.Key)
 		}
 		nodes = p.askNodes(ctx, t, q)
 		rows = mergeRows(nodes, &q)
 	}
+
 	from, to := q.seconds()
 	for _, n := range nodes {
 		from = min(from, n.Ranking.From)
 		to = max(to, n.Ranking.To)
 	}
+
 	out := Ranking{Range: Range{From: unix(from), To: unix(to), Missing: p.missing}, Rows: make([]Row, len(rows))}
 	for i, row := range rows {
 		out.Rows[i] = Row{
@@ -327,6 +345,7 @@ func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
 	return out
 }
 
+// mergeRows adds up the rows of all nodes, and returns the first q.Limit in the order of the ranking.
 func mergeRows(nodes []*nodeResponse, q *Query) (rows []*rankedRow) {
 	byKey := map[Key]*rankedRow{}
 	for _, n := range nodes {
@@ -339,6 +358,7 @@ func mergeRows(nodes []*nodeResponse, q *Query) (rows []*rankedRow) {
 			}
 		}
 	}
+
 	slices.SortFunc(rows, func(a, b *rankedRow) int {
 		x := q.score(&a.Counts)
 		y := q.score(&b.Counts)
@@ -371,6 +391,7 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 		}
 		omitted += n.More
 	}
+
 	slices.SortStableFunc(events, func(a, b tail.Event) int { return byEnd(b, a) })
 	events, more := truncate(events, q.Limit)
 	r.NodeNamer()(events)

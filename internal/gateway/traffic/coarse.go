@@ -10,6 +10,7 @@ import (
 // and the nodes that write such files exchange them.
 type coarseCounts [firstBucket + len(Bounds) + 1]uint64
 
+// coarse merges the fine latency buckets into those of [Bounds].
 func (c *Counts) coarse() (out coarseCounts) {
 	copy(out[:], c[:firstBucket])
 	for bucket, n := range c[firstBucket:] {
@@ -28,6 +29,7 @@ func (c *coarseCounts) fine() (out Counts) {
 			density := float64(remaining) / float64(upper-lower)
 			last := bucketOf(upper)
 			for bucket := bucketOf(lower + 1); bucket <= last; bucket++ {
+				// above is the number of requests that belong to later buckets.
 				above := min(uint64(density*float64(upper-upperBound(bucket))+.5), remaining)
 				out[firstBucket+bucket] = remaining - above
 				remaining = above
@@ -35,7 +37,8 @@ func (c *coarseCounts) fine() (out Counts) {
 		}
 		lower = upper
 	}
-	out[firstBucket+bucketOf(lower+1)] = c[len(c)-1]
+
+	out[firstBucket+bucketOf(lower+1)] = c[len(c)-1] // the bucket without an upper bound
 	return out
 }
 
@@ -50,9 +53,11 @@ func (w *recordWriter) upgrade(f *frame) bool {
 		if mask>>len(c) != 0 {
 			return false
 		}
-		for ; mask != 0; mask &= mask - 1 {
+
+		for ; mask != 0; mask &= mask - 1 { // each round clears the lowest bit
 			c[bits.TrailingZeros64(mask)] = r.readUvarint()
 		}
+
 		fine := c.fine()
 		w.write(r.id, &fine)
 	}
@@ -72,6 +77,7 @@ func convert[A, B any](in *responseOf[A], counts func(*A) B) *responseOf[B] {
 		More:         in.More,
 		id:           in.id,
 	}
+
 	for i := range in.Timeline.Points {
 		out.Timeline.Points = append(out.Timeline.Points, counts(&in.Timeline.Points[i]))
 	}

@@ -40,19 +40,23 @@ type consumerCounter struct {
 func (l *consumerList) add(consumer, service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for i := range l.counters {
 		if c := &l.counters[i]; c.consumer == consumer && c.service == service {
 			c.requests++
 			return
 		}
 	}
+
 	if !slices.Contains(l.services, service) {
 		l.services = append(l.services, service)
 	}
+
 	if len(l.counters) < listSize {
 		l.counters = append(l.counters, consumerCounter{consumer: consumer, service: service, requests: 1})
 		return
 	}
+
 	l.decrements++
 	for i := range l.counters {
 		l.counters[i].requests--
@@ -84,6 +88,7 @@ func (r *Recorder) CountConsumer(route Key, m *ConsumerMeter, consumer, service 
 	if r == nil {
 		return
 	}
+
 	l := m.current.Load()
 	start := floor(time.Now().Unix(), minute)
 	if l == nil || l.start != start {
@@ -105,7 +110,7 @@ type Consumers struct {
 	CompleteFrom time.Time `json:"completeFrom"`
 }
 
-// ConsumerRow has the least number of requests that a consumer has sent.
+// ConsumerRow has a lower bound of the number of requests that a consumer has sent.
 type ConsumerRow struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
@@ -118,11 +123,13 @@ func (c *Consumers) setRows(counts map[Key]uint64) {
 	for key, n := range counts {
 		c.Rows = append(c.Rows, ConsumerRow{Namespace: key.Namespace, Name: key.Name, Requests: n})
 	}
+
 	slices.SortFunc(c.Rows, func(a, b ConsumerRow) int {
 		return cmp.Or(
 			cmp.Compare(b.Requests, a.Requests), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name),
 		)
 	})
+
 	if len(c.Rows) > MaxRows {
 		c.Undercount += c.Rows[MaxRows].Requests
 		c.Rows = c.Rows[:MaxRows]
@@ -135,6 +142,7 @@ func (cl *consumerLog) busiest(q *Query) Consumers {
 	lists := slices.Clone(cl.lists)
 	out := Consumers{CompleteFrom: unix(cl.completeFrom)}
 	cl.mu.Unlock()
+
 	from, to := q.seconds()
 	counts := map[Key]uint64{}
 	for _, l := range lists {
@@ -142,6 +150,7 @@ func (cl *consumerLog) busiest(q *Query) Consumers {
 		if !inRange || !q.Sees(l.route.Namespace) || !matchesFilter(q.Route, l.route.Name) {
 			continue
 		}
+
 		l.mu.Lock()
 		for _, c := range l.counters {
 			if matchesFilter(q.Service, c.service) {
@@ -155,6 +164,7 @@ func (cl *consumerLog) busiest(q *Query) Consumers {
 		}
 		l.mu.Unlock()
 	}
+
 	out.setRows(counts)
 	return out
 }
@@ -165,6 +175,7 @@ func (r *Reporter) Consumers(ctx context.Context, q Query) (out Consumers) {
 	from, to := q.seconds()
 	q.From = unix(floor(from, minute))
 	q.To = unix(ceil(to, minute))
+
 	p := r.newQuery()
 	counts := map[Key]uint64{}
 	for _, n := range p.askNodes(ctx, topicConsumers, q) {
@@ -176,6 +187,7 @@ func (r *Reporter) Consumers(ctx context.Context, q Query) (out Consumers) {
 			out.CompleteFrom = n.Consumers.CompleteFrom
 		}
 	}
+
 	out.Range = Range{From: q.From, To: q.To, Missing: p.missing}
 	out.setRows(counts)
 	return out

@@ -76,6 +76,8 @@ func limitFailing(failing []event.Event) []event.Event {
 func (r *Reporter) Events(ctx context.Context, q Query) Events {
 	p := r.newQuery()
 	all := p.collect(ctx, topicEvents, q)
+
+	// A job is failing if its newest run on any node has failed.
 	runs, _ := newestRuns(all.Runs, len(all.Runs))
 	seen := map[event.Subject]bool{}
 	for _, run := range runs {
@@ -86,6 +88,7 @@ func (r *Reporter) Events(ctx context.Context, q Query) Events {
 		}
 		seen[run.Job()] = true
 	}
+
 	events, more := newestEvents(all.Events, q.Limit)
 	return Events{Events: events, More: all.More + more, Failing: limitFailing(all.Failing), Missing: p.missing}
 }
@@ -124,10 +127,11 @@ func (p *clusterQuery) collect(ctx context.Context, t topic, q Query) (all nodeR
 func (r *Reporter) NodeNamer() func([]tail.Event) {
 	names := map[string]string{}
 	return func(events []tail.Event) {
-		takenOver := slices.ContainsFunc(events, func(e tail.Event) bool { return e.NodeName != "" })
+		takenOver := slices.ContainsFunc(events, func(e tail.Event) bool { return e.NodeName != "" }) // from a node that has left
 		if !takenOver && len(r.Cluster.Others()) == 0 {
 			return
 		}
+
 		for i := range events {
 			id := events[i].Node
 			if names[id] == "" {

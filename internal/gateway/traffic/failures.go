@@ -13,7 +13,7 @@ import (
 const (
 	// MaxFailures is the number of failed requests that a node keeps.
 	MaxFailures = 1000
-	// floodSize is the size above which a group loses its entries before all others.
+	// floodSize is the size above which a group is a flood, and loses its entries before all others.
 	floodSize = 50
 
 	// floodSamples is the number of older entries that a flood keeps beside its newest ones. The first floodStart of
@@ -22,13 +22,14 @@ const (
 	floodStart   = 3
 )
 
-// failureLog keeps the last failed requests. When it is full, an entry is evicted from the class that has more than
-// half of them: 4xx, or all others. Within the class, it is one of the largest flood, or else the oldest.
+// failureLog keeps the last failed requests, in two classes: 4xx, and all others. When it is full, it evicts an entry
+// from the class that has more than half of them. Within the class, that is an entry of the largest flood, or else the
+// oldest.
 type failureLog struct {
 	mu      sync.Mutex
-	classes [2]failureClass
+	classes [2]failureClass // the second has the 4xx
 	groups  map[groupKey]*failureGroup
-	spare   *failureEntry
+	spare   *failureEntry // the last evicted entry, for reuse
 	added   uint64
 }
 
@@ -50,7 +51,7 @@ type failureGroup struct {
 	key            groupKey
 	oldest, newest *failureEntry
 	samples        []*failureEntry // older than the queue, oldest first
-	size           int             // of both
+	size           int             // of samples and the queue together
 }
 
 type failureEntry struct {
@@ -78,6 +79,7 @@ func detachStrings(e *tail.Event) {
 		{&e.Upstream, 128},
 		{&e.FailedUpstream, 256},
 	}
+
 	size := 0
 	for _, f := range &fields {
 		if len(*f.value) > f.limit {
@@ -85,6 +87,7 @@ func detachStrings(e *tail.Event) {
 		}
 		size += len(*f.value)
 	}
+
 	var all strings.Builder
 	all.Grow(size)
 	for _, f := range &fields {
@@ -97,6 +100,7 @@ func detachStrings(e *tail.Event) {
 	e.Steps = nil
 }
 
+// add stores a copy of an event, and evicts another if the log is full.
 func (l *failureLog) add(event *tail.Event) {
 	stored := *event
 	detachStrings(&stored)
@@ -121,6 +125,7 @@ func (l *failureLog) add(event *tail.Event) {
 		g = &failureGroup{key: key}
 		l.groups[key] = g
 	}
+
 	e := l.spare
 	l.spare = nil
 	if e == nil {
@@ -134,6 +139,7 @@ func (l *failureLog) add(event *tail.Event) {
 	if l.classes[0].size+l.classes[1].size <= MaxFailures {
 		return
 	}
+
 	c = &l.classes[0]
 	if c.size <= MaxFailures/2 {
 		c = &l.classes[1]
@@ -144,6 +150,7 @@ func (l *failureLog) add(event *tail.Event) {
 	}
 }
 
+// push appends an entry to the class and to its group.
 func (c *failureClass) push(e *failureEntry) {
 	e.older = c.newest
 	e.newer = nil
@@ -154,6 +161,7 @@ func (c *failureClass) push(e *failureEntry) {
 	} else {
 		c.newest.newer = e
 	}
+
 	g := e.group
 	g.size++
 	if g.size == 1 {
@@ -161,6 +169,7 @@ func (c *failureClass) push(e *failureEntry) {
 	} else {
 		g.newest.next = e
 	}
+
 	c.newest = e
 	g.newest = e
 	if g.size == floodSize+1 {
@@ -176,11 +185,13 @@ func (c *failureClass) evict() *failureEntry {
 			g = flood
 		}
 	}
+
 	e := g.take()
 	g.size--
 	if g.size == floodSize {
 		c.floods = slices.DeleteFunc(c.floods, func(flood *failureGroup) bool { return flood == g })
 	}
+
 	c.size--
 	if e.older == nil {
 		c.oldest = e.newer
@@ -195,14 +206,15 @@ func (c *failureClass) evict() *failureEntry {
 	return e
 }
 
-// take removes the oldest entry. A flood instead gives up the sample that follows its predecessor most closely for its
-// age, so that it keeps the first failure after a pause, and others spread over time.
+// take removes and returns the group's oldest entry. A flood instead gives up the sample with the smallest gap to its
+// predecessor, relative to its age. That keeps the first failure after a pause, and spreads the others over time.
 func (g *failureGroup) take() *failureEntry {
 	isFlood := g.size > floodSize
 	for len(g.samples) == 0 || (isFlood && len(g.samples) <= floodSamples) {
 		g.samples = append(g.samples, g.oldest)
 		g.oldest = g.oldest.next
 	}
+
 	chosen := 0
 	smallestGap := math.Inf(1)
 	for i := floodStart; isFlood && i < len(g.samples); i++ {
@@ -212,6 +224,7 @@ func (g *failureGroup) take() *failureEntry {
 			smallestGap = gap
 		}
 	}
+
 	e := g.samples[chosen]
 	g.samples = slices.Delete(g.samples, chosen, chosen+1)
 	return e
@@ -228,6 +241,7 @@ func (l *failureLog) list(selected func(*tail.Event) bool) (events []tail.Event)
 		}
 	}
 	l.mu.Unlock()
+
 	slices.SortStableFunc(events, byEnd)
 	return events
 }

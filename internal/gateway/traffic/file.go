@@ -46,6 +46,7 @@ func (r *Recorder) encode(to io.Writer) error {
 	header := fileHeader{Failures: r.failures.all(), Keys: r.keys.list()}
 	header.Events = r.Events.Events()
 	header.Runs = r.Events.Runs(event.MaxRuns)
+
 	var frames []frame
 	r.mu.Lock()
 	header.Sampled = r.sampled
@@ -64,6 +65,7 @@ func (r *Recorder) encode(to io.Writer) error {
 	for i := 0; i < len(frames) && err == nil; i++ {
 		err = enc.Encode(&frames[i])
 	}
+
 	if err == nil {
 		err = w.Flush()
 	}
@@ -80,11 +82,13 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 	if err != nil {
 		return err
 	}
+
 	dec := gob.NewDecoder(io.NewSectionReader(file, int64(len(magic)), size-int64(len(magic))-crc32.Size))
 	var header fileHeader
 	if dec.Decode(&header) != nil {
 		return errDamaged
 	}
+
 	histories := [...]*history{newHistory(totalsBudget), newHistory(detailsBudget)}
 	for i, h := range histories {
 		h.series = header.Series[i]
@@ -95,6 +99,7 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 				h.ids[s.Key] = uint32(id)
 			}
 		}
+
 		for n := range header.Frames[i] {
 			var f frame
 			if dec.Decode(&f) != nil || (coarse && !h.out.upgrade(&f)) || !h.canAppend(f) {
@@ -103,11 +108,13 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 			h.replace(n, n, f)
 		}
 	}
+
 	r.Events.Restore(header.Events, header.Runs)
 	r.addKeys(header.Keys)
 	for i := range header.Failures {
 		r.failures.add(&header.Failures[i])
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.totals = histories[0]
@@ -116,11 +123,12 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 	return nil
 }
 
-// verify checks the first line and the checksum of a file.
+// verify checks the first line and the checksum of a file. coarse is true for format 1.
 func verify(file io.ReaderAt, size int64) (coarse bool, _ error) {
 	if size < int64(len(magic))+crc32.Size || size > maxFileSize {
 		return false, errDamaged
 	}
+
 	head := make([]byte, len(magic))
 	stored := make([]byte, crc32.Size)
 	sum := crc32.NewIEEE()
@@ -130,6 +138,7 @@ func verify(file io.ReaderAt, size int64) (coarse bool, _ error) {
 	if err := errors.Join(headErr, bodyErr, sumErr); err != nil {
 		return false, err
 	}
+
 	coarse = string(head) == coarseMagic
 	if (!coarse && string(head) != magic) || !bytes.Equal(stored, sum.Sum(nil)) {
 		return false, errDamaged
@@ -144,6 +153,7 @@ func (h *history) canAppend(f frame) bool {
 	if !wellFormed || !inOrder {
 		return false
 	}
+
 	r := recordReader{rest: f.Data}
 	var c Counts
 	for r.next() {
@@ -166,6 +176,7 @@ type fileSaver struct {
 	failing bool
 }
 
+// version returns a number that grows whenever the recorder has something new to save.
 func (s *fileSaver) version() uint64 {
 	s.recorder.mu.Lock()
 	defer s.recorder.mu.Unlock()
@@ -173,6 +184,7 @@ func (s *fileSaver) version() uint64 {
 		s.recorder.Events.Version()
 }
 
+// load reads the file, if there is one, and only logs an error.
 func (s *fileSaver) load() {
 	if s.path == "" {
 		return
@@ -189,6 +201,7 @@ func (s *fileSaver) read() error {
 	if err != nil {
 		return err
 	}
+
 	defer f.Close() //nolint:errcheck // it is only read
 	info, err := f.Stat()
 	if err != nil {
@@ -197,8 +210,8 @@ func (s *fileSaver) read() error {
 	return s.recorder.decode(f, info.Size())
 }
 
-// savePause is the time until a file of a size is saved again: 64 KiB a second on average, but at least every 5
-// minutes.
+// savePause returns how long to wait before a file of a size is saved again. That writes 64 KiB a second on average,
+// but saves at least every 5 minutes.
 func savePause(size int64) time.Duration {
 	return min(time.Duration(size>>16)*time.Second, 5*time.Minute)
 }
@@ -215,6 +228,7 @@ func (s *fileSaver) save() {
 	if s.path == "" || version == s.saved {
 		return
 	}
+
 	size, err := s.write()
 	pause := savePause(size)
 	switch {
@@ -232,6 +246,7 @@ func (s *fileSaver) save() {
 	default:
 		pause = max(pause, time.Minute)
 	}
+
 	s.due = time.Now().Add(pause)
 	s.failing = err != nil
 }

@@ -22,6 +22,7 @@ const frameOverhead = 80
 
 func (f frame) size() int { return cap(f.Data) + frameOverhead }
 
+// recordReader decodes the records of a frame.
 type recordReader struct {
 	rest    []byte
 	id      uint32
@@ -30,11 +31,12 @@ type recordReader struct {
 }
 
 func (r *recordReader) readUvarint() uint64 {
-	if len(r.rest) > 0 && r.rest[0] < 0x80 {
+	if len(r.rest) > 0 && r.rest[0] < 0x80 { // the common case of one byte
 		n := r.rest[0]
 		r.rest = r.rest[1:]
 		return uint64(n)
 	}
+
 	n, size := binary.Uvarint(r.rest)
 	if size <= 0 {
 		r.rest = nil
@@ -47,9 +49,10 @@ func (r *recordReader) readUvarint() uint64 {
 
 // next moves to the next record, and reports whether there is one.
 func (r *recordReader) next() bool {
-	for r.unread {
+	for r.unread { // skips the rest of the current record
 		r.unread = r.readUvarint() != 0
 	}
+
 	if len(r.rest) == 0 {
 		return false
 	}
@@ -67,7 +70,7 @@ func (r *recordReader) addTo(c *Counts) {
 		case column >= columns:
 			r.rest = nil
 			r.damaged = true
-		case n&1 != 0:
+		case n&1 != 0: // a run of columns that are zero
 			column += n >> 1
 		default:
 			c[column] += n >> 1
@@ -89,6 +92,7 @@ func (w *recordWriter) write(id uint32, c *Counts) {
 		if n == 0 {
 			continue
 		}
+
 		if next == 0 {
 			w.data = binary.AppendUvarint(w.data, uint64(id-w.id))
 			w.id = id
@@ -99,6 +103,7 @@ func (w *recordWriter) write(id uint32, c *Counts) {
 		w.data = binary.AppendUvarint(w.data, min(n, math.MaxInt64)<<1)
 		next = i + 1
 	}
+
 	if next > 0 {
 		w.data = append(w.data, 0)
 	}
@@ -117,23 +122,27 @@ func (w *recordWriter) merge(frames []frame) []byte {
 	if len(frames) == 1 {
 		return frames[0].Data
 	}
+
 	readers := make([]recordReader, 0, len(frames))
 	for _, f := range frames {
 		if r := (recordReader{rest: f.Data}); r.next() {
 			readers = append(readers, r)
 		}
 	}
+
+	// Each round sums the records with the lowest ID.
 	for len(readers) > 0 {
 		id := readers[0].id
 		for i := range readers {
 			id = min(id, readers[i].id)
 		}
+
 		var c Counts
 		for i := len(readers) - 1; i >= 0; i-- {
 			if r := &readers[i]; r.id == id {
 				r.addTo(&c)
 				if !r.next() {
-					*r, readers = readers[len(readers)-1], readers[:len(readers)-1]
+					*r, readers = readers[len(readers)-1], readers[:len(readers)-1] // removes the exhausted reader
 				}
 			}
 		}

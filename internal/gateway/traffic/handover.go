@@ -29,6 +29,7 @@ func (r *Recorder) HandOver(id, name, path string, send func(message []byte) err
 		handed.Failed(&e)
 	}
 	handed.addKeys(r.keys.list())
+
 	var message bytes.Buffer
 	r.mu.Lock()
 	r.totals.budget = handoverTotalsBudget
@@ -36,12 +37,14 @@ func (r *Recorder) HandOver(id, name, path string, send func(message []byte) err
 	r.sample(time.Now().Unix()) // applies the budgets
 	err := handed.encode(&message)
 	r.mu.Unlock()
+
 	if err == nil {
 		err = send(message.Bytes())
 	}
 	if err != nil || path == "" {
 		return err
 	}
+
 	saver := fileSaver{recorder: NewRecorder(), path: path}
 	saver.recorder.Events.Restore(r.Events.Events(), r.Events.Runs(event.MaxRuns))
 	_, err = saver.write()
@@ -54,10 +57,12 @@ func (r *Recorder) TakeOver(message []byte) error {
 	if err := handed.decode(bytes.NewReader(message), int64(len(message))); err != nil {
 		return err
 	}
+
 	for _, e := range handed.failures.all() {
 		r.Failed(&e)
 	}
 	r.addKeys(handed.keys.list())
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.totals.absorb(handed.totals)
@@ -75,6 +80,7 @@ func (h *history) absorb(other *history) {
 			records[id] = cmp.Or(records[id], new(Counts))
 			r.addTo(records[id])
 		}
+
 		for _, id := range slices.Sorted(maps.Keys(records)) {
 			h.out.write(id, records[id])
 		}

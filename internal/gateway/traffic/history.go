@@ -68,7 +68,7 @@ type history struct {
 
 func newHistory(budget int) *history { return &history{budget: budget, ids: map[Key]uint32{}} }
 
-// idFor returns the ID of a series that has counts at a time.
+// idFor returns the ID of a series, adds it if necessary, and notes that it has counts at a time.
 func (h *history) idFor(key Key, at int64) uint32 {
 	id, ok := h.ids[key]
 	if !ok && len(h.ids) >= maxSeries/2 {
@@ -79,6 +79,7 @@ func (h *history) idFor(key Key, at int64) uint32 {
 		key = Key{Kind: key.Kind, Name: overflowName}
 		id, ok = h.ids[key]
 	}
+
 	if !ok {
 		if n := len(h.free); n > 0 {
 			id = h.free[n-1]
@@ -90,7 +91,8 @@ func (h *history) idFor(key Key, at int64) uint32 {
 		h.ids[key] = id
 		h.series[id].Key = key
 	}
-	h.series[id].Last = max(h.series[id].Last, at, 1)
+
+	h.series[id].Last = max(h.series[id].Last, at, 1) // 0 would mark the entry as free
 	return id
 }
 
@@ -101,6 +103,7 @@ func (h *history) span(from, to int64) (first, end int) {
 	return first, max(first, end)
 }
 
+// replace replaces h.frames[first:end], and keeps h.size up to date.
 func (h *history) replace(first, end int, with ...frame) {
 	for _, f := range h.frames[first:end] {
 		h.size -= f.size()
@@ -121,6 +124,7 @@ func (h *history) insert(f frame) {
 	if len(f.Data) == 0 {
 		return
 	}
+
 	first, end := h.span(f.Start, f.end())
 	if first < end {
 		old := h.frames[first]
@@ -142,6 +146,7 @@ func (h *history) compact(now int64) {
 			}
 		}
 	}
+
 	for h.size > h.budget {
 		if last := len(h.frames) - 1; distance(h.frames[last], now) > distance(h.frames[0], now) {
 			h.replace(last, last+1)
@@ -161,6 +166,7 @@ func (h *history) expire(now int64) {
 	if first == 0 && end == len(h.frames) {
 		return
 	}
+
 	h.replace(end, len(h.frames))
 	h.replace(0, first)
 	for id := range h.series {
@@ -174,6 +180,7 @@ func (h *history) expire(now int64) {
 	}
 }
 
+// floor rounds t down to a multiple of step, even if t is negative.
 func floor(t, step int64) int64 { return t - (t%step+step)%step }
 
 func ceil(t, step int64) int64 { return floor(t+step-1, step) }
