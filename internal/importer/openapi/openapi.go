@@ -142,7 +142,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	}
 
 	r.indexSchemas(root)
-	r.mainServer(root)
+	r.addMainService(root)
 
 	paths := root.member("paths")
 	if paths.member("$ref").value != nil {

@@ -18,8 +18,8 @@ var bareHost = regexp.MustCompile(
 	`^([\w.-]+:\d+|localhost|([\w-]+\.){2,}[a-z]+|[\w-]+\.(com|net|org|io)|\d+(\.\d+){3})(/|$)`,
 )
 
-// server returns the origin and the path of the first server in a list. A relative URL has no origin.
-func (r *reader) server(list node) (origin, base string) {
+// firstServer returns the origin and the path of the first server in a list. A relative URL has no origin.
+func (r *reader) firstServer(list node) (origin, base string) {
 	servers := list.items()
 	if len(servers) == 0 {
 		return "", ""
@@ -58,8 +58,8 @@ func (r *reader) server(list node) (origin, base string) {
 	return origin, strings.TrimSuffix(path.Clean("/"+base), "/")
 }
 
-// mainServer creates the service of the description's own server.
-func (r *reader) mainServer(root node) {
+// addMainService creates the service of the description's own server.
+func (r *reader) addMainService(root node) {
 	list := root.member("servers")
 	if r.swagger {
 		list.value = nil
@@ -69,7 +69,7 @@ func (r *reader) mainServer(root node) {
 	}
 	name := cmp.Or(r.options.Service, nameOf(root.member("info").member("title").text(), "api"))
 	r.found.Service = &resource.Service{Name: name, Namespace: r.options.Namespace, Retries: 3}
-	r.origin, r.base = r.server(list)
+	r.origin, r.base = r.firstServer(list)
 	if r.origin != "" && r.options.Service == "" {
 		r.found.Service.URLs = []string{r.origin}
 	}
@@ -82,7 +82,7 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 	if i < 0 {
 		return main, r.base
 	}
-	origin, base := r.server(lists[i])
+	origin, base := r.firstServer(lists[i])
 	switch {
 	case origin == "" || origin == r.origin:
 		return main, base

@@ -59,7 +59,7 @@ var (
 	errRemote = errors.New(
 		"is not a relative path; references to the network are not followed, so save the file next to the document",
 	)
-	errNotThere = errors.New("is not in the document")
+	errNotFound = errors.New("is not in the document")
 
 	pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
 )
@@ -79,13 +79,13 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 			*part = plain
 		}
 	}
-	wrong := func(err error) (node, target, error) {
+	fail := func(err error) (node, target, error) {
 		return node{}, target{}, fmt.Errorf("refers to %s, which %w", ref, err)
 	}
 	name = strings.ReplaceAll(name, `\`, "/")
 	switch {
 	case strings.Contains(name, ":") || path.IsAbs(name):
-		return wrong(errRemote)
+		return fail(errRemote)
 	case name == "":
 		name = from
 	default:
@@ -104,7 +104,7 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 		r.files[name] = f
 	}
 	if f.err != nil {
-		return wrong(fmt.Errorf("cannot be read: %w", f.err))
+		return fail(fmt.Errorf("cannot be read: %w", f.err))
 	}
 	value := f.root
 	tokens := strings.Split(pointer, "/")
@@ -112,14 +112,14 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 		list, _ := value.([]any)
 		members, _ := value.(object)
 		tokens[i+1] = pointerEscapes.Replace(token)
-		if at, err := strconv.Atoi(token); err == nil && at >= 0 && at < len(list) {
-			value = list[at]
+		if index, err := strconv.Atoi(token); err == nil && index >= 0 && index < len(list) {
+			value = list[index]
 		} else {
 			value = members[tokens[i+1]]
 		}
 	}
 	if value == nil || tokens[0] != "" {
-		return wrong(errNotThere)
+		return fail(errNotFound)
 	}
 	place := strings.Join(tokens[1:], ".")
 	if name != "" {

@@ -22,8 +22,8 @@ const maxVariants = 64
 
 var queryWord = regexp.MustCompile(`^[\w$.:,/@\[\] -]+$`)
 
-// tests returns a condition for each parameter in the query of a path template, or nil.
-func (c candidate) tests() (all []string) {
+// conditions returns a condition for each parameter in the query of a path template, or nil.
+func (c candidate) conditions() (conditions []string) {
 	values, err := url.ParseQuery(c.query)
 	for name, list := range values {
 		value := list[0]
@@ -34,10 +34,10 @@ func (c candidate) tests() (all []string) {
 		if err != nil || !quotable {
 			return nil
 		}
-		all = append(all, fmt.Sprintf("query({'%s': '%s'})", name, value))
+		conditions = append(conditions, fmt.Sprintf("query({'%s': '%s'})", name, value))
 	}
-	slices.Sort(all)
-	return all
+	slices.Sort(conditions)
+	return conditions
 }
 
 // separateVariants gives conditions to the operations that differ only by a query. The most specific query wins.
@@ -45,19 +45,19 @@ func (r *reader) separateVariants() {
 	variants := map[string][][]string{}
 	for _, c := range r.candidates {
 		token := c.Claims()[0].Token
-		variants[token] = append(variants[token], c.tests())
+		variants[token] = append(variants[token], c.conditions())
 	}
 	for _, c := range r.candidates {
-		own := c.tests()
-		all := variants[c.Claims()[0].Token]
-		if own == nil || len(all) == 1 || len(all) > maxVariants {
+		own := c.conditions()
+		siblings := variants[c.Claims()[0].Token]
+		if own == nil || len(siblings) == 1 || len(siblings) > maxVariants {
 			if c.query != "" {
 				r.warn(lint.OpenAPIUnchecked, c.place, "has a query in its path, which is not checked")
 			}
 			continue
 		}
 		c.When = strings.Join(own, " && ")
-		for _, other := range all {
+		for _, other := range siblings {
 			if implies(other, own) && !implies(own, other) {
 				c.When += " && !(" + strings.Join(other, " && ") + ")"
 			}
@@ -66,10 +66,10 @@ func (r *reader) separateVariants() {
 }
 
 // implies reports whether a request that passes some tests also passes others.
-func implies(tests, others []string) bool {
+func implies(conditions, others []string) bool {
 	return !slices.ContainsFunc(others, func(other string) bool {
-		return !slices.ContainsFunc(tests, func(test string) bool {
-			return strings.HasPrefix(test, strings.TrimSuffix(other, "*'})"))
+		return !slices.ContainsFunc(conditions, func(condition string) bool {
+			return strings.HasPrefix(condition, strings.TrimSuffix(other, "*'})"))
 		})
 	})
 }

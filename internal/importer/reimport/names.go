@@ -27,7 +27,7 @@ func (p *planner) checkNames(imported []resource.Object) error {
 	}
 	for _, k := range All[*resource.APIKey](p.stored) {
 		consumer := resource.Key{Kind: "consumer", Namespace: k.Namespace, Name: k.Consumer}
-		if p.imported[k.Key()] == nil && !p.owned[k.Key()] && p.renumbered(consumer) {
+		if p.imported[k.Key()] == nil && !p.owned[k.Key()] && p.changesUsername(consumer) {
 			return fmt.Errorf(
 				"%s would pass to another username, which gets the name %s; keep the earlier consumers in their order, "+
 					"or move the key into the file",
@@ -57,8 +57,8 @@ func (p *planner) displaces(obj resource.Object) bool {
 	return p.ChangedSecrets[obj.Key()]
 }
 
-// renumbered reports whether the name of a stored consumer passes to another username.
-func (p *planner) renumbered(key resource.Key) bool {
+// changesUsername reports whether the name of a stored consumer passes to another username.
+func (p *planner) changesUsername(key resource.Key) bool {
 	old, stored := p.byKey[key].(*resource.Consumer)
 	username, imported := p.Usernames[key.Name]
 	return stored && imported && cmp.Or(usernameOf(old), username) != username

@@ -56,7 +56,7 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	label = format + ":" + label[max(len(label)-90, 0):] + ":"
 	im := &Import{
 		format: format, name: fmt.Sprintf("%s%.4x", label, sha256.Sum256(identity)), stored: stored,
-		byKey: index(stored),
+		byKey: indexByKey(stored),
 		owned: map[resource.Key]bool{}, doubtful: map[resource.Key]bool{},
 	}
 	im.findShared(imported)
@@ -67,24 +67,24 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	for n := 2; owners[im.name] != nil; n++ {
 		im.name = fmt.Sprintf("%s-%d", sourceName, n)
 	}
-	names := map[string]bool{}
-	for owner, made := range owners {
-		shared, all := im.overlap(made)
+	isOurs := map[string]bool{}
+	for owner, objects := range owners {
+		shared, total := im.overlap(objects)
 		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(owner, label) // another checkout, or another team
-		halfShared := shared > 0 && 2*shared >= min(all, len(imported))
-		repeated := 2*shared > all || (sameLabel && halfShared)
-		edited := strings.HasPrefix(owner, sourceName) && continues(made, imported)
-		names[owner] = strings.HasPrefix(owner, format+":") && (repeated || edited)
+		halfShared := shared > 0 && 2*shared >= min(total, len(imported))
+		repeated := 2*shared > total || (sameLabel && halfShared)
+		edited := strings.HasPrefix(owner, sourceName) && continues(objects, imported)
+		isOurs[owner] = strings.HasPrefix(owner, format+":") && (repeated || edited)
 	}
 	if len(imported) == 0 { // an empty file removes an import, if no other has had its path
-		names[sourceName] = owners[sourceName+"-2"] == nil
+		isOurs[sourceName] = owners[sourceName+"-2"] == nil
 	}
 	// Releases before 0.4.0 did not mark what they imported.
 	meetsUnmarked := slices.ContainsFunc(owners[""], func(obj resource.Object) bool {
 		return im.shared[obj.Key()] && (format == Kong || obj.Key().Kind == "route")
 	})
 	for _, obj := range stored {
-		if owner := ownerOf(obj); names[owner] {
+		if owner := ownerOf(obj); isOurs[owner] {
 			im.name, im.owned[obj.Key()] = owner, true
 		} else {
 			im.doubtful[obj.Key()] = strings.HasPrefix(owner, sourceName) || (owner == "" && meetsUnmarked)
@@ -95,11 +95,11 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 
 // continues reports whether the files still have most services or most routes of an earlier import. Consumers count
 // only if it has no routes, because teams share them.
-func continues(made, imported []resource.Object) bool {
-	named := index(imported)
-	claimed := claims(imported)
+func continues(previous, imported []resource.Object) bool {
+	named := indexByKey(imported)
+	claimed := indexByClaim(imported)
 	balance := map[string]int{} // by kind, those that remain minus those that are gone
-	for _, obj := range made {
+	for _, obj := range previous {
 		remains := named[obj.Key()] != nil
 		switch old := obj.(type) {
 		case *resource.Route:
@@ -114,15 +114,15 @@ func continues(made, imported []resource.Object) bool {
 			balance[obj.Key().Kind]--
 		}
 	}
-	if All[*resource.Route](made) == nil {
+	if All[*resource.Route](previous) == nil {
 		return balance["service"] > 0 || balance["consumer"] > 0
 	}
 	return balance["service"] > 0 || balance["route"] > 0
 }
 
 func (im *Import) findShared(imported []resource.Object) {
-	named := index(imported)
-	claimed := claims(imported)
+	named := indexByKey(imported)
+	claimed := indexByClaim(imported)
 	hashes := groupBy(
 		All[*resource.APIKey](imported), func(k *resource.APIKey) string { return k.Hash },
 	)
@@ -143,9 +143,9 @@ func (im *Import) findShared(imported []resource.Object) {
 
 // overlap counts the resources of an earlier import that the files also have, and all of them. Common consumers alone
 // do not count if it has routes.
-func (im *Import) overlap(made []resource.Object) (shared, all int) {
-	related := All[*resource.Route](made) == nil
-	for _, obj := range made {
+func (im *Import) overlap(previous []resource.Object) (shared, total int) {
+	related := All[*resource.Route](previous) == nil
+	for _, obj := range previous {
 		route, isRoute := obj.(*resource.Route)
 		if im.shared[obj.Key()] {
 			shared = shared + 1
@@ -153,12 +153,12 @@ func (im *Import) overlap(made []resource.Object) (shared, all int) {
 		} else if isRoute && route.When != "" && slices.Equal(route.Methods, []string{"OPTIONS"}) {
 			continue // routes for preflights are added later
 		}
-		all++
+		total++
 	}
 	if !related {
-		return 0, all
+		return 0, total
 	}
-	return shared, all
+	return shared, total
 }
 
 // Owns reports whether the import has made a stored resource.
@@ -238,7 +238,7 @@ func setData(consumer *resource.Consumer, name, value string) {
 	}
 }
 
-func index(objs []resource.Object) map[resource.Key]resource.Object {
+func indexByKey(objs []resource.Object) map[resource.Key]resource.Object {
 	byKey := make(map[resource.Key]resource.Object, len(objs))
 	for _, obj := range objs {
 		byKey[obj.Key()] = obj
@@ -269,8 +269,8 @@ func All[T resource.Object](objs []resource.Object) (all []T) {
 	return all
 }
 
-// claims indexes routes by the requests that they claim.
-func claims(objs []resource.Object) map[string]*resource.Route {
+// indexByClaim indexes routes by the requests that they claim.
+func indexByClaim(objs []resource.Object) map[string]*resource.Route {
 	claimed := map[string]*resource.Route{}
 	for _, route := range All[*resource.Route](objs) {
 		for _, claim := range route.Claims() {

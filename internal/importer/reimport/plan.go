@@ -40,12 +40,12 @@ type planner struct {
 	Options
 	plan Plan
 
-	imported map[resource.Key]resource.Object
-	claimed  map[string]*resource.Route // by the imported routes
-	used     map[resource.Key]bool      // by the resources that are not leftovers
-	vacated  []string                   // beginnings of the paths that a stored route gives up
-	grants   bool                       // whether a key is new, or has other groups
-	revoked  map[login]bool
+	imported     map[resource.Key]resource.Object
+	claimed      map[string]*resource.Route // by the imported routes
+	used         map[resource.Key]bool      // by the resources that are not leftovers
+	vacated      []string                   // beginnings of the paths that a stored route gives up
+	grantsAccess bool                       // whether a key is new, or has other groups
+	revoked      map[login]bool
 }
 
 // Plan marks the imported resources, and adds the changes to stored ones, which it modifies. Afterwards, no leftover
@@ -55,17 +55,17 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		Import:  im,
 		Options: options,
 		plan:    Plan{Put: slices.Clone(imported)},
-		claimed: claims(imported),
+		claimed: indexByClaim(imported),
 		used:    map[resource.Key]bool{},
 	}
 	p.nameKeys(imported)
 	p.keepSettings(imported)
-	p.imported = index(imported)
+	p.imported = indexByKey(imported)
 	if err := p.checkNames(imported); err != nil {
 		return nil, err
 	}
 	p.findRevoked(imported)
-	p.use(p.Namespace)
+	p.markUsed(p.Namespace)
 	for _, obj := range imported {
 		old := p.byKey[obj.Key()]
 		if p.Foreign(obj.Key()) && p.format == Kong {
@@ -77,12 +77,12 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		if old == nil || p.owned[obj.Key()] || p.format == Kong { // OpenAPI also edits routes that it has not made
 			p.Mark(obj)
 		}
-		p.use(obj)
-		p.compare(old, obj)
+		p.markUsed(obj)
+		p.noteEffects(old, obj)
 	}
 	for _, route := range All[*resource.Route](p.stored) {
 		if p.imported[route.Key()] == nil && p.owned[route.Key()] && !p.Prune {
-			p.cede(route)
+			p.cedePaths(route)
 		}
 	}
 	for _, obj := range p.stored {
@@ -90,14 +90,14 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		case p.imported[key] != nil:
 		case !p.owned[key]:
 			if route, ok := obj.(*resource.Route); ok && p.usesImport(route) {
-				p.protect(route)
+				p.protectForeignRoute(route)
 			}
-			p.use(obj)
+			p.markUsed(obj)
 			if p.doubtful[key] && (key.Kind == "route" || key.Kind == "key") {
 				p.plan.Doubtful = append(p.plan.Doubtful, key.String())
 			}
 		case p.used[key]:
-			p.use(obj)
+			p.markUsed(obj)
 			p.warn(
 				lint.ImportLeftover,
 				key,
@@ -106,7 +106,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		case p.Prune:
 			p.plan.Delete = append(p.plan.Delete, key)
 		default:
-			p.keep(obj)
+			p.keepLeftover(obj)
 		}
 	}
 	return &p.plan, nil
@@ -158,7 +158,7 @@ func (p *planner) keepSettings(imported []resource.Object) {
 	for _, c := range All[*resource.Consumer](imported) {
 		if old, ok := p.byKey[c.Key()].(*resource.Consumer); ok && reassigned[c.Name] {
 			p.warn(lint.ImportResetsConsumer, c.Key(), "gets a key of another consumer, so its plan and data are reset")
-		} else if p.renumbered(c.Key()) {
+		} else if p.changesUsername(c.Key()) {
 			p.warn(
 				lint.ImportResetsConsumer, c.Key(), "now stands for another username, so its plan and data are reset",
 			)
@@ -175,20 +175,20 @@ func (p *planner) keepSettings(imported []resource.Object) {
 	}
 }
 
-// compare notes the effects of an imported resource on leftovers. old may be nil.
-func (p *planner) compare(old, obj resource.Object) {
+// noteEffects notes the effects of an imported resource on leftovers. old may be nil.
+func (p *planner) noteEffects(old, obj resource.Object) {
 	switch obj := obj.(type) {
 	case *resource.APIKey:
 		before, ok := old.(*resource.APIKey)
 		sameAccess := ok && before.Consumer == obj.Consumer && before.ExpiresAt.Equal(obj.ExpiresAt.Time)
-		p.grants = p.grants || !sameAccess
+		p.grantsAccess = p.grantsAccess || !sameAccess
 	case *resource.Consumer:
 		before, ok := old.(*resource.Consumer)
-		p.grants = p.grants || (ok && !slices.Equal(before.Tags, obj.Tags))
+		p.grantsAccess = p.grantsAccess || (ok && !slices.Equal(before.Tags, obj.Tags))
 	case *resource.Route:
 		if before, ok := old.(*resource.Route); ok {
 			// the server takes public for an acknowledgment
-			p.vacate(before, before.Paths)
+			p.noteVacated(before, before.Paths)
 			if obj.Public && !before.Public {
 				p.warn(lint.ImportChangesAccess, obj.Key(), "becomes public")
 			}
@@ -196,8 +196,8 @@ func (p *planner) compare(old, obj resource.Object) {
 	}
 }
 
-// protect keeps a route from elsewhere, whose service is imported, from admitting more than before.
-func (p *planner) protect(route *resource.Route) {
+// protectForeignRoute keeps a route from elsewhere, whose service is imported, from admitting more than before.
+func (p *planner) protectForeignRoute(route *resource.Route) {
 	services := p.keepLostSteps(route)
 	changed := len(services) > 0
 	for _, service := range services {
@@ -210,7 +210,7 @@ func (p *planner) protect(route *resource.Route) {
 	if p.admitsRevoked(route) && !bytes.Contains(route.Use, []byte(closedMessage)) {
 		changed = true
 		p.plan.Closes = true
-		p.close(route)
+		p.closeRoute(route)
 		p.warn(
 			lint.ImportChangesAccess, route.Key(),
 			"now responds 501, because %s; update its use, and remove the first step", revokedReason,
@@ -221,8 +221,8 @@ func (p *planner) protect(route *resource.Route) {
 	}
 }
 
-// keep lists a leftover, and takes care that it admits no more than before.
-func (p *planner) keep(obj resource.Object) {
+// keepLeftover lists a leftover, and takes care that it admits no more than before.
+func (p *planner) keepLeftover(obj resource.Object) {
 	state := ""
 	changed := ownerOf(obj) != p.name
 	switch obj := obj.(type) {
@@ -242,10 +242,10 @@ func (p *planner) keep(obj resource.Object) {
 		p.keepLostSteps(obj)
 		if bytes.Contains(obj.Use, []byte(closedMessage)) {
 			state = ", and responds 501"
-		} else if reason := p.weakening(obj); reason != "" {
+		} else if reason := p.weakeningReason(obj); reason != "" {
 			state = ", and now responds 501, because " + reason
 			p.plan.Closes = true
-			p.close(obj)
+			p.closeRoute(obj)
 		}
 	}
 	p.Mark(obj)
@@ -255,16 +255,16 @@ func (p *planner) keep(obj resource.Object) {
 	p.warn(lint.ImportLeftover, obj.Key(), "is left over from an earlier import%s; --prune deletes it", state)
 }
 
-func (p *planner) use(obj resource.Object) {
-	for _, key := range needs(obj) {
+func (p *planner) markUsed(obj resource.Object) {
+	for _, key := range dependenciesOf(obj) {
 		p.used[key] = true
 	}
 }
 
 var secretCall = regexp.MustCompile(`[sS]ecret\(["']([\w.-]+)["']\)`)
 
-// needs returns the resources that one uses directly.
-func needs(obj resource.Object) (keys []resource.Key) {
+// dependenciesOf returns the resources that one uses directly.
+func dependenciesOf(obj resource.Object) (keys []resource.Key) {
 	for _, ref := range obj.References() {
 		keys = append(keys, ref.Target)
 	}

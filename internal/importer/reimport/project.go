@@ -42,7 +42,7 @@ func Inherit(stored, imported []resource.Object, usernames map[string]string) (w
 			consumers[username] = old // without a project, it got another name
 		}
 	}
-	byKey := index(stored)
+	byKey := indexByKey(stored)
 	for _, c := range All[*resource.Consumer](imported) {
 		named, _ := byKey[c.Key()].(*resource.Consumer)
 		if old := cmp.Or(named, consumers[usernames[c.Name]]); old != nil {
@@ -69,7 +69,7 @@ func withoutMark(consumer *resource.Consumer) json.RawMessage {
 
 // Unadopted warns about the resources of an earlier import that a project does not list, and so will never delete.
 func (im *Import) Unadopted(imported []resource.Object) (warnings lint.Findings) {
-	listed := index(imported)
+	listed := indexByKey(imported)
 	for _, obj := range im.stored {
 		if key := obj.Key(); im.owned[key] && listed[key] == nil {
 			warnings = append(warnings, lint.StillInEffect.At(

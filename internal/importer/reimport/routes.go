@@ -16,41 +16,41 @@ import (
 const closedMessage = "left over from an import"
 
 // claimedOn counts the claims of a route on one path that imported routes have, and all of them.
-func (p *planner) claimedOn(route resource.Route, path string) (taken, all int) {
+func (p *planner) claimedOn(route resource.Route, path string) (taken, total int) {
 	route.Paths = []string{path}
 	for _, claim := range route.Claims() {
-		all++
+		total++
 		if p.claimed[claim.Token] != nil {
 			taken++
 		}
 	}
-	return taken, all
+	return taken, total
 }
 
-// cede takes from a leftover the paths on which an imported route replaces it, as after a change of its name.
-func (p *planner) cede(route *resource.Route) {
+// cedePaths takes from a leftover the paths on which an imported route replaces it, as after a change of its name.
+func (p *planner) cedePaths(route *resource.Route) {
 	route.Paths = slices.DeleteFunc(slices.Clone(route.Paths), func(path string) bool {
 		taken, _ := p.claimedOn(*route, path)
 		if taken > 0 {
-			p.vacate(route, []string{path})
+			p.noteVacated(route, []string{path})
 		}
 		return taken > 0
 	})
 }
 
-// vacate notes the paths on which requests of a stored route may fall to another one.
-func (p *planner) vacate(route *resource.Route, paths []string) {
+// noteVacated notes the paths on which requests of a stored route may fall to another one.
+func (p *planner) noteVacated(route *resource.Route, paths []string) {
 	for _, path := range paths {
-		if taken, all := p.claimedOn(*route, path); taken < all {
-			p.vacated = append(p.vacated, literalOf(path))
+		if taken, total := p.claimedOn(*route, path); taken < total {
+			p.vacated = append(p.vacated, literalPrefix(path))
 		}
 	}
 }
 
-func literalOf(pattern string) string { return pattern[:strings.IndexAny(pattern+"*", "*{%")] }
+func literalPrefix(pattern string) string { return pattern[:strings.IndexAny(pattern+"*", "*{%")] }
 
-// weakening says why a leftover route, or a resource that it uses, may admit more than before, or returns "".
-func (p *planner) weakening(obj resource.Object) string {
+// weakeningReason says why a leftover route, or a resource that it uses, may admit more than before, or returns "".
+func (p *planner) weakeningReason(obj resource.Object) string {
 	changed := p.ChangedSecrets[obj.Key()]
 	switch old := obj.(type) {
 	case *resource.Route:
@@ -58,7 +58,7 @@ func (p *planner) weakening(obj resource.Object) string {
 			return revokedReason
 		}
 		for _, path := range old.Paths {
-			own := literalOf(path)
+			own := literalPrefix(path)
 			if slices.ContainsFunc(p.vacated, func(other string) bool {
 				return strings.HasPrefix(other, own) || strings.HasPrefix(own, other)
 			}) {
@@ -75,15 +75,15 @@ func (p *planner) weakening(obj resource.Object) string {
 	if changed {
 		return obj.Key().String() + " has changed"
 	}
-	if holder, ok := obj.(resource.PolicyHolder); ok && p.grants &&
+	if holder, ok := obj.(resource.PolicyHolder); ok && p.grantsAccess &&
 		slices.ContainsFunc(holder.Steps(), func(s resource.Step) bool {
 			return s.Policy == "key-auth" || (s.Policy == "auth" && bytes.Contains(s.Options, []byte(`"key-auth"`)))
 		}) {
 		return "it would admit new keys or groups"
 	}
-	for _, key := range needs(obj) {
+	for _, key := range dependenciesOf(obj) {
 		if used := p.byKey[key]; used != nil && used.Key().Kind != obj.Key().Kind {
-			if reason := p.weakening(used); reason != "" {
+			if reason := p.weakeningReason(used); reason != "" {
 				return reason
 			}
 		}
@@ -171,26 +171,26 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	if !stored || !imported || bytes.Equal(old.Use, next.Use) {
 		return false
 	}
-	lost := 0
+	lostCount := 0
 	remaining := slices.Concat(route.Steps(), next.Steps())
 	for i, step := range old.Steps() {
 		list := consumerList.Find(step.Options)
 		adjustable := step.Policy == "rate-limit" || step.Policy == "cors" || list != nil
 		mapsConsumerIDs := bytes.Contains(list, []byte("-ID"))
-		follows := (!p.owned[route.Key()] && adjustable) || mapsConsumerIDs
+		mayChange := (!p.owned[route.Key()] && adjustable) || mapsConsumerIDs
 		if !slices.ContainsFunc(remaining, func(s resource.Step) bool {
 			sameStep := s.Policy == step.Policy && s.Module == step.Module && s.When == step.When
-			updated := follows && bytes.HasPrefix(s.Options, list)
+			updated := mayChange && bytes.HasPrefix(s.Options, list)
 			equal := narrowIdentity.Replace(string(s.Options)) == narrowIdentity.Replace(string(step.Options))
 			return sameStep && (updated || equal)
 		}) {
-			lost = i + 1
+			lostCount = i + 1
 		}
 	}
-	if lost > 0 {
-		route.Use = join(split(route.Use), leaveCredentials(split(old.Use)[:lost], next))
+	if lostCount > 0 {
+		route.Use = joinSteps(splitSteps(route.Use), leaveCredentials(splitSteps(old.Use)[:lostCount], next))
 	}
-	return lost > 0
+	return lostCount > 0
 }
 
 // leaveCredentials returns steps that do not remove the credentials which a service verifies and then removes itself.
@@ -209,20 +209,20 @@ func leaveCredentials(steps []json.RawMessage, service *resource.Service) []json
 	})
 }
 
-func (p *planner) close(route *resource.Route) {
+func (p *planner) closeRoute(route *resource.Route) {
 	step := `{"caddy":"error \"` + closedMessage + `\" 501"`
 	if p.Namespace.DenyByDefault {
 		step += `,"guard":true`
 	}
-	route.Use = join([]json.RawMessage{json.RawMessage(step + "}")}, split(route.Use))
+	route.Use = joinSteps([]json.RawMessage{json.RawMessage(step + "}")}, splitSteps(route.Use))
 }
 
-func split(use json.RawMessage) (steps []json.RawMessage) {
+func splitSteps(use json.RawMessage) (steps []json.RawMessage) {
 	_ = json.Unmarshal(use, &steps) // it is valid or empty
 	return steps
 }
 
-func join(first, second []json.RawMessage) json.RawMessage {
+func joinSteps(first, second []json.RawMessage) json.RawMessage {
 	use, _ := resource.PlainJSON(slices.Concat(first, second)) // it comes from JSON
 	return use
 }

@@ -16,7 +16,7 @@ func sharesOf(route *resource.Route) (shares []*resource.Route) {
 	_ = json.Unmarshal(route.Split, &entries) // it is valid or empty
 	for _, entry := range entries {
 		share := *route
-		share.Service, share.Use, share.Split = entry.Service, join(split(route.Use), entry.Use), nil
+		share.Service, share.Use, share.Split = entry.Service, joinSteps(splitSteps(route.Use), entry.Use), nil
 		shares = append(shares, &share)
 	}
 	return shares
@@ -34,7 +34,7 @@ func (p *planner) keepLostSteps(route *resource.Route) (services []string) {
 		if !p.keepServiceSteps(share) {
 			continue
 		}
-		entries[i]["use"] = join(split(share.Use)[len(split(route.Use)):], nil)
+		entries[i]["use"] = joinSteps(splitSteps(share.Use)[len(splitSteps(route.Use)):], nil)
 		route.Split, _ = resource.PlainJSON(entries) // it comes from JSON
 		if !slices.Contains(services, share.Service) {
 			services = append(services, share.Service)
