@@ -101,8 +101,8 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 
 // Services returns the services that routes lead to.
 func (f *Found) Services() []*resource.Service {
-	if f.Others != nil &&
-		!slices.ContainsFunc(f.Routes, func(r *resource.Route) bool { return r.Service == f.Service.Name }) {
+	usesMain := func(r *resource.Route) bool { return r.Service == f.Service.Name }
+	if f.Others != nil && !slices.ContainsFunc(f.Routes, usesMain) {
 		return f.Others
 	}
 	return append([]*resource.Service{f.Service}, f.Others...)

@@ -34,14 +34,14 @@ func (n node) text() string {
 }
 
 func (n node) member(name string) node {
-	return node{n.object()[name], n.file, strings.TrimPrefix(n.place+"."+name, ".")}
+	return node{value: n.object()[name], file: n.file, place: strings.TrimPrefix(n.place+"."+name, ".")}
 }
 
 func (n node) items() []node {
 	list, _ := n.value.([]any)
 	nodes := make([]node, len(list))
 	for i, value := range list {
-		nodes[i] = node{value, n.file, fmt.Sprintf("%s[%d]", n.place, i)}
+		nodes[i] = node{value: value, file: n.file, place: fmt.Sprintf("%s[%d]", n.place, i)}
 	}
 	return nodes
 }
@@ -125,7 +125,7 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 	if name != "" {
 		place = strings.TrimSuffix(name+"#"+place, "#")
 	}
-	return node{value, name, place}, target{name, pointer}, nil
+	return node{value: value, file: name, place: place}, target{file: name, pointer: pointer}, nil
 }
 
 // maxReferences bounds a chain of references to references.
@@ -144,11 +144,14 @@ func (r *reader) follow(n node, optional bool) node {
 		if !isRef {
 			return n
 		}
+
 		var err error
-		if n, _, err = r.lookup(n.file, ref); optional && errors.Is(err, errRemote) {
+		n, _, err = r.lookup(n.file, ref)
+		if optional && errors.Is(err, errRemote) {
 			r.warn(lint.OpenAPIUnchecked, place, "is not checked: it "+err.Error())
 			return node{}
-		} else if err != nil {
+		}
+		if err != nil {
 			r.reject(place, err.Error())
 			return node{}
 		}

@@ -93,7 +93,8 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 		services[route.Name] = route.Service
 	}
 	for _, route := range slices.Concat(existing, f.Routes) {
-		stored[route.Claims()[0].Token], taken[route.Name] = route, 1
+		stored[route.Claims()[0].Token] = route
+		taken[route.Name] = 1
 		if indexOf(stepsOf(route.Use), "cors") >= 0 { // it responds to them
 			done[preflight(route).Claims()[0].Token] = true
 		}

@@ -85,7 +85,8 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	})
 	for _, obj := range stored {
 		if owner := ownerOf(obj); isOurs[owner] {
-			im.name, im.owned[obj.Key()] = owner, true
+			im.name = owner
+			im.owned[obj.Key()] = true
 		} else {
 			im.doubtful[obj.Key()] = strings.HasPrefix(owner, sourceName) || (owner == "" && meetsUnmarked)
 		}
@@ -148,7 +149,7 @@ func (im *Import) overlap(previous []resource.Object) (shared, total int) {
 	for _, obj := range previous {
 		route, isRoute := obj.(*resource.Route)
 		if im.shared[obj.Key()] {
-			shared = shared + 1
+			shared++
 			related = related || isRoute || obj.Key().Kind == "service"
 		} else if isRoute && route.When != "" && slices.Equal(route.Methods, []string{"OPTIONS"}) {
 			continue // routes for preflights are added later

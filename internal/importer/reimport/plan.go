@@ -123,7 +123,8 @@ func (p *planner) nameKeys(imported []resource.Object) {
 	taken := map[string]bool{}
 	last := map[string]int{}
 	for _, k := range All[*resource.APIKey](p.stored) {
-		byHash[k.Hash], taken[k.Name] = k.Name, true
+		byHash[k.Hash] = k.Name
+		taken[k.Name] = true
 	}
 	for _, k := range All[*resource.APIKey](imported) {
 		if name := byHash[k.Hash]; name != "" {
@@ -187,8 +188,9 @@ func (p *planner) noteEffects(old, obj resource.Object) {
 		p.grantsAccess = p.grantsAccess || (ok && !slices.Equal(before.Tags, obj.Tags))
 	case *resource.Route:
 		if before, ok := old.(*resource.Route); ok {
-			// the server takes public for an acknowledgment
 			p.noteVacated(before, before.Paths)
+
+			// The server takes public for an acknowledgment, so the warning has to come from here.
 			if obj.Public && !before.Public {
 				p.warn(lint.ImportChangesAccess, obj.Key(), "becomes public")
 			}

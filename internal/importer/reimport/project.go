@@ -46,7 +46,9 @@ func Inherit(stored, imported []resource.Object, usernames map[string]string) (w
 	for _, c := range All[*resource.Consumer](imported) {
 		named, _ := byKey[c.Key()].(*resource.Consumer)
 		if old := cmp.Or(named, consumers[usernames[c.Name]]); old != nil {
-			c.Plan, c.Data, c.Suspended = old.Plan, withoutMark(old), old.Suspended
+			c.Plan = old.Plan
+			c.Data = withoutMark(old)
+			c.Suspended = old.Suspended
 		}
 	}
 	return warnings

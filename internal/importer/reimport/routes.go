@@ -75,10 +75,11 @@ func (p *planner) weakeningReason(obj resource.Object) string {
 	if changed {
 		return obj.Key().String() + " has changed"
 	}
-	if holder, ok := obj.(resource.PolicyHolder); ok && p.grantsAccess &&
-		slices.ContainsFunc(holder.Steps(), func(s resource.Step) bool {
-			return s.Policy == "key-auth" || (s.Policy == "auth" && bytes.Contains(s.Options, []byte(`"key-auth"`)))
-		}) {
+	checksKeys := func(s resource.Step) bool {
+		return s.Policy == "key-auth" || (s.Policy == "auth" && bytes.Contains(s.Options, []byte(`"key-auth"`)))
+	}
+	holder, ok := obj.(resource.PolicyHolder)
+	if ok && p.grantsAccess && slices.ContainsFunc(holder.Steps(), checksKeys) {
 		return "it would admit new keys or groups"
 	}
 	for _, key := range dependenciesOf(obj) {
@@ -118,7 +119,7 @@ func loginsOf(obj resource.Object) (logins []login) {
 		use = string(obj.Use)
 	}
 	for _, text := range loginText.FindAllString(use, -1) {
-		logins = append(logins, login{service, text})
+		logins = append(logins, login{service: service, text: text})
 	}
 	return logins
 }

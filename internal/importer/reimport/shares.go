@@ -16,7 +16,9 @@ func sharesOf(route *resource.Route) (shares []*resource.Route) {
 	_ = json.Unmarshal(route.Split, &entries) // it is valid or empty
 	for _, entry := range entries {
 		share := *route
-		share.Service, share.Use, share.Split = entry.Service, joinSteps(splitSteps(route.Use), entry.Use), nil
+		share.Service = entry.Service
+		share.Use = joinSteps(splitSteps(route.Use), entry.Use)
+		share.Split = nil
 		shares = append(shares, &share)
 	}
 	return shares
