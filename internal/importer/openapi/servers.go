@@ -27,11 +27,13 @@ func (r *reader) firstServer(list node) (origin, base string) {
 	if len(servers) > 1 {
 		r.warn(lint.OpenAPIServer, servers[1].place, "is not used, only the first server is")
 	}
+
 	text := servers[0].member("url").text()
 	variables := servers[0].member("variables")
 	for name := range variables.object() {
 		text = strings.ReplaceAll(text, "{"+name+"}", fmt.Sprint(variables.member(name).member("default").value))
 	}
+
 	if host := bareHost.FindString(text); host != "" {
 		r.warn(
 			lint.OpenAPIServer, servers[0].member("url").place,
@@ -39,6 +41,7 @@ func (r *reader) firstServer(list node) (origin, base string) {
 		)
 		text = text[len(host):]
 	}
+
 	if u, err := url.Parse(text); err == nil {
 		base = u.Path
 		if u.Host != "" {
@@ -49,6 +52,7 @@ func (r *reader) firstServer(list node) (origin, base string) {
 		_, text, _ = strings.Cut(text, "//")
 		_, base, _ = strings.Cut(text, "/")
 	}
+
 	if strings.Contains(base, "{") {
 		r.warn(
 			lint.OpenAPIServer, servers[0].member("url").place,
@@ -67,6 +71,7 @@ func (r *reader) addMainService(root node) {
 			list.value = []any{object{"url": r.doc.Servers[0].URL}}
 		}
 	}
+
 	name := cmp.Or(r.options.Service, nameOf(root.member("info").member("title").text(), "api"))
 	r.found.Service = &resource.Service{Name: name, Namespace: r.options.Namespace, Retries: 3}
 	r.origin, r.base = r.firstServer(list)
@@ -82,6 +87,7 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 	if i < 0 {
 		return main, r.base
 	}
+
 	origin, base := r.firstServer(lists[i])
 	switch {
 	case origin == "" || origin == r.origin:

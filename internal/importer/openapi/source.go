@@ -71,7 +71,7 @@ func decode(data json.RawMessage) (root any, err error) {
 	return root, err
 }
 
-// lookup returns what a reference in a file points to.
+// lookup returns what a reference in the file from points to. It loads other files as needed, each only once.
 func (r *reader) lookup(from, ref string) (node, target, error) {
 	name, pointer, _ := strings.Cut(ref, "#")
 	for _, part := range []*string{&name, &pointer} {
@@ -82,6 +82,7 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 	fail := func(err error) (node, target, error) {
 		return node{}, target{}, fmt.Errorf("refers to %s, which %w", ref, err)
 	}
+
 	name = strings.ReplaceAll(name, `\`, "/")
 	switch {
 	case strings.Contains(name, ":") || path.IsAbs(name):
@@ -94,6 +95,7 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 			name = ""
 		}
 	}
+
 	f, ok := r.files[name]
 	if !ok {
 		var data json.RawMessage
@@ -106,6 +108,8 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 	if f.err != nil {
 		return fail(fmt.Errorf("cannot be read: %w", f.err))
 	}
+
+	// Walk the JSON pointer (RFC 6901). It begins with a slash, so its first token is empty.
 	value := f.root
 	tokens := strings.Split(pointer, "/")
 	for i, token := range tokens[1:] {
@@ -121,6 +125,7 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 	if value == nil || tokens[0] != "" {
 		return fail(errNotFound)
 	}
+
 	place := strings.Join(tokens[1:], ".")
 	if name != "" {
 		place = strings.TrimSuffix(name+"#"+place, "#")
@@ -131,8 +136,8 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 // maxReferences bounds a chain of references to references.
 const maxReferences = 32
 
-// follow returns an object other than a schema, or the one that it refers to. Its value is nil after a problem was
-// reported. An optional object may be on the network, which causes only a warning.
+// follow resolves the references of an object other than a schema. If it reports a problem, the result's value is nil.
+// If optional is true, a reference to the network causes only a warning.
 func (r *reader) follow(n node, optional bool) node {
 	place := n.place
 	for range maxReferences {

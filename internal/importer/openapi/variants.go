@@ -47,6 +47,7 @@ func (r *reader) separateVariants() {
 		token := c.Claims()[0].Token
 		variants[token] = append(variants[token], c.conditions())
 	}
+
 	for _, c := range r.candidates {
 		own := c.conditions()
 		siblings := variants[c.Claims()[0].Token]
@@ -56,6 +57,7 @@ func (r *reader) separateVariants() {
 			}
 			continue
 		}
+
 		c.When = strings.Join(own, " && ")
 		for _, other := range siblings {
 			if implies(other, own) && !implies(own, other) {
@@ -65,7 +67,8 @@ func (r *reader) separateVariants() {
 	}
 }
 
-// implies reports whether a request that passes some tests also passes others.
+// implies reports whether a request that meets some conditions also meets others. A condition for any value of a
+// parameter, which ends in *, is met by every condition on that parameter.
 func implies(conditions, others []string) bool {
 	return !slices.ContainsFunc(others, func(other string) bool {
 		return !slices.ContainsFunc(conditions, func(condition string) bool {
@@ -76,29 +79,33 @@ func implies(conditions, others []string) bool {
 
 const isPreflight = "header({'Origin': '*', 'Access-Control-Request-Method': '*'})"
 
-// AddPreflights adds a route for each path that passes CORS preflight requests to the upstream. They have no
-// credentials.
+// AddPreflights adds, for each path, a route that passes CORS preflight requests to the upstream. These routes have no
+// guard, because such requests have no credentials.
 func (f *Found) AddPreflights(existing []*resource.Route) {
 	stored := map[string]*resource.Route{}
 	taken := nameSet{}
 	done := map[string]bool{}
+
 	preflight := func(r *resource.Route) *resource.Route {
 		return &resource.Route{
 			Namespace: r.Namespace, Hosts: r.Hosts, Paths: r.Paths[:1], Methods: []string{"OPTIONS"}, When: isPreflight,
 			Service: r.Service, PreserveHost: r.PreserveHost, StripPath: r.StripPath, Rewrite: r.Rewrite,
 		}
 	}
+
 	services := map[string]string{} // before the import, by route
 	for _, route := range existing {
 		services[route.Name] = route.Service
 	}
+
 	for _, route := range slices.Concat(existing, f.Routes) {
 		stored[route.Claims()[0].Token] = route
 		taken[route.Name] = 1
-		if indexOf(stepsOf(route.Use), "cors") >= 0 { // it responds to them
+		if indexOf(stepsOf(route.Use), "cors") >= 0 { // the cors step responds to preflights itself
 			done[preflight(route).Claims()[0].Token] = true
 		}
 	}
+
 	for _, route := range f.Routes {
 		added := preflight(route)
 		token := added.Claims()[0].Token
@@ -106,6 +113,7 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 			continue
 		}
 		done[token] = true
+
 		if stored[token] != nil {
 			added = new(*stored[token])
 			if added.Service == services[route.Name] {
@@ -114,6 +122,7 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 		} else {
 			added.Name = taken.unique(nameOf(route.Name+"-preflight", ""))
 		}
+
 		f.Routes = append(f.Routes, added)
 		f.open[added] = true
 	}

@@ -25,6 +25,7 @@ func (p *planner) checkNames(imported []resource.Object) error {
 			)
 		}
 	}
+
 	for _, k := range All[*resource.APIKey](p.stored) {
 		consumer := resource.Key{Kind: "consumer", Namespace: k.Namespace, Name: k.Consumer}
 		if p.imported[k.Key()] == nil && !p.owned[k.Key()] && p.changesUsername(consumer) {
@@ -39,7 +40,8 @@ func (p *planner) checkNames(imported []resource.Object) error {
 	return nil
 }
 
-// displaces reports whether a resource is unfit to stand in for the stored one of its name.
+// displaces reports whether an imported resource differs so much from the stored one of its name that it cannot replace
+// it.
 func (p *planner) displaces(obj resource.Object) bool {
 	switch old := p.byKey[obj.Key()].(type) {
 	case *resource.Route:

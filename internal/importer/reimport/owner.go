@@ -37,10 +37,12 @@ type Import struct {
 	doubtful     map[resource.Key]bool // those that may or may not be from an earlier version of the files
 }
 
-// New finds the stored resources of an import, which are valid and in the order of [Kinds]. They are those of each
-// import that the files mostly repeat. An equal source is not enough, because one path can hold the files of several
-// teams in turn. The source is an absolute path, or a word for a channel that can carry any file.
+// New starts an import, and finds the stored resources that belong to it. stored must be valid and in the order of
+// [Kinds]. The resources of an earlier import belong to it if the files mostly repeat that import. An equal source is
+// not enough, because one path can hold the files of several teams in turn. source is an absolute path, or a word for a
+// channel that can carry any file.
 func New(format, source string, stored, imported []resource.Object) *Import {
+	// A path identifies an import by itself. For a channel such as stdin, the content has to.
 	label := source
 	identity := []byte(source)
 	if filepath.IsAbs(source) {
@@ -53,12 +55,14 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 			identity = fmt.Appendln(identity, route.Hosts, route.Paths)
 		}
 	}
+
 	label = format + ":" + label[max(len(label)-90, 0):] + ":"
 	im := &Import{
 		format: format, name: fmt.Sprintf("%s%.4x", label, sha256.Sum256(identity)), stored: stored,
 		byKey: indexByKey(stored),
 		owned: map[resource.Key]bool{}, doubtful: map[resource.Key]bool{},
 	}
+
 	im.findShared(imported)
 	// A member of a project may still have a mark, if it was exported.
 	stored = slices.DeleteFunc(slices.Clone(stored), func(o resource.Object) bool { return o.Metadata().Project != "" })
@@ -67,7 +71,8 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	for n := 2; owners[im.name] != nil; n++ {
 		im.name = fmt.Sprintf("%s-%d", sourceName, n)
 	}
-	isOurs := map[string]bool{}
+
+	isOurs := map[string]bool{} // by the name of an earlier import
 	for owner, objects := range owners {
 		shared, total := im.overlap(objects)
 		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(owner, label) // another checkout, or another team
@@ -76,13 +81,16 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		edited := strings.HasPrefix(owner, sourceName) && continues(objects, imported)
 		isOurs[owner] = strings.HasPrefix(owner, format+":") && (repeated || edited)
 	}
+
 	if len(imported) == 0 { // an empty file removes an import, if no other has had its path
 		isOurs[sourceName] = owners[sourceName+"-2"] == nil
 	}
+
 	// Releases before 0.4.0 did not mark what they imported.
 	meetsUnmarked := slices.ContainsFunc(owners[""], func(obj resource.Object) bool {
 		return im.shared[obj.Key()] && (format == Kong || obj.Key().Kind == "route")
 	})
+
 	for _, obj := range stored {
 		if owner := ownerOf(obj); isOurs[owner] {
 			im.name = owner
@@ -100,6 +108,7 @@ func continues(previous, imported []resource.Object) bool {
 	named := indexByKey(imported)
 	claimed := indexByClaim(imported)
 	balance := map[string]int{} // by kind, those that remain minus those that are gone
+
 	for _, obj := range previous {
 		remains := named[obj.Key()] != nil
 		switch old := obj.(type) {
@@ -115,18 +124,21 @@ func continues(previous, imported []resource.Object) bool {
 			balance[obj.Key().Kind]--
 		}
 	}
+
 	if All[*resource.Route](previous) == nil {
 		return balance["service"] > 0 || balance["consumer"] > 0
 	}
 	return balance["service"] > 0 || balance["route"] > 0
 }
 
+// findShared sets im.shared, which has the stored resources that the files also have.
 func (im *Import) findShared(imported []resource.Object) {
 	named := indexByKey(imported)
 	claimed := indexByClaim(imported)
 	hashes := groupBy(
 		All[*resource.APIKey](imported), func(k *resource.APIKey) string { return k.Hash },
 	)
+
 	im.shared = map[resource.Key]bool{}
 	for _, obj := range im.stored {
 		shared := named[obj.Key()] != nil
@@ -142,8 +154,8 @@ func (im *Import) findShared(imported []resource.Object) {
 	}
 }
 
-// overlap counts the resources of an earlier import that the files also have, and all of them. Common consumers alone
-// do not count if it has routes.
+// overlap counts the resources of an earlier import that the files also have, and all of its resources. If it has
+// routes, common consumers alone do not count.
 func (im *Import) overlap(previous []resource.Object) (shared, total int) {
 	related := All[*resource.Route](previous) == nil
 	for _, obj := range previous {
@@ -156,6 +168,7 @@ func (im *Import) overlap(previous []resource.Object) (shared, total int) {
 		}
 		total++
 	}
+
 	if !related {
 		return 0, total
 	}
@@ -186,7 +199,8 @@ func (im *Import) Others() (sources []string) {
 	return slices.Compact(slices.Sorted(slices.Values(sources)))
 }
 
-// tagsOf returns the tags that hold the mark. A consumer has it in its data, because its tags grant access.
+// tagsOf returns a pointer to the tags that hold an import's mark. A consumer has its mark in its data instead, because
+// its tags grant access, so it gets a pointer to an unused list.
 func tagsOf(obj resource.Object) *[]string {
 	switch obj := obj.(type) {
 	case *resource.Route:

@@ -35,6 +35,7 @@ type Plan struct {
 	Closes bool
 }
 
+// planner holds the state of one call of [Import.Plan].
 type planner struct {
 	*Import
 	Options
@@ -58,14 +59,18 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		claimed: indexByClaim(imported),
 		used:    map[resource.Key]bool{},
 	}
+
 	p.nameKeys(imported)
 	p.keepSettings(imported)
 	p.imported = indexByKey(imported)
 	if err := p.checkNames(imported); err != nil {
 		return nil, err
 	}
+
 	p.findRevoked(imported)
 	p.markUsed(p.Namespace)
+
+	// Record what the imported resources use, and how they differ from the stored ones.
 	for _, obj := range imported {
 		old := p.byKey[obj.Key()]
 		if p.Foreign(obj.Key()) && p.format == Kong {
@@ -80,11 +85,14 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		p.markUsed(obj)
 		p.noteEffects(old, obj)
 	}
+
 	for _, route := range All[*resource.Route](p.stored) {
 		if p.imported[route.Key()] == nil && p.owned[route.Key()] && !p.Prune {
 			p.cedePaths(route)
 		}
 	}
+
+	// Decide about each stored resource that is not imported. Kinds has users first, so p.used is complete in time.
 	for _, obj := range p.stored {
 		switch key := obj.Key(); {
 		case p.imported[key] != nil:
@@ -126,6 +134,7 @@ func (p *planner) nameKeys(imported []resource.Object) {
 		byHash[k.Hash] = k.Name
 		taken[k.Name] = true
 	}
+
 	for _, k := range All[*resource.APIKey](imported) {
 		if name := byHash[k.Hash]; name != "" {
 			k.Name = name
@@ -139,7 +148,8 @@ func (p *planner) nameKeys(imported []resource.Object) {
 	}
 }
 
-// revokedAt is the expiry of a leftover key, in Unix time. Any other is the user's.
+// revokedAt is the expiry, in Unix time, with which an import revokes a leftover key. Any other expiry was set by the
+// user.
 const revokedAt = 1
 
 const staysExpired = "stays expired; remove it from the file, or clear its expiresAt"
@@ -156,6 +166,7 @@ func (p *planner) keepSettings(imported []resource.Object) {
 			}
 		}
 	}
+
 	for _, c := range All[*resource.Consumer](imported) {
 		if old, ok := p.byKey[c.Key()].(*resource.Consumer); ok && reassigned[c.Name] {
 			p.warn(lint.ImportResetsConsumer, c.Key(), "gets a key of another consumer, so its plan and data are reset")
@@ -167,6 +178,7 @@ func (p *planner) keepSettings(imported []resource.Object) {
 			c.Plan = old.Plan
 			c.Data = old.Data
 		}
+
 		if old, ok := p.byKey[c.Key()].(*resource.Consumer); ok {
 			c.Suspended = old.Suspended
 		}
@@ -176,7 +188,7 @@ func (p *planner) keepSettings(imported []resource.Object) {
 	}
 }
 
-// noteEffects notes the effects of an imported resource on leftovers. old may be nil.
+// noteEffects records how an imported resource affects leftovers. old is its stored version, and may be nil.
 func (p *planner) noteEffects(old, obj resource.Object) {
 	switch obj := obj.(type) {
 	case *resource.APIKey:
@@ -198,7 +210,8 @@ func (p *planner) noteEffects(old, obj resource.Object) {
 	}
 }
 
-// protectForeignRoute keeps a route from elsewhere, whose service is imported, from admitting more than before.
+// protectForeignRoute keeps a route that this import has not made, but whose service is imported, from admitting more
+// than before.
 func (p *planner) protectForeignRoute(route *resource.Route) {
 	services := p.keepLostSteps(route)
 	changed := len(services) > 0
@@ -209,6 +222,7 @@ func (p *planner) protectForeignRoute(route *resource.Route) {
 			service,
 		)
 	}
+
 	if p.admitsRevoked(route) && !bytes.Contains(route.Use, []byte(closedMessage)) {
 		changed = true
 		p.plan.Closes = true
@@ -218,12 +232,13 @@ func (p *planner) protectForeignRoute(route *resource.Route) {
 			"now responds 501, because %s; update its use, and remove the first step", revokedReason,
 		)
 	}
+
 	if changed {
 		p.plan.Put = append(p.plan.Put, route)
 	}
 }
 
-// keepLeftover lists a leftover, and takes care that it admits no more than before.
+// keepLeftover warns about a leftover that stays, and changes it so that it admits no more than before.
 func (p *planner) keepLeftover(obj resource.Object) {
 	state := ""
 	changed := ownerOf(obj) != p.name
@@ -250,6 +265,7 @@ func (p *planner) keepLeftover(obj resource.Object) {
 			p.closeRoute(obj)
 		}
 	}
+
 	p.Mark(obj)
 	if changed {
 		p.plan.Put = append(p.plan.Put, obj)
@@ -257,6 +273,7 @@ func (p *planner) keepLeftover(obj resource.Object) {
 	p.warn(lint.ImportLeftover, obj.Key(), "is left over from an earlier import%s; --prune deletes it", state)
 }
 
+// markUsed records that the resources that obj depends on are still needed.
 func (p *planner) markUsed(obj resource.Object) {
 	for _, key := range dependenciesOf(obj) {
 		p.used[key] = true
@@ -270,6 +287,7 @@ func dependenciesOf(obj resource.Object) (keys []resource.Key) {
 	for _, ref := range obj.References() {
 		keys = append(keys, ref.Target)
 	}
+
 	switch obj := obj.(type) {
 	case resource.PolicyHolder:
 		for _, use := range resource.SecretUses(obj) {

@@ -22,12 +22,13 @@ func Inherit(stored, imported []resource.Object, usernames map[string]string) (w
 	for _, old := range All[*resource.APIKey](stored) {
 		keys[old.Hash] = old
 	}
+
 	for _, k := range All[*resource.APIKey](imported) {
 		old := keys[k.Hash]
 		if old == nil {
 			continue
 		}
-		if !derivedKeyName.MatchString(old.Name) { // to adopt it: two keys cannot have one hash
+		if !derivedKeyName.MatchString(old.Name) { // keep the name to adopt it, since two keys cannot share a hash
 			k.Name = old.Name
 		}
 		if old.ExpiresAt.Unix() != revokedAt {
@@ -37,6 +38,7 @@ func Inherit(stored, imported []resource.Object, usernames map[string]string) (w
 			warnings = append(warnings, lint.ImportKeepsRevocation.At(k.Key(), "", "%s %s", k.Key(), staysExpired))
 		}
 	}
+
 	for _, old := range All[*resource.Consumer](stored) {
 		if username := usernameOf(old); username != "" {
 			consumers[username] = old // without a project, it got another name
@@ -60,6 +62,7 @@ func withoutMark(consumer *resource.Consumer) json.RawMessage {
 	if ownerOf(consumer) == "" || json.Unmarshal(consumer.Data, &members) != nil {
 		return consumer.Data
 	}
+
 	delete(members, "import")
 	delete(members, "importUsername")
 	if len(members) == 0 {

@@ -15,7 +15,7 @@ import (
 // closedMessage is in the first step of a leftover route that an import would have weakened.
 const closedMessage = "left over from an import"
 
-// claimedOn counts the claims of a route on one path that imported routes have, and all of them.
+// claimedOn counts how many of a route's claims on one path the imported routes have, and how many there are.
 func (p *planner) claimedOn(route resource.Route, path string) (taken, total int) {
 	route.Paths = []string{path}
 	for _, claim := range route.Claims() {
@@ -27,7 +27,8 @@ func (p *planner) claimedOn(route resource.Route, path string) (taken, total int
 	return taken, total
 }
 
-// cedePaths takes from a leftover the paths on which an imported route replaces it, as after a change of its name.
+// cedePaths removes from a leftover route the paths on which an imported route replaces it, as after a change of its
+// name.
 func (p *planner) cedePaths(route *resource.Route) {
 	route.Paths = slices.DeleteFunc(slices.Clone(route.Paths), func(path string) bool {
 		taken, _ := p.claimedOn(*route, path)
@@ -38,7 +39,7 @@ func (p *planner) cedePaths(route *resource.Route) {
 	})
 }
 
-// noteVacated notes the paths on which requests of a stored route may fall to another one.
+// noteVacated records those of the paths on which requests of a stored route may now fall to another route.
 func (p *planner) noteVacated(route *resource.Route, paths []string) {
 	for _, path := range paths {
 		if taken, total := p.claimedOn(*route, path); taken < total {
@@ -47,6 +48,7 @@ func (p *planner) noteVacated(route *resource.Route, paths []string) {
 	}
 }
 
+// literalPrefix returns the part of a pattern before its first wildcard, parameter or escape.
 func literalPrefix(pattern string) string { return pattern[:strings.IndexAny(pattern+"*", "*{%")] }
 
 // weakeningReason says why a leftover route, or a resource that it uses, may admit more than before, or returns "".
@@ -72,6 +74,7 @@ func (p *planner) weakeningReason(obj resource.Object) string {
 		next, ok := p.imported[old.Key()].(*resource.Module)
 		changed = ok && !bytes.Equal(next.Payload, old.Payload)
 	}
+
 	if changed {
 		return obj.Key().String() + " has changed"
 	}
@@ -82,6 +85,7 @@ func (p *planner) weakeningReason(obj resource.Object) string {
 	if ok && p.grantsAccess && slices.ContainsFunc(holder.Steps(), checksKeys) {
 		return "it would admit new keys or groups"
 	}
+
 	for _, key := range dependenciesOf(obj) {
 		if used := p.byKey[key]; used != nil && used.Key().Kind != obj.Key().Kind {
 			if reason := p.weakeningReason(used); reason != "" {
@@ -118,6 +122,7 @@ func loginsOf(obj resource.Object) (logins []login) {
 		service = obj.Name
 		use = string(obj.Use)
 	}
+
 	for _, text := range loginText.FindAllString(use, -1) {
 		logins = append(logins, login{service: service, text: text})
 	}
@@ -139,12 +144,14 @@ func (p *planner) findRevoked(imported []resource.Object) {
 	}
 }
 
+// admitsRevoked reports whether a route still accepts a password or JWT credential that the files have dropped.
 func (p *planner) admitsRevoked(route *resource.Route) bool {
 	if route.Split != nil {
 		return slices.ContainsFunc(sharesOf(route), p.admitsRevoked)
 	}
+
 	logins := loginsOf(cmp.Or(p.imported[serviceOf(route)], p.byKey[serviceOf(route)]))
-	if logins == nil { // otherwise the service verifies again
+	if logins == nil { // otherwise the service's own steps have the last word
 		logins = loginsOf(route)
 	}
 	return slices.ContainsFunc(logins, func(l login) bool { return p.revoked[l] })
@@ -163,8 +170,9 @@ var narrowIdentity = strings.NewReplacer(
 		`request_header -X-Consumer-Username\nrequest_header -X-Consumer-Groups\n`,
 )
 
-// keepServiceSteps appends to a route the steps that its service loses, with those before them, which they may depend
-// on. A route from elsewhere follows new settings of limits and CORS, and new passwords.
+// keepServiceSteps appends to a route the steps that its service loses, together with the steps before them, which they
+// may depend on. For a route that this import has not made, new settings of limits and CORS, and new passwords, do not
+// count as a loss.
 func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	key := serviceOf(route)
 	old, stored := p.byKey[key].(*resource.Service)
@@ -172,6 +180,7 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	if !stored || !imported || bytes.Equal(old.Use, next.Use) {
 		return false
 	}
+
 	lostCount := 0
 	remaining := slices.Concat(route.Steps(), next.Steps())
 	for i, step := range old.Steps() {
@@ -188,6 +197,7 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 			lostCount = i + 1
 		}
 	}
+
 	if lostCount > 0 {
 		route.Use = joinSteps(splitSteps(route.Use), leaveCredentials(splitSteps(old.Use)[:lostCount], next))
 	}
@@ -210,6 +220,7 @@ func leaveCredentials(steps []json.RawMessage, service *resource.Service) []json
 	})
 }
 
+// closeRoute makes a route respond with 501, by putting a step first.
 func (p *planner) closeRoute(route *resource.Route) {
 	step := `{"caddy":"error \"` + closedMessage + `\" 501"`
 	if p.Namespace.DenyByDefault {

@@ -30,12 +30,14 @@ func (p *planner) keepLostSteps(route *resource.Route) (services []string) {
 	if p.keepServiceSteps(route) {
 		return []string{route.Service}
 	}
+
 	var entries []map[string]json.RawMessage
 	_ = json.Unmarshal(route.Split, &entries) // it is valid or empty
 	for i, share := range sharesOf(route) {
 		if !p.keepServiceSteps(share) {
 			continue
 		}
+		// The share's steps begin with those of the route, which do not belong in the entry.
 		entries[i]["use"] = joinSteps(splitSteps(share.Use)[len(splitSteps(route.Use)):], nil)
 		route.Split, _ = resource.PlainJSON(entries) // it comes from JSON
 		if !slices.Contains(services, share.Service) {
