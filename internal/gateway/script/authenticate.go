@@ -24,7 +24,7 @@ func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.In
 	})
 
 	if err == nil && !result.Responded {
-		runner.decide(host)
+		runner.recordDecisions(host)
 	}
 	if err == nil || result.Responded {
 		runner.logFailures(zapcore.ErrorLevel, msgFailedAfterResponse)

@@ -78,9 +78,9 @@ func (p *program) readsResponseBody() bool {
 
 // MayRepeat reports whether responseModifier may need more of the response than the client asks for. If so, the caller
 // must call RepeatWith.
-func (s *Runner) MayRepeat() bool { return s.readsResponseBody() && httpmsg.AsksPart(s.r) }
+func (rn *Runner) MayRepeat() bool { return rn.readsResponseBody() && httpmsg.AsksPart(rn.req) }
 
 // RepeatWith sets the handler that gets the request a second time, if the hook turns out to need that.
-func (s *Runner) RepeatWith(next Next) {
-	s.repeater = hook.NewRepeater(s.r, next, s.state.Decisions().Headers)
+func (rn *Runner) RepeatWith(next Next) {
+	rn.repeater = hook.NewRepeater(rn.req, next, rn.state.Decisions().Headers)
 }

@@ -41,50 +41,50 @@ func (rt *Runtime) reportLoadFailure(ctx context.Context, names telemetry.Names,
 
 // recordFailure records the failure of a hook, unless the client or the upstream has caused it by leaving, or with a
 // body that is too large or broken.
-func (s *Runner) recordFailure(err error) {
-	tooLarge := errors.Is(err, hook.ErrBodyTooLarge) && s.hook != hook.ResponseModifier
+func (rn *Runner) recordFailure(err error) {
+	tooLarge := errors.Is(err, hook.ErrBodyTooLarge) && rn.hook != hook.ResponseModifier
 	broken := errors.Is(err, hook.ErrRequestBody) || errors.Is(err, hook.ErrUpstreamBody)
-	if s.r.Context().Err() == nil && !tooLarge && !broken {
-		s.failures = append(s.failures, failure{s.hook, err})
-		s.noteFailure(err)
+	if rn.req.Context().Err() == nil && !tooLarge && !broken {
+		rn.failures = append(rn.failures, failure{rn.hook, err})
+		rn.noteFailure(err)
 	}
 }
 
 // noteFailure makes err the failure of the request, unless that has one.
-func (s *Runner) noteFailure(err error) {
-	if s.state.Failure == nil {
-		s.state.Failure = err
+func (rn *Runner) noteFailure(err error) {
+	if rn.state.Failure == nil {
+		rn.state.Failure = err
 	}
 }
 
 // logFailures logs and forgets the recorded failures, and reports whether there were any. They are logged here because
 // the handler that responds in the end may not log them.
-func (s *Runner) logFailures(level zapcore.Level, message string) (hadFailures bool) {
-	hadFailures = len(s.failures) > 0
-	for _, f := range s.failures {
-		if f.err == s.scope.Broken() { //nolint:errorlint // finish logs this very error
+func (rn *Runner) logFailures(level zapcore.Level, message string) (hadFailures bool) {
+	hadFailures = len(rn.failures) > 0
+	for _, f := range rn.failures {
+		if f.err == rn.scope.Broken() { //nolint:errorlint // finish logs this very error
 			continue
 		}
 		if message == msgHookRescued && f.hook == hook.ErrorHandler {
 			level = zapcore.ErrorLevel
 			message = msgFailedAfterResponse
 		}
-		s.runtime.logFailure(level, message, s.names, hook.Hooks[f.hook].Name, f.err)
+		rn.runtime.logFailure(level, message, rn.names, hook.Hooks[f.hook].Name, f.err)
 	}
-	s.failures = nil
+	rn.failures = nil
 	return hadFailures
 }
 
 // reportBackground records the result of a hook's ctx.waitUntil work, which no client sees, in the node's events.
-func (s *Runner) reportBackground(err error) {
+func (rn *Runner) reportBackground(err error) {
 	if errors.Is(err, context.Canceled) {
 		return
 	}
 	if scriptErr, ok := errors.AsType[*js.Error](err); ok {
-		err = errors.New(Reason(scriptErr, s.modules))
+		err = errors.New(Reason(scriptErr, rn.modules))
 	}
-	s.runtime.Events.Attempted(
-		event.Subject{Namespace: s.names.Namespace, Task: "waitUntil", Name: s.names.Module},
+	rn.runtime.Events.Attempted(
+		event.Subject{Namespace: rn.names.Namespace, Task: "waitUntil", Name: rn.names.Module},
 		err,
 	)
 }
@@ -100,24 +100,24 @@ func (b *Bundle) reportLost(cause *js.Error) {
 }
 
 // warnOnce logs a warning about the running hook, unless warned, a flag of the program, is set already.
-func (s *Runner) warnOnce(warned *atomic.Bool, message string, err error) {
+func (rn *Runner) warnOnce(warned *atomic.Bool, message string, err error) {
 	if !warned.Swap(true) {
-		s.runtime.logFailure(zapcore.WarnLevel, message, s.names, hook.Hooks[s.hook].Name, err)
+		rn.runtime.logFailure(zapcore.WarnLevel, message, rn.names, hook.Hooks[rn.hook].Name, err)
 	}
 }
 
 // logRescuedRequest logs a failure that no script has caused, and that the client does not see.
-func (s *Runner) logRescuedRequest(err error) {
-	s.runtime.logFailure(zapcore.WarnLevel, msgRequestRescued, s.names, "", err)
+func (rn *Runner) logRescuedRequest(err error) {
+	rn.runtime.logFailure(zapcore.WarnLevel, msgRequestRescued, rn.names, "", err)
 }
 
 // logBroken logs that the rest of a response could not be produced or sent.
-func (s *Runner) logBroken(err error) {
+func (rn *Runner) logBroken(err error) {
 	level := zapcore.WarnLevel
 	if js.KindOf(err) != 0 {
 		level = zapcore.ErrorLevel
 	}
-	s.runtime.logFailure(level, msgResponseAborted, s.names, hook.Hooks[s.hook].Name, err)
+	rn.runtime.logFailure(level, msgResponseAborted, rn.names, hook.Hooks[rn.hook].Name, err)
 }
 
 // logFailure writes to the logger of a module's console.

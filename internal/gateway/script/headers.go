@@ -14,19 +14,19 @@ import (
 // itself, and [KeepHeaders] does it for caches and for Caddy's handlers.
 
 // noteHeaders adds the headers that the hooks have set to the decisions, and undoes their changes of the framing.
-func (s *Runner) noteHeaders() {
-	header := s.w.Header()
-	names := s.state.Decisions().Headers
+func (rn *Runner) noteHeaders() {
+	header := rn.w.Header()
+	names := rn.state.Decisions().Headers
 	for name, values := range header {
-		before := s.before.get(name)
+		before := rn.earlierHeaders.get(name)
 		if slices.Equal(values, before) {
 			continue
 		}
 
-		s.setHeaders = true
-		replaces := name == "Set-Cookie" || !s.addsToUpstream(name, before, values)
+		rn.hasSetHeaders = true
+		replaces := name == "Set-Cookie" || !rn.addsToUpstream(name, before, values)
 		if replaces {
-			s.watchRestriction(name)
+			rn.watchRestriction(name)
 		}
 
 		switch framing := slices.Contains(hook.Framing[:], name); {
@@ -36,7 +36,7 @@ func (s *Runner) noteHeaders() {
 			header[name] = before
 		case replaces && !slices.Contains(names, name):
 			names = append(slices.Clip(names), name)
-			s.state.Decide().Headers = names
+			rn.state.Decide().Headers = names
 		}
 	}
 }
@@ -44,11 +44,11 @@ func (s *Runner) noteHeaders() {
 // addsToUpstream reports whether the values of a header are added to the upstream's, instead of replacing them. They
 // are if a hook has extended the values of an earlier step. For a module outside the field modules, they also are if it
 // has appended them, and for Vary: without the upstream's Vary, a CDN would give one client's response to another.
-func (s *Runner) addsToUpstream(name string, before, values []string) bool {
+func (rn *Runner) addsToUpstream(name string, before, values []string) bool {
 	if len(before) > 0 && hasPrefix(values, before) {
 		return true
 	}
-	return s.last == nil && (name == "Vary" || slices.Equal(values, s.scope.Added(name)))
+	return rn.last == nil && (name == "Vary" || slices.Equal(values, rn.scope.Added(name)))
 }
 
 // KeepHeaders calls next, which may respond without the proxy. It removes any values that next adds to the response
@@ -101,10 +101,10 @@ func hasPrefix(values, prefix []string) bool {
 }
 
 // discardHeaders removes the response headers that scripts have set.
-func (s *Runner) discardHeaders() {
-	header := s.w.Header()
+func (rn *Runner) discardHeaders() {
+	header := rn.w.Header()
 	clear(header)
-	s.before.addTo(header)
+	rn.earlierHeaders.addTo(header)
 }
 
 // savedHeader is a copy of a header. Before the response there are few fields, so a list is smaller than a map.

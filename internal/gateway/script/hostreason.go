@@ -49,7 +49,7 @@ func safeFormat(e *js.FormattedError, modules []*resource.Module) string {
 			args[i] = safeFormat(arg, modules)
 		case string:
 			isFunctionName := i == 0 && strings.HasPrefix(e.Format, "%s: ") && !strings.Contains(arg, `"`)
-			if isFunctionName || typeName.MatchString(arg) || writtenPrefix(arg, modules) == arg {
+			if isFunctionName || typeName.MatchString(arg) || prefixInSource(arg, modules) == arg {
 				args[i] = arg
 			}
 		}

@@ -26,77 +26,77 @@ type Destination interface {
 }
 
 // ServeLast runs the hooks as the last module of a route. An error is a *StatusError, or that of a later step.
-func (s *Step) ServeLast(w http.ResponseWriter, r *http.Request, info hook.Info, record *Record, to Destination) error {
+func (s *Step) ServeLast(w http.ResponseWriter, r *http.Request, info hook.Info, record *Record, dest Destination) error {
 	info.Record = record
-	run, err := s.start(w, r, info)
+	runner, err := s.start(w, r, info)
 	if err != nil {
 		return err
 	}
-	run.last = to
-	return run.watch(record).around(nil)
+	runner.last = dest
+	return runner.trackPersonal(record).serve(nil)
 }
 
-// passLast is pass for the last module.
-func (s *Runner) passLast(target hook.Target) error {
-	if target.Service != "" && target.Service != s.record.Service {
-		s.record.MarkPersonal() // a cache before the module does not know the service
-		return s.pass(s.last.Detour)
+// callDestination is pass for the last module.
+func (rn *Runner) callDestination(target hook.Target) error {
+	if target.Service != "" && target.Service != rn.record.Service {
+		rn.record.MarkPersonal() // a cache before the module does not know the service
+		return rn.callNext(rn.last.Detour)
 	}
-	modifies := s.prog.Has(hook.ResponseModifier)
-	if modifies || s.prog.Has(hook.ErrorHandler) {
-		s.scope.PassBody()
+	modifies := rn.prog.Has(hook.ResponseModifier)
+	if modifies || rn.prog.Has(hook.ErrorHandler) {
+		rn.scope.PassBody()
 	}
 	if !modifies {
-		s.release()
+		rn.releaseVM()
 	}
-	err := s.last.Forward(s.w, s.r, s)
-	switch ctx := s.r.Context(); {
-	case err == nil, s.modifyErr == nil: // unlike in pass, an outage drops the hook's headers, such as Cache-Control
-	case errors.Is(s.modifyErr, hook.ErrBodyTooLarge): // the upstream's, not the client's
-		err = &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: s.modifyErr}
-	case errors.Is(s.modifyErr, hook.ErrUpstreamBody) && ctx.Err() == nil:
-		err = httpmsg.UpstreamError(ctx, s.modifyErr)
+	err := rn.last.Forward(rn.w, rn.req, rn)
+	switch ctx := rn.req.Context(); {
+	case err == nil, rn.modifyErr == nil: // unlike in pass, an outage drops the hook's headers, such as Cache-Control
+	case errors.Is(rn.modifyErr, hook.ErrBodyTooLarge): // the upstream's, not the client's
+		err = &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: rn.modifyErr}
+	case errors.Is(rn.modifyErr, hook.ErrUpstreamBody) && ctx.Err() == nil:
+		err = httpmsg.UpstreamError(ctx, rn.modifyErr)
 	default:
-		err = hookFailure(ctx, s.modifyErr)
+		err = hookFailure(ctx, rn.modifyErr)
 	}
-	return s.rescue(err)
+	return rn.handleError(err)
 }
 
 // Reads reports whether responseModifier may read the body.
-func (s *Runner) Reads() bool { return s.readsResponseBody() }
+func (rn *Runner) Reads() bool { return rn.readsResponseBody() }
 
 // ModifyResponse runs the responseModifier of the last module, if it has one. As in a step, the hook also sees the
 // headers that earlier hooks have set, and can change them.
-func (s *Runner) ModifyResponse(res *http.Response) error {
-	if !s.prog.Has(hook.ResponseModifier) {
+func (rn *Runner) ModifyResponse(res *http.Response) error {
+	if !rn.prog.Has(hook.ResponseModifier) {
 		return nil
 	}
-	var lent savedHeader
-	for _, name := range s.state.Decisions().Headers {
-		if values := s.w.Header()[name]; len(values) > 0 && name != "Server" { // the exchange has copied that one
-			lent = append(lent, savedField{name, values})
+	var hookHeaders savedHeader
+	for _, name := range rn.state.Decisions().Headers {
+		if values := rn.w.Header()[name]; len(values) > 0 && name != "Server" { // the exchange has copied that one
+			hookHeaders = append(hookHeaders, savedField{name, values})
 			res.Header[name] = slices.Concat(values, res.Header[name])
 		}
 	}
-	s.modifyErr = s.run(hook.ResponseModifier, func(vm *js.VM) error {
-		run := s.scope.StartResponseModifier(vm, res, s.bodies, s.repeater)
-		if lent != nil {
-			run.Keep(lent.addTo)
+	rn.modifyErr = rn.run(hook.ResponseModifier, func(vm *js.VM) error {
+		run := rn.scope.StartResponseModifier(vm, res, rn.bodies, rn.repeater)
+		if hookHeaders != nil {
+			run.Keep(hookHeaders.addTo)
 		}
 		return run.Finish()
 	})
-	if s.modifyErr != nil {
-		return s.modifyErr
+	if rn.modifyErr != nil {
+		return rn.modifyErr
 	}
-	s.release() // sending the body needs no VM
-	for _, f := range lent {
-		switch now := res.Header[f.name]; {
-		case !hasPrefix(now, f.values):
-			delete(s.w.Header(), f.name)
-		case len(now) == len(f.values):
+	rn.releaseVM() // sending the body needs no VM
+	for _, f := range hookHeaders {
+		switch current := res.Header[f.name]; {
+		case !hasPrefix(current, f.values):
+			delete(rn.w.Header(), f.name)
+		case len(current) == len(f.values):
 			delete(res.Header, f.name)
 		default:
-			res.Header[f.name] = now[len(f.values):]
+			res.Header[f.name] = current[len(f.values):]
 		}
 	}
 	return nil
@@ -105,8 +105,8 @@ func (s *Runner) ModifyResponse(res *http.Response) error {
 // RunsInFront reports whether prog is a Worker that can run in front of its route's service. One that also has hooks of
 // the proxy does not, because it uses those on routes with a service.
 func RunsInFront(prog *js.Program) bool {
-	proxies := prog.Has(hook.FetchUpstream) || prog.Has(hook.RequestModifier) || prog.Has(hook.ResponseModifier)
-	return prog.Member(hook.RequestHandler) && !proxies
+	hasProxyHooks := prog.Has(hook.FetchUpstream) || prog.Has(hook.RequestModifier) || prog.Has(hook.ResponseModifier)
+	return prog.Member(hook.RequestHandler) && !hasProxyHooks
 }
 
 // FitsInFront returns an error if a program cannot run in a step with origin: true.
@@ -114,21 +114,21 @@ func FitsInFront(prog *js.Program) error {
 	if RunsInFront(prog) {
 		return nil
 	}
-	return unfit(prog, "origin: true needs a Worker, with export default { fetch }, and without fetchUpstream, "+
+	return unfitError(prog, "origin: true needs a Worker, with export default { fetch }, and without fetchUpstream, "+
 		"requestModifier or responseModifier: move those to a module in an earlier step")
 }
 
 // handleInFront runs a Worker whose requests to its own host go to the service. If it throws after
 // ctx.passThroughOnException, the service gets the client's request.
-func (s *Runner) handleInFront() error {
-	s.record.MarkPersonal() // like requestModifier, it may reject the next client, so a cache must not respond for it
-	s.scope.SetOrigin(s.last.Origin(s.w, s.r))
-	err := s.run(hook.RequestHandler, s.scope.RequestHandler)
-	if !s.scope.PassThrough(err) {
+func (rn *Runner) handleInFront() error {
+	rn.record.MarkPersonal() // like requestModifier, it may reject the next client, so a cache must not respond for it
+	rn.scope.SetOrigin(rn.last.Origin(rn.w, rn.req))
+	err := rn.run(hook.RequestHandler, rn.scope.RequestHandler)
+	if !rn.scope.PassThrough(err) {
 		return err
 	}
-	s.logFailures(zapcore.ErrorLevel, "a Worker failed, and the request was passed to the service")
-	s.discardHeaders()
-	s.release()
-	return s.last.Forward(s.w, s.r, nil)
+	rn.logFailures(zapcore.ErrorLevel, "a Worker failed, and the request was passed to the service")
+	rn.discardHeaders()
+	rn.releaseVM()
+	return rn.last.Forward(rn.w, rn.req, nil)
 }

@@ -15,14 +15,14 @@ type MaxLimits struct{ CPU, Timeout time.Duration }
 
 // Apply returns base with the limits that a module sets. It lowers those above the maximum, which may have been higher
 // when the module was stored, or on the node that checked it.
-func (m MaxLimits) Apply(base js.Limits, own resource.ModuleLimits) js.Limits {
-	base.CPU = cmp.Or(atMost(own.CPU, m.CPU), base.CPU)
-	base.Timeout = cmp.Or(atMost(own.Timeout, m.Timeout), base.Timeout)
+func (m MaxLimits) Apply(base js.Limits, wanted resource.ModuleLimits) js.Limits {
+	base.CPU = cmp.Or(atMost(wanted.CPU, m.CPU), base.CPU)
+	base.Timeout = cmp.Or(atMost(wanted.Timeout, m.Timeout), base.Timeout)
 	return base
 }
 
 // Check reports the limits that Apply lowers.
-func (m MaxLimits) Check(own resource.ModuleLimits) error {
+func (m MaxLimits) Check(wanted resource.ModuleLimits) error {
 	check := func(name string, limit resource.Duration, maximum time.Duration) error {
 		if atMost(limit, maximum) == time.Duration(limit) {
 			return nil
@@ -32,7 +32,7 @@ func (m MaxLimits) Check(own resource.ModuleLimits) error {
 			"must be at most %s: lower it, or raise max_%s in the limits of the dgate option", maximum, name,
 		)
 	}
-	return errors.Join(check("cpu", own.CPU, m.CPU), check("timeout", own.Timeout, m.Timeout))
+	return errors.Join(check("cpu", wanted.CPU, m.CPU), check("timeout", wanted.Timeout, m.Timeout))
 }
 
 func atMost(limit resource.Duration, maximum time.Duration) time.Duration {

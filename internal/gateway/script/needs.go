@@ -12,8 +12,8 @@ type Needs struct {
 
 // Add includes the needs of a bundle. One that does not compile has none.
 func (n *Needs) Add(ctx context.Context, b *Bundle) {
-	if u, err := b.load(ctx); err == nil {
-		n.Readable = n.Readable || u.readsResponseBody()
-		n.Body = n.Body || u.bodies.Mentioned || len(u.bodies.Declared) > 0
+	if compiled, err := b.load(ctx); err == nil {
+		n.Readable = n.Readable || compiled.readsResponseBody()
+		n.Body = n.Body || compiled.bodies.Mentioned || len(compiled.bodies.Declared) > 0
 	}
 }

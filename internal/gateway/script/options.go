@@ -27,27 +27,27 @@ func FillOptions(prog *js.Program, options json.RawMessage) (json.RawMessage, er
 		return options, nil
 	}
 	// A collection compiles the schema and explains violations.
-	c := &resource.Collection{Name: "options", Namespace: resource.DefaultNamespace, Schema: schema}
-	if err := c.Validate(); err != nil {
+	collection := &resource.Collection{Name: "options", Namespace: resource.DefaultNamespace, Schema: schema}
+	if err := collection.Validate(); err != nil {
 		return nil, SchemaError{err}
 	}
-	if c.Schema == nil {
+	if collection.Schema == nil {
 		return nil, SchemaError{errors.New("schema must be an object")}
 	}
-	var model, data any
-	if err := errors.Join(readNumbers(schema, &model), readNumbers(options, &data)); err != nil {
+	var schemaValue, data any
+	if err := errors.Join(unmarshalKeepingNumbers(schema, &schemaValue), unmarshalKeepingNumbers(options, &data)); err != nil {
 		return nil, err
 	}
-	addDefaults(model, data)
+	addDefaults(schemaValue, data)
 	filled, err := json.Marshal(data)
 	if err != nil {
 		return nil, err
 	}
-	return filled, c.Check(&resource.Document{Data: filled})
+	return filled, collection.Check(&resource.Document{Data: filled})
 }
 
-// readNumbers parses JSON and keeps its numbers as they are written.
-func readNumbers(data []byte, to *any) error {
+// unmarshalKeepingNumbers parses JSON and keeps its numbers as they are written.
+func unmarshalKeepingNumbers(data []byte, to *any) error {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.UseNumber()
 	return dec.Decode(to)
@@ -63,7 +63,7 @@ func addDefaults(schema, data any) {
 	}
 	for name, property := range properties {
 		property, _ := property.(map[string]any)
-		if _, there := object[name]; !there {
+		if _, present := object[name]; !present {
 			value, ok := property["default"]
 			if !ok {
 				continue

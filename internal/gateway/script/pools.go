@@ -15,10 +15,10 @@ type pools struct {
 	create func() *js.Pool
 	stable atomic.Pointer[js.Pool]
 
-	mu        sync.Mutex
-	candidate time.Time // identifies the candidate that groups belong to
-	groups    map[overlay.ViewMode]*js.Pool
-	closed    bool
+	mu             sync.Mutex
+	candidateBegan time.Time // identifies the candidate that groups belong to
+	groups         map[overlay.ViewMode]*js.Pool
+	closed         bool
 }
 
 func newPools(create func() *js.Pool) *pools {
@@ -27,9 +27,9 @@ func newPools(create func() *js.Pool) *pools {
 	return p
 }
 
-// of returns the pool for a request with the given view, which may be nil. If the candidate changes data, the baseline
-// also gets new VMs: only a module that reads the data again reveals that it depends on it.
-func (p *pools) of(view *overlay.View) *js.Pool {
+// poolFor returns the pool for a request with the given view, which may be nil. If the candidate changes data, the
+// baseline also gets new VMs: only a module that reads the data again reveals that it depends on it.
+func (p *pools) poolFor(view *overlay.View) *js.Pool {
 	if view == nil {
 		return p.stable.Load()
 	}
@@ -39,9 +39,9 @@ func (p *pools) of(view *overlay.View) *js.Pool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.candidate.Equal(began) {
+	if !p.candidateBegan.Equal(began) {
 		p.closeGroups()
-		p.candidate = began
+		p.candidateBegan = began
 		if view.ChangesData() && mode != overlay.InReplay {
 			p.stable.Swap(p.newPool()).Close() // or the old values would return after a promotion
 		}

@@ -34,58 +34,58 @@ var (
 
 // Reason describes the failure of one of the modules without data of the request. A script can put
 // anything into an exception, so its message is kept only as far as it is written in the source, or by the gateway.
-func Reason(failed *js.Error, modules []*resource.Module) string {
-	if !slices.Contains([]js.Kind{js.Throw, js.Reject, js.Panic, js.Refused}, failed.Kind) {
-		return failed.Error()
+func Reason(scriptErr *js.Error, modules []*resource.Module) string {
+	if !slices.Contains([]js.Kind{js.Throw, js.Reject, js.Panic, js.Refused}, scriptErr.Kind) {
+		return scriptErr.Error()
 	}
-	name := errorName.FindString(failed.Message)
-	message := failed.Message[len(name):]
-	known := writtenPrefix(message, modules)
+	name := errorName.FindString(scriptErr.Message)
+	message := scriptErr.Message[len(name):]
+	safeText := prefixInSource(message, modules)
 	if strings.HasSuffix(message, errEventStream.Error()) {
-		known = errEventStream.Error()
-	} else if own := hostMessage(failed.Err, modules); own != "" && !failedService.MatchString(message) {
-		known = own
+		safeText = errEventStream.Error()
+	} else if fromHost := hostMessage(scriptErr.Err, modules); fromHost != "" && !failedService.MatchString(message) {
+		safeText = fromHost
 	} else if parts := engineMessage.FindStringSubmatch(message); parts != nil {
 		identifier := strings.Join(parts[1:], "")
-		known = message
-		if writtenPrefix(identifier, modules) != identifier {
-			known = strings.Replace(message, identifier, "…", 1)
+		safeText = message
+		if prefixInSource(identifier, modules) != identifier {
+			safeText = strings.Replace(message, identifier, "…", 1)
 		}
-	} else if known != message {
-		if m := failedService.FindStringSubmatch(message); m != nil && len(m[0]) > len(known) &&
-			writtenPrefix(m[1], modules) == m[1] {
-			known = m[0]
+	} else if safeText != message {
+		if m := failedService.FindStringSubmatch(message); m != nil && len(m[0]) > len(safeText) &&
+			prefixInSource(m[1], modules) == m[1] {
+			safeText = m[0]
 		}
-		known = max(known, fixedStart.FindString(message)) // the longer prefix
-		known += "…" + safeCause(failed)
+		safeText = max(safeText, fixedStart.FindString(message)) // the longer prefix
+		safeText += "…" + safeCause(scriptErr)
 	}
-	safe := *failed
-	safe.Message = name + known
+	safe := *scriptErr
+	safe.Message = name + safeText
 	return safe.Error()
 }
 
 // safeCause returns a space and the cause of an exception, if that is known to have no data of the request.
-func safeCause(failed *js.Error) string {
-	if cause, ok := errors.AsType[*net.OpError](failed.Err); ok {
+func safeCause(scriptErr *js.Error) string {
+	if cause, ok := errors.AsType[*net.OpError](scriptErr.Err); ok {
 		return " " + cause.Error()
 	}
-	if code := resource.CodeOf(failed.Err); code != resource.Internal {
+	if code := resource.CodeOf(scriptErr.Err); code != resource.Internal {
 		return " (" + string(code) + ")"
 	}
-	if strings.HasPrefix(failed.Message, "SyntaxError: invalid character ") {
+	if strings.HasPrefix(scriptErr.Message, "SyntaxError: invalid character ") {
 		return " is not valid JSON"
 	}
-	if cause := fixedCause.FindString(failed.Message); cause != "" {
+	if cause := fixedCause.FindString(scriptErr.Message); cause != "" {
 		return " " + cause
 	}
-	if cause, ok := errors.AsType[*tls.CertificateVerificationError](failed.Err); ok {
+	if cause, ok := errors.AsType[*tls.CertificateVerificationError](scriptErr.Err); ok {
 		return " " + cause.Err.Error()
 	}
 	return ""
 }
 
-// writtenPrefix returns the longest prefix of text that is in the source of a module and does not end inside a word.
-func writtenPrefix(text string, modules []*resource.Module) string {
+// prefixInSource returns the longest prefix of text that is in the source of a module and does not end inside a word.
+func prefixInSource(text string, modules []*resource.Module) string {
 	longest := 0
 	for _, module := range modules {
 		source := module.Payload

@@ -10,41 +10,41 @@ import (
 
 // watchRestriction arranges for one warning if a header that the hooks have set displaces a restriction of the
 // upstream. They have set it before there was a response, so their author may not know that some pages have their own.
-func (s *Runner) watchRestriction(header string) {
+func (rn *Runner) watchRestriction(header string) {
 	var (
-		warned *atomic.Bool
-		lost   func(kept, dropped []string) string
+		warned       *atomic.Bool
+		describeLoss func(kept, dropped []string) string
 	)
 	switch header {
 	case "Content-Security-Policy":
-		warned = &s.warnedOfCSP
-		lost = lostPolicy
+		warned = &rn.warnedOfCSP
+		describeLoss = lostPolicy
 	case "Cache-Control":
-		warned = &s.warnedOfCaching
-		lost = lostDirective
+		warned = &rn.warnedOfCaching
+		describeLoss = lostDirective
 	default:
 		return
 	}
-	earlier := s.state.Decisions().OnReplace
-	s.state.Decide().OnReplace = func(name string, kept, dropped []string) {
+	earlier := rn.state.Decisions().OnReplace
+	rn.state.Decide().OnReplace = func(name string, kept, dropped []string) {
 		switch {
 		case name != header && earlier != nil:
 			earlier(name, kept, dropped)
 		case name == header && !warned.Load():
-			if what := lost(kept, dropped); what != "" && !warned.Swap(true) {
-				s.warnOfLoss(what)
+			if what := describeLoss(kept, dropped); what != "" && !warned.Swap(true) {
+				rn.warnOfLoss(what)
 			}
 		}
 	}
 }
 
-func (s *Runner) warnOfLoss(what string) {
+func (rn *Runner) warnOfLoss(what string) {
 	fix := "call ctx.response().headers.add"
-	if s.last != nil { // there, an added value replaces the upstream's too
+	if rn.last != nil { // there, an added value replaces the upstream's too
 		fix = "call ctx.upstream().headers.add in responseModifier"
 	}
 	message := "a hook's header has replaced the upstream's " + what + ": to send both, " + fix
-	s.runtime.logFailure(zapcore.WarnLevel, message, s.names, "", nil)
+	rn.runtime.logFailure(zapcore.WarnLevel, message, rn.names, "", nil)
 }
 
 // lostPolicy names the header if the client does not get one of the upstream's policies, and otherwise returns "".

@@ -30,7 +30,7 @@ type Runtime struct {
 
 	options atomic.Pointer[Options]
 	tasks   backgroundTasks
-	modules modules
+	modules statsRegistry
 }
 
 // NewRuntime returns a runtime on a new engine. Configure must be called before it is used.
@@ -41,7 +41,7 @@ func NewRuntime(engine js.Options) *Runtime {
 	return &Runtime{
 		Events:  new(event.Log),
 		Engine:  js.NewEngine(engine),
-		modules: modules{byName: map[telemetry.Names]*moduleStats{}},
+		modules: statsRegistry{byName: map[telemetry.Names]*moduleStats{}},
 	}
 }
 
@@ -65,12 +65,12 @@ func (r *Record) MarkPersonal() { r.personal++ }
 // Personal counts the calls of MarkPersonal. A cache stores a response only if there was none behind it.
 func (r *Record) Personal() uint32 { return r.personal }
 
-// watch makes the hooks of a route or a site mark their response as personal if they can reject the request, or once
-// they have read more of it than its method and URL. A requestHandler is like an upstream.
-func (s *Runner) watch(record *Record) *Runner {
-	s.record = record
-	if s.prog.Has(hook.RequestModifier) {
+// trackPersonal makes the hooks of a route or a site mark their response as personal if they can reject the request, or
+// once they have read more of it than its method and URL. A requestHandler is like an upstream.
+func (rn *Runner) trackPersonal(record *Record) *Runner {
+	rn.record = record
+	if rn.prog.Has(hook.RequestModifier) {
 		record.MarkPersonal()
 	}
-	return s
+	return rn
 }

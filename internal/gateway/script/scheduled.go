@@ -14,7 +14,7 @@ import (
 )
 
 // RunScheduled runs the hook scheduled, and waits for its ctx.waitUntil tasks. It also logs its error.
-func (b *Bundle) RunScheduled(ctx context.Context, in *resource.Namespace, schedule string, due time.Time) (err error) {
+func (b *Bundle) RunScheduled(ctx context.Context, namespace *resource.Namespace, schedule string, due time.Time) (err error) {
 	b.runtime.tasks.add()
 	defer b.runtime.tasks.done()
 	defer func() {
@@ -24,18 +24,18 @@ func (b *Bundle) RunScheduled(ctx context.Context, in *resource.Namespace, sched
 			)
 		}
 	}()
-	u, err := b.load(ctx)
+	compiled, err := b.load(ctx)
 	if err != nil {
 		return fmt.Errorf("compile: %w", err)
 	}
-	pool := u.pools.of(nil)
+	pool := compiled.pools.poolFor(nil)
 	vm, err := pool.Get(ctx)
 	if err != nil {
 		return err
 	}
 	defer pool.Put(vm)
-	stats, began := &u.stats.hooks[hook.Scheduled], time.Now()
-	info := hook.Info{Namespace: in, MaxBody: u.maxBody()}
+	stats, began := &compiled.stats.hooks[hook.Scheduled], time.Now()
+	info := hook.Info{Namespace: namespace, MaxBody: compiled.maxBody()}
 	finish, err := hook.RunScheduled(ctx, vm, info, schedule, due)
 	if finish != nil {
 		err = errors.Join(err, finish())

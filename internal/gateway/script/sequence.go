@@ -15,46 +15,46 @@ import (
 // Next handles the requests to which a module does not respond. A *StatusError sets the status.
 type Next func(http.ResponseWriter, *http.Request) error
 
-// around is the one sequence of hooks, for steps, sites and the last module of a route: fetchUpstream,
+// serve is the one sequence of hooks, for steps, sites and the last module of a route: fetchUpstream,
 // requestModifier, then requestHandler or next with responseModifier, and errorHandler if any of these fails.
 // next is nil for the last module, which has a [Destination] instead.
-func (s *Runner) around(next Next) error {
-	defer s.finish()
-	s.state.Admission.BeginHooks(s.guard)
-	host := s.r.Host
-	target, err := s.fetchUpstream()
-	if err == nil && !s.scope.Answered() && s.prog.Has(hook.RequestModifier) {
-		err = s.run(hook.RequestModifier, func(vm *js.VM) error {
-			_, err := s.scope.RequestModifier(vm)
+func (rn *Runner) serve(next Next) error {
+	defer rn.finish()
+	rn.state.Admission.BeginHooks(rn.guard)
+	host := rn.req.Host
+	target, err := rn.fetchUpstream()
+	if err == nil && !rn.scope.Answered() && rn.prog.Has(hook.RequestModifier) {
+		err = rn.run(hook.RequestModifier, func(vm *js.VM) error {
+			_, err := rn.scope.RequestModifier(vm)
 			return err
 		})
 	}
-	if err == nil && !s.scope.Answered() {
-		s.state.Admission.EndChecks()
+	if err == nil && !rn.scope.Answered() {
+		rn.state.Admission.EndChecks()
 		switch {
-		case s.handles():
+		case rn.usesRequestHandler():
 			if target.Chosen() {
-				s.warnOnce(&s.warnedOfTarget, "the result of fetchUpstream is not used, because requestHandler "+
+				rn.warnOnce(&rn.warnedOfTarget, "the result of fetchUpstream is not used, because requestHandler "+
 					"responds in place of any upstream: move one of them to another module", nil)
 			}
-			s.state.Admission.BeginHandler()
-			err = s.handle()
-		case s.last != nil:
-			s.decide(host)
-			return s.passLast(target)
+			rn.state.Admission.BeginHandler()
+			err = rn.handle()
+		case rn.last != nil:
+			rn.recordDecisions(host)
+			return rn.callDestination(target)
 		default:
-			s.decide(host)
-			return s.pass(next)
+			rn.recordDecisions(host)
+			return rn.callNext(next)
 		}
 	}
-	return s.rescue(err)
+	return rn.handleError(err)
 }
 
-// handles reports whether requestHandler responds. That of a route's last module yields to the route's service, unless
-// it is a Worker in front of it.
-func (s *Runner) handles() bool {
-	yields := s.last != nil && s.hasService && !RunsInFront(s.prog)
-	return s.prog.Has(hook.RequestHandler) && !yields
+// usesRequestHandler reports whether requestHandler responds. That of a route's last module yields to the route's
+// service, unless it is a Worker in front of it.
+func (rn *Runner) usesRequestHandler() bool {
+	yields := rn.last != nil && rn.hasService && !RunsInFront(rn.prog)
+	return rn.prog.Has(hook.RequestHandler) && !yields
 }
 
 var errNoURL = errors.New(
@@ -66,124 +66,124 @@ var errNoURL = errors.New(
 //
 // In the field modules, it needs a service and must choose, because modules there rely on the failure to keep out
 // unknown tenants.
-func (s *Runner) fetchUpstream() (target hook.Target, err error) {
-	inModules := s.last != nil // a step with origin: true cannot have this hook
-	applies := s.hasService || (!inModules && !s.handles())
-	if applies && s.prog.Has(hook.FetchUpstream) {
-		err = s.run(hook.FetchUpstream, func(vm *js.VM) (err error) {
-			target, err = s.scope.FetchUpstream(vm)
-			if undecided := !target.Chosen() && !s.scope.Answered(); inModules && undecided {
+func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
+	inModules := rn.last != nil // a step with origin: true cannot have this hook
+	applies := rn.hasService || (!inModules && !rn.usesRequestHandler())
+	if applies && rn.prog.Has(hook.FetchUpstream) {
+		err = rn.run(hook.FetchUpstream, func(vm *js.VM) (err error) {
+			target, err = rn.scope.FetchUpstream(vm)
+			if undecided := !target.Chosen() && !rn.scope.Answered(); inModules && undecided {
 				return cmp.Or(err, errNoURL)
 			}
 			return err
 		})
 	}
 	if target.Chosen() {
-		d := s.state.Decide()
+		d := rn.state.Decide()
 		d.Service = cmp.Or(target.Service, d.Service)
 		d.URL = target.URL
 		d.Preferred = target.Preferred
 	}
 	// An unknown address does not fail the request, because an instance can leave at any time.
-	if len(target.Preferred) > 0 && !s.warnedOfAddress.Load() {
-		if unknown := s.scope.CheckPreferred(target.Preferred); unknown != nil {
-			s.warnOnce(&s.warnedOfAddress, "an address in the list from fetchUpstream is skipped", unknown)
+	if len(target.Preferred) > 0 && !rn.warnedOfAddress.Load() {
+		if unknown := rn.scope.CheckPreferred(target.Preferred); unknown != nil {
+			rn.warnOnce(&rn.warnedOfAddress, "an address in the list from fetchUpstream is skipped", unknown)
 		}
 	}
 	return target, err
 }
 
 // handle runs requestHandler.
-func (s *Runner) handle() error {
-	if s.last != nil && s.hasService {
-		return s.handleInFront()
+func (rn *Runner) handle() error {
+	if rn.last != nil && rn.hasService {
+		return rn.handleInFront()
 	}
-	return s.run(hook.RequestHandler, s.scope.RequestHandler)
+	return rn.run(hook.RequestHandler, rn.scope.RequestHandler)
 }
 
-// decide records for the proxy what the hooks have done before it. host is the request's before they ran.
-func (s *Runner) decide(host string) {
-	if s.scope.HostChanged() && !s.state.Decisions().OwnHost {
-		d := s.state.Decide()
+// recordDecisions records for the proxy what the hooks have done before it. host is the request's before they ran.
+func (rn *Runner) recordDecisions(host string) {
+	if rn.scope.HostChanged() && !rn.state.Decisions().OwnHost {
+		d := rn.state.Decide()
 		d.OwnHost = true
 		d.ClientHost = host
 	}
-	if s.last != nil && s.scope.PathChanged() { // after a step, the gateway compares the path with the client's
-		s.state.Decide().OwnPath = true
+	if rn.last != nil && rn.scope.PathChanged() { // after a step, the gateway compares the path with the client's
+		rn.state.Decide().OwnPath = true
 	}
-	s.noteHeaders()
+	rn.noteHeaders()
 }
 
-// pass calls next, and passes what it writes or its error to the hooks.
-func (s *Runner) pass(next Next) error {
-	modifies := s.prog.Has(hook.ResponseModifier)
+// callNext calls next, and passes what it writes or its error to the hooks.
+func (rn *Runner) callNext(next Next) error {
+	modifies := rn.prog.Has(hook.ResponseModifier)
 	switch {
-	case s.readsResponseBody():
-		httpmsg.AcceptReadable(s.r.Header)
+	case rn.readsResponseBody():
+		httpmsg.AcceptReadable(rn.req.Header)
 	case modifies:
-	case s.prog.Has(hook.ErrorHandler):
-		s.release()
+	case rn.prog.Has(hook.ErrorHandler):
+		rn.releaseVM()
 	default:
-		s.release()
-		return next(s.w, s.r)
+		rn.releaseVM()
+		return next(rn.w, rn.req)
 	}
-	if s.MayRepeat() {
-		s.RepeatWith(next)
+	if rn.MayRepeat() {
+		rn.RepeatWith(next)
 	}
-	s.scope.PassBody()
-	w := &siteWriter{runner: s, w: s.w, modifies: modifies, earlier: s.before}
-	if modifies && s.setHeaders {
-		w.earlier = saveHeader(s.w.Header())
+	rn.scope.PassBody()
+	w := &siteWriter{runner: rn, w: rn.w, modifies: modifies, earlier: rn.earlierHeaders}
+	if modifies && rn.hasSetHeaders {
+		w.earlier = saveHeader(rn.w.Header())
 	}
 	err := w.serve(next)
 	switch {
-	case err == nil || w.begun():
+	case err == nil || w.hasBegun():
 		return err
 	case w.state == untouched:
-		s.before = saveHeader(s.w.Header()) // the client gets the headers that have been set before the error
+		rn.earlierHeaders = saveHeader(rn.w.Header()) // the client gets the headers that have been set before the error
 	}
-	return s.rescue(err)
+	return rn.handleError(err)
 }
 
-// rescue runs errorHandler if the request has failed with cause, which may be nil. If that does not respond, the error
-// has the status of the *StatusError in cause, if any.
-func (s *Runner) rescue(cause error) error {
+// handleError runs errorHandler if the request has failed with cause, which may be nil. If that does not respond, the
+// error has the status of the *StatusError in cause, if any.
+func (rn *Runner) handleError(cause error) error {
 	if cause == nil {
 		return nil
 	}
-	status := hookFailure(s.r.Context(), cause)
-	upstream := len(s.failures) == 0 // or whatever else is no script
-	if s.scope.Answered() {
-		if upstream {
-			s.logRescuedRequest(cause)
+	statusErr := hookFailure(rn.req.Context(), cause)
+	notByScript := len(rn.failures) == 0 // or whatever else is no script
+	if rn.scope.Answered() {
+		if notByScript {
+			rn.logRescuedRequest(cause)
 		}
-		s.logFailures(zapcore.ErrorLevel, msgFailedAfterResponse)
+		rn.logFailures(zapcore.ErrorLevel, msgFailedAfterResponse)
 		return nil
 	}
-	s.discardHeaders()
-	if !s.prog.Has(hook.ErrorHandler) || s.r.Context().Err() != nil || status.Status == http.StatusNotImplemented {
-		status.Logged = s.logFailures(zapcore.ErrorLevel, msgHookFailed)
-		return status
+	rn.discardHeaders()
+	if !rn.prog.Has(hook.ErrorHandler) || rn.req.Context().Err() != nil || statusErr.Status == http.StatusNotImplemented {
+		statusErr.Logged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)
+		return statusErr
 	}
 	var responded bool
-	err := s.run(hook.ErrorHandler, func(vm *js.VM) (err error) {
-		if s.state.Admission.Refused(status.Status, true) {
-			s.scope.Refuse(vm, status.Status)
+	err := rn.run(hook.ErrorHandler, func(vm *js.VM) (err error) {
+		if rn.state.Admission.Refused(statusErr.Status, true) {
+			rn.scope.Refuse(vm, statusErr.Status)
 		}
-		responded, err = s.scope.ErrorHandler(vm, causeError{status.Err, status.Status})
+		responded, err = rn.scope.ErrorHandler(vm, causeError{statusErr.Err, statusErr.Status})
 		return err
 	})
 	switch {
 	case responded:
-		if upstream {
-			s.logRescuedRequest(cause)
+		if notByScript {
+			rn.logRescuedRequest(cause)
 		}
-		s.logFailures(zapcore.WarnLevel, msgHookRescued)
+		rn.logFailures(zapcore.WarnLevel, msgHookRescued)
 		return nil
 	case err != nil && !errors.Is(err, hook.ErrRefused):
-		status = hookFailure(s.r.Context(), errors.Join(err, cause))
+		statusErr = hookFailure(rn.req.Context(), errors.Join(err, cause))
 	}
-	status.Logged = s.logFailures(zapcore.ErrorLevel, msgHookFailed)
-	s.discardHeaders()
-	return status
+	statusErr.Logged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)
+	rn.discardHeaders()
+	return statusErr
 }

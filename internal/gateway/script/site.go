@@ -19,10 +19,10 @@ import (
 // Site runs modules around the next handler of a site. It needs neither a table nor a store, and is safe for concurrent
 // use.
 type Site struct {
-	runtime   *Runtime
-	limits    js.Limits
-	namespace string
-	view      *resource.Namespace
+	runtime           *Runtime
+	limits            js.Limits
+	namespace         string
+	namespaceResource *resource.Namespace
 
 	code     atomic.Pointer[Bundle]
 	changing sync.Mutex // held while code changes
@@ -43,7 +43,7 @@ type SiteOptions struct {
 // must be called.
 func (rt *Runtime) NewSite(ctx context.Context, opts SiteOptions) (*Site, error) {
 	namespace := cmp.Or(opts.Namespace, resource.DefaultNamespace)
-	s := &Site{runtime: rt, limits: opts.Limits, namespace: namespace, view: &resource.Namespace{Name: namespace}}
+	s := &Site{runtime: rt, limits: opts.Limits, namespace: namespace, namespaceResource: &resource.Namespace{Name: namespace}}
 	if err := s.Replace(ctx, opts.Modules); err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (s *Site) Replace(ctx context.Context, modules []*resource.Module) error {
 
 // check compiles the modules of a site, and returns an error if they cannot run there.
 func (b *Bundle) check(ctx context.Context) error {
-	u, err := b.load(ctx)
+	compiled, err := b.load(ctx)
 	if err != nil {
 		return err
 	}
@@ -82,29 +82,29 @@ func (b *Bundle) check(ctx context.Context) error {
 		_, err := b.runtime.Engine.Check(ctx, Source(m), *b.siteLimits) // which logs its warning
 		errs = append(errs, err)
 	}
-	if u.prog.Has(hook.Authenticate) {
+	if compiled.prog.Has(hook.Authenticate) {
 		b.runtime.logger(b.name()).Warn(
 			"dgate_js does not run the hook authenticate: call it from requestModifier and do not export it, "+
 				"or use a route with the policy authenticate",
 			zap.String("rule", string(lint.UnusedAuthenticate)),
 		)
 	}
-	if u.prog.Has(hook.FetchUpstream) {
-		errs = append(errs, unfit(u.prog,
+	if compiled.prog.Has(hook.FetchUpstream) {
+		errs = append(errs, unfitError(compiled.prog,
 			"fetchUpstream: there is no service here to choose an upstream for; "+
 				"use dynamic upstreams in reverse_proxy, requestHandler, or a module in the use of a route",
 		))
 	}
-	return errors.Join(append(errs, FitsAround(u.prog))...)
+	return errors.Join(append(errs, FitsAround(compiled.prog))...)
 }
 
 // FitsAround returns an error if a program cannot run around another handler.
 func FitsAround(prog *js.Program) error {
 	switch {
 	case !HasHooks(prog) && prog.Has(hook.Authenticate):
-		return unfit(prog, "has only the hook authenticate, which needs the step authenticate: { module: NAME } in use")
+		return unfitError(prog, "has only the hook authenticate, which needs the step authenticate: { module: NAME } in use")
 	case !HasHooks(prog):
-		return unfit(
+		return unfitError(
 			prog,
 			"has none of the hooks requestModifier, requestHandler, responseModifier, errorHandler and fetchUpstream, so nothing would run it",
 		)
@@ -112,8 +112,8 @@ func FitsAround(prog *js.Program) error {
 	return nil
 }
 
-// unfit is why a program that works is of no use on a site.
-func unfit(prog *js.Program, why string) error {
+// unfitError is why a program that works is of no use on a site.
+func unfitError(prog *js.Program, why string) error {
 	return &js.Error{Kind: js.NotFunction, Module: prog.Entry(), File: prog.Entry(), Message: why}
 }
 
@@ -122,22 +122,22 @@ func (s *Site) Close() {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	s.closed = true
-	if c := s.code.Load(); c != nil {
-		c.close()
+	if bundle := s.code.Load(); bundle != nil {
+		bundle.close()
 	}
 }
 
 // Serve runs the modules around next. client is the client's IP address. The error is a
 // *StatusError, or one that next has returned; then nothing has been written, unless it was by next.
 func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, record *Record, next Next) error {
-	c := s.code.Load()
-	record.Names = c.name()
-	u, err := c.load(r.Context())
+	bundle := s.code.Load()
+	record.Names = bundle.name()
+	compiled, err := bundle.load(r.Context())
 	if err != nil {
-		return c.runtime.reportLoadFailure(r.Context(), record.Names, err)
+		return bundle.runtime.reportLoadFailure(r.Context(), record.Names, err)
 	}
-	info := hook.Info{RemoteAddr: client, State: &record.Script, Namespace: s.view}
-	return c.newRunner(w, r, u, record.Names, info).watch(record).around(
+	info := hook.Info{RemoteAddr: client, State: &record.Script, Namespace: s.namespaceResource}
+	return bundle.newRunner(w, r, compiled, record.Names, info).trackPersonal(record).serve(
 		func(w http.ResponseWriter, r *http.Request) error { return KeepHeaders(w, r, &record.Script, next) },
 	)
 }

@@ -24,20 +24,20 @@ type siteWriter struct {
 	w        http.ResponseWriter
 	modifies bool // there is a responseModifier
 
-	state   writerState
-	status  int                     // that next has written
-	earlier savedHeader             // the headers before next, which a Response of the hook keeps
-	refusal http.Header             // a copy of the header if the response is a refusal, or nil
-	asked   *http.Request           // the request of next
-	run     *hook.ResponseRun       // not finished, or nil
-	cancel  context.CancelCauseFunc // ends next
-	watch   func() bool             // stops waiting for the hook's time to be up; nil if nothing is held back
-	res     *http.Response          // the response of run
-	framing framing                 // of res, as it came
-	held    []byte                  // the body so far, for run
-	late    http.Header             // the headers that next sets while its response is held: trailers
-	err     error                   // of responseModifier
-	broken  bool                    // the client has a partial response, which must be aborted
+	state       writerState
+	status      int                     // that next has written
+	earlier     savedHeader             // the headers before next, which a Response of the hook keeps
+	refusal     http.Header             // a copy of the header if the response is a refusal, or nil
+	nextRequest *http.Request           // the request of next
+	run         *hook.ResponseRun       // not finished, or nil
+	cancel      context.CancelCauseFunc // ends next
+	stopTimeout func() bool             // stops waiting for the hook's time to be up; nil if nothing is held back
+	res         *http.Response          // the response of run
+	framing     framing                 // of res, as it came
+	held        []byte                  // the body so far, for run
+	lateHeader  http.Header             // the headers that next sets while its response is held: trailers
+	err         error                   // of responseModifier
+	broken      bool                    // the client has a partial response, which must be aborted
 }
 
 // writerState says where the output of next goes.
@@ -63,235 +63,235 @@ var errReplaced = errors.New("the response was replaced by responseModifier")
 // errTimeUp ends the next handler when the hook times out waiting for its body.
 var errTimeUp = errors.New("responseModifier timed out waiting for the body")
 
-// begun reports whether the response to the client has started.
-func (s *siteWriter) begun() bool { return s.state == passing || s.state == dropping }
+// hasBegun reports whether the response to the client has started.
+func (sw *siteWriter) hasBegun() bool { return sw.state == passing || sw.state == dropping }
 
 // serve calls next. The error is that of next, or of the hook.
-func (s *siteWriter) serve(next Next) error {
+func (sw *siteWriter) serve(next Next) error {
 	defer func() {
-		if s.run != nil { // next has failed or panicked: there is no response to modify
-			s.unwatch()
-			s.run.Abandon()
-			s.runner.detach()
-			s.runner.ended(nil)
+		if sw.run != nil { // next has failed or panicked: there is no response to modify
+			sw.stopWatchingTimeout()
+			sw.run.Abandon()
+			sw.runner.releaseVMIfBusy()
+			sw.runner.endHook(nil)
 		}
 	}()
-	err := s.call(next)
-	if err == nil && s.state == postponed {
-		err = s.resume()
+	err := sw.callNext(next)
+	if err == nil && sw.state == postponed {
+		err = sw.resume()
 	}
 	switch {
-	case s.state == failed:
-		return s.err
-	case s.broken:
+	case sw.state == failed:
+		return sw.err
+	case sw.broken:
 		panic(http.ErrAbortHandler)
-	case s.state == dropping:
+	case sw.state == dropping:
 		return nil // the client has the hook's response
 	case err != nil:
 		return err
-	case s.state == untouched && s.modifies:
-		s.WriteHeader(http.StatusOK)
+	case sw.state == untouched && sw.modifies:
+		sw.WriteHeader(http.StatusOK)
 	}
-	if s.state == holding {
-		s.run.Deliver(s.held)
-		s.finish()
+	if sw.state == holding {
+		sw.run.Deliver(sw.held)
+		sw.finish()
 	}
-	if s.broken {
+	if sw.broken {
 		panic(http.ErrAbortHandler)
 	}
-	return s.err
+	return sw.err
 }
 
-// call calls next with a context that ends when the hook times out. The reverse proxy panics if it cannot read or write
-// a whole body. If the hook has discarded that body, the panic must not close the connection.
-func (s *siteWriter) call(next Next) error {
-	ctx, cancel := context.WithCancelCause(s.runner.r.Context())
+// callNext calls next with a context that ends when the hook times out. The reverse proxy panics if it cannot read or
+// write a whole body. If the hook has discarded that body, the panic must not close the connection.
+func (sw *siteWriter) callNext(next Next) error {
+	ctx, cancel := context.WithCancelCause(sw.runner.req.Context())
 	defer cancel(nil)
-	s.cancel = cancel
+	sw.cancel = cancel
 	defer func() {
-		if s.state == holding && context.Cause(ctx) == errTimeUp { //nolint:errorlint // it is compared as it was given
-			s.finish()
+		if sw.state == holding && context.Cause(ctx) == errTimeUp { //nolint:errorlint // it is compared as it was given
+			sw.finish()
 		}
-		if s.state != failed && s.state != dropping {
+		if sw.state != failed && sw.state != dropping {
 			return
 		}
-		if x := recover(); x != nil && x != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
-			panic(x)
+		if panicValue := recover(); panicValue != nil && panicValue != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
+			panic(panicValue)
 		}
 	}()
-	s.asked = s.runner.r.WithContext(ctx)
-	return next(s, s.asked)
+	sw.nextRequest = sw.runner.req.WithContext(ctx)
+	return next(sw, sw.nextRequest)
 }
 
 // Header implements [http.ResponseWriter].
-func (s *siteWriter) Header() http.Header {
-	if s.late != nil {
-		return s.late
+func (sw *siteWriter) Header() http.Header {
+	if sw.lateHeader != nil {
+		return sw.lateHeader
 	}
-	return s.w.Header()
+	return sw.w.Header()
 }
 
 // WriteHeader implements [http.ResponseWriter].
-func (s *siteWriter) WriteHeader(status int) {
+func (sw *siteWriter) WriteHeader(status int) {
 	switch {
-	case s.state != untouched:
+	case sw.state != untouched:
 	case status >= 100 && status <= 199 && status != http.StatusSwitchingProtocols:
-		s.w.WriteHeader(status) // informational: the final response follows
-	case !s.modifies, s.upgrades(status), status == httpmsg.StatusClientClosed && s.runner.r.Context().Err() != nil:
-		s.state = passing
-		s.runner.release() // the rest can take long
-		s.w.WriteHeader(status)
-	case s.runner.repeater.Opaque(status, s.w.Header()):
-		s.state = postponed
-		s.status = status
-		s.late = http.Header{}
+		sw.w.WriteHeader(status) // informational: the final response follows
+	case !sw.modifies, sw.upgrades(status), status == httpmsg.StatusClientClosed && sw.runner.req.Context().Err() != nil:
+		sw.state = passing
+		sw.runner.releaseVM() // the rest can take long
+		sw.w.WriteHeader(status)
+	case sw.runner.repeater.Opaque(status, sw.w.Header()):
+		sw.state = postponed
+		sw.status = status
+		sw.lateHeader = http.Header{}
 	default:
-		s.modify(status)
+		sw.startHook(status)
 	}
 }
 
 // upgrades reports whether the connection switches protocols.
-func (s *siteWriter) upgrades(status int) bool {
+func (sw *siteWriter) upgrades(status int) bool {
 	successful := status >= 200 && status <= 299
-	return status == http.StatusSwitchingProtocols || (s.runner.r.Method == http.MethodConnect && successful)
+	return status == http.StatusSwitchingProtocols || (sw.runner.req.Method == http.MethodConnect && successful)
 }
 
-// modify starts the hook.
-func (s *siteWriter) modify(status int) {
-	v, header := s.runner, s.w.Header()
-	s.status = status
-	s.res = &http.Response{
+// startHook starts the hook.
+func (sw *siteWriter) startHook(status int) {
+	runner, header := sw.runner, sw.w.Header()
+	sw.status = status
+	sw.res = &http.Response{
 		Status: strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status)), StatusCode: status,
-		Proto: v.r.Proto, ProtoMajor: v.r.ProtoMajor, ProtoMinor: v.r.ProtoMinor,
-		Header: header, ContentLength: httpmsg.ContentLength(header), Request: s.asked,
+		Proto: runner.req.Proto, ProtoMajor: runner.req.ProtoMajor, ProtoMinor: runner.req.ProtoMinor,
+		Header: header, ContentLength: httpmsg.ContentLength(header), Request: sw.nextRequest,
 	}
-	s.framing = framingOf(header)
-	if err := v.borrow(); err != nil {
-		s.fail(err)
+	sw.framing = framingOf(header)
+	if err := runner.borrowVM(); err != nil {
+		sw.fail(err)
 		return
 	}
-	if v.state.Admission.Refused(status, false) {
-		s.refusal = header.Clone()
-		v.scope.Refuse(v.vm, status)
+	if runner.state.Admission.Refused(status, false) {
+		sw.refusal = header.Clone()
+		runner.scope.Refuse(runner.vm, status)
 	}
-	v.begin(hook.ResponseModifier)
-	s.run = v.scope.StartResponseModifier(v.vm, s.res, v.bodies, v.repeater)
-	s.run.Keep(s.earlier.addTo)
-	s.run.Wait()
+	runner.beginHook(hook.ResponseModifier)
+	sw.run = runner.scope.StartResponseModifier(runner.vm, sw.res, runner.bodies, runner.repeater)
+	sw.run.Keep(sw.earlier.addTo)
+	sw.run.Wait()
 	switch {
-	case s.run.Done():
-		s.finish()
-	case eventStream(header):
-		s.run.Refuse(errEventStream)
-		s.finish()
+	case sw.run.Done():
+		sw.finish()
+	case isEventStream(header):
+		sw.run.Refuse(errEventStream)
+		sw.finish()
 	default:
-		s.state = holding
-		s.late = http.Header{}
-		s.watch = context.AfterFunc(v.vm.Context(), func() { s.cancel(errTimeUp) })
+		sw.state = holding
+		sw.lateHeader = http.Header{}
+		sw.stopTimeout = context.AfterFunc(runner.vm.Context(), func() { sw.cancel(errTimeUp) })
 	}
 }
 
-// unwatch reports whether next is still within the hook's timeout.
-func (s *siteWriter) unwatch() bool {
-	stop := s.watch
-	s.watch = nil
+// stopWatchingTimeout reports whether next is still within the hook's timeout.
+func (sw *siteWriter) stopWatchingTimeout() bool {
+	stop := sw.stopTimeout
+	sw.stopTimeout = nil
 	return stop == nil || stop()
 }
 
 // finish waits for the hook, and sends the modified response.
-func (s *siteWriter) finish() {
-	run, inTime := s.run, s.unwatch()
-	s.run = nil
+func (sw *siteWriter) finish() {
+	run, inTime := sw.run, sw.stopWatchingTimeout()
+	sw.run = nil
 	err := run.Finish()
 	if err == nil && !inTime { // it settled just after next was canceled, so the body is incomplete
 		err = errTimeUp
 	}
-	err = s.runner.returned(err)
-	overruled := s.refusal != nil && errors.Is(err, hook.ErrRefused)
+	err = sw.runner.handleHookResult(err)
+	overruled := sw.refusal != nil && errors.Is(err, hook.ErrRefused)
 	if err != nil && !overruled {
-		s.fail(err)
+		sw.fail(err)
 		return
 	}
-	s.runner.release()
-	if s.runner.scope.Answered() { // the hook has sent its own response
-		s.state = dropping
-		s.late = http.Header{}
+	sw.runner.releaseVM()
+	if sw.runner.scope.Answered() { // the hook has sent its own response
+		sw.state = dropping
+		sw.lateHeader = http.Header{}
 		return
 	}
-	res, header := s.res, s.w.Header()
+	res, header := sw.res, sw.w.Header()
 	replaced := run.Replaced() || res.Body == http.NoBody
 	if overruled { // the client gets the refusal as it was written
 		clear(header)
-		maps.Copy(header, s.refusal)
-		res = &http.Response{StatusCode: s.status}
+		maps.Copy(header, sw.refusal)
+		res = &http.Response{StatusCode: sw.status}
 		replaced = false
 	}
-	s.framing.restore(header, res, replaced)
-	s.w.WriteHeader(res.StatusCode)
+	sw.framing.restore(header, res, replaced)
+	sw.w.WriteHeader(res.StatusCode)
 	switch {
 	case res.Body != nil:
-		s.send(res.Body, replaced && res.ContentLength < 0)
-	case !replaced && len(s.held) > 0: // the hook has settled without it
-		s.send(io.NopCloser(bytes.NewReader(s.held)), false)
+		sw.send(res.Body, replaced && res.ContentLength < 0)
+	case !replaced && len(sw.held) > 0: // the hook has settled without it
+		sw.send(io.NopCloser(bytes.NewReader(sw.held)), false)
 	}
 	if replaced {
-		s.state = dropping
-		s.late = http.Header{}
+		sw.state = dropping
+		sw.lateHeader = http.Header{}
 		return
 	}
-	maps.Copy(header, s.late)
-	s.state = passing
-	s.late = nil
-	s.held = nil
+	maps.Copy(header, sw.lateHeader)
+	sw.state = passing
+	sw.lateHeader = nil
+	sw.held = nil
 }
 
 // send sends a body. One of unknown length may be a stream of events.
-func (s *siteWriter) send(body io.ReadCloser, flush bool) {
+func (sw *siteWriter) send(body io.ReadCloser, flush bool) {
 	defer body.Close() //nolint:errcheck // reading reports the errors that matter
-	to := io.Writer(s.w)
+	to := io.Writer(sw.w)
 	if flush {
-		to = hook.Flushing{ResponseWriter: s.w}
+		to = hook.Flushing{ResponseWriter: sw.w}
 	}
 	if _, err := io.Copy(to, body); err != nil && !errors.Is(err, http.ErrBodyNotAllowed) {
-		s.broken = true
+		sw.broken = true
 	}
 }
 
 // fail records the failure of the hook. Nothing has been sent.
-func (s *siteWriter) fail(err error) {
+func (sw *siteWriter) fail(err error) {
 	if errors.Is(err, hook.ErrBodyTooLarge) { // not the client's
 		err = &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: err}
 	}
-	s.state = failed
-	s.err = err
-	s.late = http.Header{}
-	s.held = nil
+	sw.state = failed
+	sw.err = err
+	sw.lateHeader = http.Header{}
+	sw.held = nil
 }
 
 // Write implements [http.ResponseWriter].
-func (s *siteWriter) Write(p []byte) (int, error) {
-	if s.state == untouched {
-		s.WriteHeader(http.StatusOK)
+func (sw *siteWriter) Write(p []byte) (int, error) {
+	if sw.state == untouched {
+		sw.WriteHeader(http.StatusOK)
 	}
-	switch s.state {
+	switch sw.state {
 	case postponed:
-		s.held = append(s.held, p...)
-		if len(s.held) > maxPostponed {
-			return len(p), s.resume()
+		sw.held = append(sw.held, p...)
+		if len(sw.held) > maxPostponed {
+			return len(p), sw.resume()
 		}
 	case holding:
-		s.hold(p)
+		sw.hold(p)
 	case dropping:
-		if eventStream(s.w.Header()) {
+		if isEventStream(sw.w.Header()) {
 			return 0, errReplaced
 		}
 	case failed:
 		// An error ends a long body early. After a whole one, it would only make the proxy log an aborted response.
-		if int64(len(p)) != s.res.ContentLength {
-			return 0, s.err
+		if int64(len(p)) != sw.res.ContentLength {
+			return 0, sw.err
 		}
 	default:
-		return s.w.Write(p)
+		return sw.w.Write(p)
 	}
 	return len(p), nil
 }
@@ -301,77 +301,77 @@ const maxPostponed = 64 << 10
 
 // resume starts the hook on a postponed response. The hook may repeat the request as soon as it reads a header, so it
 // is better that next has returned, and has released its locks and connections.
-func (s *siteWriter) resume() (err error) {
-	body := s.held
-	trailers := s.late
-	s.held = nil
-	s.late = nil
-	s.modify(s.status)
+func (sw *siteWriter) resume() (err error) {
+	body := sw.held
+	trailers := sw.lateHeader
+	sw.held = nil
+	sw.lateHeader = nil
+	sw.startHook(sw.status)
 	if len(body) > 0 {
-		_, err = s.Write(body)
+		_, err = sw.Write(body)
 	}
-	maps.Copy(s.Header(), trailers)
+	maps.Copy(sw.Header(), trailers)
 	return err
 }
 
 // hold buffers a part of the body for the hook. Beyond the limit the hook's read fails; if it handles that, the body
 // goes to the client unchanged.
-func (s *siteWriter) hold(p []byte) {
-	limit := s.runner.maxBody()
-	if s.held == nil {
-		s.held = make([]byte, 0, min(max(s.res.ContentLength, int64(len(p))), limit, 1<<20))
+func (sw *siteWriter) hold(p []byte) {
+	limit := sw.runner.maxBody()
+	if sw.held == nil {
+		sw.held = make([]byte, 0, min(max(sw.res.ContentLength, int64(len(p))), limit, 1<<20))
 	}
-	s.held = append(s.held, p...)
-	s.runner.vm.Bodies().Add(len(p))
+	sw.held = append(sw.held, p...)
+	sw.runner.vm.Bodies().Add(len(p))
 	switch {
-	case int64(len(s.held)) > limit:
-		s.run.Deliver(s.held)
-		s.finish()
-	case s.run.Resume():
-		s.finish()
+	case int64(len(sw.held)) > limit:
+		sw.run.Deliver(sw.held)
+		sw.finish()
+	case sw.run.Resume():
+		sw.finish()
 	}
 }
 
 // ReadFrom implements [io.ReaderFrom], so that the server can send files without copying them.
-func (s *siteWriter) ReadFrom(r io.Reader) (int64, error) {
-	if s.state == untouched {
-		s.WriteHeader(http.StatusOK)
+func (sw *siteWriter) ReadFrom(r io.Reader) (int64, error) {
+	if sw.state == untouched {
+		sw.WriteHeader(http.StatusOK)
 	}
-	if s.state == passing {
-		return io.Copy(s.w, r)
+	if sw.state == passing {
+		return io.Copy(sw.w, r)
 	}
-	return io.Copy(struct{ io.Writer }{s}, r)
+	return io.Copy(struct{ io.Writer }{sw}, r)
 }
 
 // FlushError is for [http.ResponseController].
-func (s *siteWriter) FlushError() error {
-	if s.state == untouched {
-		s.WriteHeader(http.StatusOK)
+func (sw *siteWriter) FlushError() error {
+	if sw.state == untouched {
+		sw.WriteHeader(http.StatusOK)
 	}
-	if s.state != passing {
+	if sw.state != passing {
 		return nil
 	}
-	return http.NewResponseController(s.w).Flush()
+	return http.NewResponseController(sw.w).Flush()
 }
 
 // Flush implements [http.Flusher].
-func (s *siteWriter) Flush() { _ = s.FlushError() } // it has no way to say
+func (sw *siteWriter) Flush() { _ = sw.FlushError() } // it has no way to say
 
 // Hijack implements [http.Hijacker].
-func (s *siteWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	conn, buf, err := http.NewResponseController(s.w).Hijack()
-	if err == nil && s.state == untouched {
-		s.state = passing
-		s.runner.release()
+func (sw *siteWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, buf, err := http.NewResponseController(sw.w).Hijack()
+	if err == nil && sw.state == untouched {
+		sw.state = passing
+		sw.runner.releaseVM()
 	}
 	return conn, buf, err
 }
 
 // Unwrap is for [http.ResponseController].
-func (s *siteWriter) Unwrap() http.ResponseWriter { return s.w }
+func (sw *siteWriter) Unwrap() http.ResponseWriter { return sw.w }
 
-// eventStream reports whether a response has server-sent events.
-func eventStream(h http.Header) bool {
+// isEventStream reports whether a response has server-sent events.
+func isEventStream(h http.Header) bool {
 	typ, _, err := mime.ParseMediaType(h.Get("Content-Type"))
 	return err == nil && typ == "text/event-stream"
 }

@@ -23,15 +23,15 @@ type moduleStats struct {
 	users int
 }
 
-// modules has the stats of modules that a route or a site begins with. Both can have one of the
+// statsRegistry has the stats of modules that a route or a site begins with. Both can have one of the
 // same name.
-type modules struct {
+type statsRegistry struct {
 	mu     sync.Mutex
 	byName map[telemetry.Names]*moduleStats
 }
 
 // use returns the counters of a module, and adds a user.
-func (m *modules) use(name telemetry.Names) *moduleStats {
+func (m *statsRegistry) use(name telemetry.Names) *moduleStats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.byName[name]
@@ -44,7 +44,7 @@ func (m *modules) use(name telemetry.Names) *moduleStats {
 }
 
 // drop undoes use.
-func (m *modules) drop(name telemetry.Names) {
+func (m *statsRegistry) drop(name telemetry.Names) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.byName[name]

@@ -8,7 +8,7 @@ import (
 
 // The counters of a module last as long as it has a user.
 func TestModuleStats(t *testing.T) {
-	m := modules{byName: map[telemetry.Names]*moduleStats{}}
+	m := statsRegistry{byName: map[telemetry.Names]*moduleStats{}}
 	name := telemetry.Names{Namespace: "n", Module: "m"}
 	first := m.use(name)
 	if m.use(name) != first {

@@ -17,12 +17,12 @@ func hookFailure(ctx context.Context, err error) *httpmsg.StatusError {
 	if timeout := httpmsg.BodyTimeout(err); timeout != nil && errors.Is(err, hook.ErrRequestBody) {
 		return timeout
 	}
-	se, ok := errors.AsType[*httpmsg.StatusError](err)
-	if httpmsg.ClientLeft(ctx, err) && (!ok || se.Status != httpmsg.StatusClientClosed) {
+	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
+	if httpmsg.ClientLeft(ctx, err) && (!ok || statusErr.Status != httpmsg.StatusClientClosed) {
 		return &httpmsg.StatusError{Status: httpmsg.StatusClientClosed, Err: err}
 	}
 	if ok {
-		return se
+		return statusErr
 	}
 	code := resource.CodeOf(err)
 	switch {

@@ -31,38 +31,38 @@ func (s *Step) With(b Bundles) *Step { return b.NewStep(s.Modules, s.Names, s.op
 // Serve runs the hooks around next, as [Site.Serve] does. If denied is not nil, it is returned in place of running a
 // module with a requestHandler.
 func (s *Step) Serve(w http.ResponseWriter, r *http.Request, info hook.Info, denied error, next Next) error {
-	run, err := s.start(w, r, info)
+	runner, err := s.start(w, r, info)
 	switch {
 	case err != nil:
 		return err
-	case denied != nil && run.prog.Has(hook.RequestHandler):
+	case denied != nil && runner.prog.Has(hook.RequestHandler):
 		return denied
 	}
-	return run.around(next)
+	return runner.serve(next)
 }
 
 // start prepares the hooks of the step for a request. An error is a *StatusError.
 func (s *Step) start(w http.ResponseWriter, r *http.Request, info hook.Info) (*Runner, error) {
-	u, err := s.Bundle.load(r.Context())
+	compiled, err := s.Bundle.load(r.Context())
 	if err == nil {
-		info.Options, err = s.optionsFor(u)
+		info.Options, err = s.optionsFor(compiled)
 	}
 	if err != nil {
 		return nil, s.Bundle.runtime.reportLoadFailure(r.Context(), s.Names, err)
 	}
 	upstream.RemoveOwnHeaders(r.Header) // a hook could take the client's for the gateway's
-	return s.Bundle.newRunner(w, r, u, s.Names, info), nil
+	return s.Bundle.newRunner(w, r, compiled, s.Names, info), nil
 }
 
 // optionsFor are the options with the defaults of the module. They were checked when they were stored, but
 // perhaps under another environment or by another program: if they do not fit, the module does not run.
-func (s *Step) optionsFor(u *program) (json.RawMessage, error) {
+func (s *Step) optionsFor(compiled *program) (json.RawMessage, error) {
 	f := s.filled.Load()
-	if f == nil || f.program != u {
-		f = &filledOptions{program: u}
+	if f == nil || f.program != compiled {
+		f = &filledOptions{program: compiled}
 		if s.options != nil {
-			f.options, f.err = FillOptions(u.prog, s.options)
-		} else if defaults, err := FillOptions(u.prog, json.RawMessage("{}")); err == nil {
+			f.options, f.err = FillOptions(compiled.prog, s.options)
+		} else if defaults, err := FillOptions(compiled.prog, json.RawMessage("{}")); err == nil {
 			f.options = defaults // the field modules gives no options, so it requires none
 		}
 		s.filled.Store(f)
