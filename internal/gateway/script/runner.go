@@ -56,12 +56,21 @@ type Runner struct {
 func (b *Bundle) newRunner(
 	w http.ResponseWriter, r *http.Request, compiled *program, names telemetry.Names, info hook.Info,
 ) *Runner {
-	info.Late, info.MaxBody = compiled.usesWaitUntil, compiled.maxBody()
+	info.Late = compiled.usesWaitUntil
+	info.MaxBody = compiled.maxBody()
 	return &Runner{
-		program: compiled, runtime: b.runtime, modules: b.Modules,
-		names: names, w: w, req: r, traced: telemetry.Traced(r.Context()),
-		scope: hook.NewScope(w, r, info), earlierHeaders: saveHeader(w.Header()), state: info.State,
-		guard: info.Guard, hasService: info.Service != nil,
+		program:        compiled,
+		runtime:        b.runtime,
+		modules:        b.Modules,
+		names:          names,
+		w:              w,
+		req:            r,
+		traced:         telemetry.Traced(r.Context()),
+		scope:          hook.NewScope(w, r, info),
+		earlierHeaders: saveHeader(w.Header()),
+		state:          info.State,
+		guard:          info.Guard,
+		hasService:     info.Service != nil,
 	}
 }
 
@@ -76,7 +85,8 @@ func (rn *Runner) run(hook int, call func(*js.VM) error) error {
 
 // beginHook starts timing a hook.
 func (rn *Runner) beginHook(index int) {
-	rn.hook, rn.began = index, time.Now()
+	rn.hook = index
+	rn.began = time.Now()
 	if rn.traced {
 		_, rn.span = telemetry.StartSpan(rn.req.Context(), "dgate.hook", trace.SpanKindInternal,
 			attribute.String("dgate.hook", hook.Hooks[index].Name), attribute.String("dgate.module", rn.names.Module))
@@ -99,7 +109,8 @@ func (rn *Runner) endHook(err error) {
 func (rn *Runner) borrowVM() (err error) {
 	if rn.vm == nil {
 		view := overlay.ViewOf(rn.req.Context())
-		rn.pool, rn.leaveView = rn.pools.poolFor(view), view.Enter(rn.names.Namespace, rn.names.Module)
+		rn.pool = rn.pools.poolFor(view)
+		rn.leaveView = view.Enter(rn.names.Namespace, rn.names.Module)
 		rn.vm, err = rn.pool.GetFor(rn.req.Context(), rn.names.Route)
 	}
 	return err
@@ -154,7 +165,10 @@ func (rn *Runner) releaseVM() {
 // finishInBackground completes the ctx.waitUntil work of the last hook in the background, records its outcome, and
 // returns vm.
 func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
-	pool, leave, index := rn.pool, rn.leaveView, rn.hook // the next hook changes them
+	// The next hook changes these fields.
+	pool := rn.pool
+	leave := rn.leaveView
+	index := rn.hook
 	alreadyCounted := slices.ContainsFunc(rn.failures, func(f failure) bool { return f.hook == index })
 	failed := sync.OnceValue(func() bool {
 		defer pool.Put(vm)

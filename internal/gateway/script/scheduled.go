@@ -34,7 +34,8 @@ func (b *Bundle) RunScheduled(ctx context.Context, namespace *resource.Namespace
 		return err
 	}
 	defer pool.Put(vm)
-	stats, began := &compiled.stats.hooks[hook.Scheduled], time.Now()
+	stats := &compiled.stats.hooks[hook.Scheduled]
+	began := time.Now()
 	info := hook.Info{Namespace: namespace, MaxBody: compiled.maxBody()}
 	finish, err := hook.RunScheduled(ctx, vm, info, schedule, due)
 	if finish != nil {

@@ -72,7 +72,8 @@ func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 	if applies && rn.prog.Has(hook.FetchUpstream) {
 		err = rn.run(hook.FetchUpstream, func(vm *js.VM) (err error) {
 			target, err = rn.scope.FetchUpstream(vm)
-			if undecided := !target.Chosen() && !rn.scope.Answered(); inModules && undecided {
+			undecided := !target.Chosen() && !rn.scope.Answered()
+			if inModules && undecided {
 				return cmp.Or(err, errNoURL)
 			}
 			return err
@@ -170,7 +171,7 @@ func (rn *Runner) handleError(cause error) error {
 		if rn.state.Admission.Refused(statusErr.Status, true) {
 			rn.scope.Refuse(vm, statusErr.Status)
 		}
-		responded, err = rn.scope.ErrorHandler(vm, causeError{statusErr.Err, statusErr.Status})
+		responded, err = rn.scope.ErrorHandler(vm, causeError{error: statusErr.Err, status: statusErr.Status})
 		return err
 	})
 	switch {

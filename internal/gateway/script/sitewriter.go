@@ -158,12 +158,18 @@ func (sw *siteWriter) upgrades(status int) bool {
 
 // startHook starts the hook.
 func (sw *siteWriter) startHook(status int) {
-	runner, header := sw.runner, sw.w.Header()
+	runner := sw.runner
+	header := sw.w.Header()
 	sw.status = status
 	sw.res = &http.Response{
-		Status: strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status)), StatusCode: status,
-		Proto: runner.req.Proto, ProtoMajor: runner.req.ProtoMajor, ProtoMinor: runner.req.ProtoMinor,
-		Header: header, ContentLength: httpmsg.ContentLength(header), Request: sw.nextRequest,
+		Status:        strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status)),
+		StatusCode:    status,
+		Proto:         runner.req.Proto,
+		ProtoMajor:    runner.req.ProtoMajor,
+		ProtoMinor:    runner.req.ProtoMinor,
+		Header:        header,
+		ContentLength: httpmsg.ContentLength(header),
+		Request:       sw.nextRequest,
 	}
 	sw.framing = framingOf(header)
 	if err := runner.borrowVM(); err != nil {
@@ -200,7 +206,8 @@ func (sw *siteWriter) stopWatchingTimeout() bool {
 
 // finish waits for the hook, and sends the modified response.
 func (sw *siteWriter) finish() {
-	run, inTime := sw.run, sw.stopWatchingTimeout()
+	run := sw.run
+	inTime := sw.stopWatchingTimeout()
 	sw.run = nil
 	err := run.Finish()
 	if err == nil && !inTime { // it settled just after next was canceled, so the body is incomplete
@@ -218,7 +225,8 @@ func (sw *siteWriter) finish() {
 		sw.lateHeader = http.Header{}
 		return
 	}
-	res, header := sw.res, sw.w.Header()
+	res := sw.res
+	header := sw.w.Header()
 	replaced := run.Replaced() || res.Body == http.NoBody
 	if overruled { // the client gets the refusal as it was written
 		clear(header)

@@ -64,7 +64,8 @@ func (rt *Runtime) Hooks() iter.Seq2[HookName, *HookStats] {
 		defer rt.modules.mu.Unlock()
 		for name, s := range rt.modules.byName {
 			for i := range s.hooks {
-				if !yield(HookName{name.Namespace, name.Module, hook.Hooks[i].Name}, &s.hooks[i]) {
+				hookName := HookName{Namespace: name.Namespace, Module: name.Module, Hook: hook.Hooks[i].Name}
+				if !yield(hookName, &s.hooks[i]) {
 					return
 				}
 			}
