@@ -12,7 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// Destination is what follows the last module of a route: the first of its field modules, or a step with origin: true.
+// Destination is what follows the last module of a route. That module is the first in the route's field modules, or a
+// step with origin: true.
 //
 // Other steps wrap arbitrary handlers, and get the response as it is written (see siteWriter). Nothing stands between
 // the last module and the proxy, so it gets the upstream's own response, and can read that at its own pace.
@@ -36,12 +37,13 @@ func (s *Step) ServeLast(w http.ResponseWriter, r *http.Request, info hook.Info,
 	return runner.trackPersonal(record).serve(nil)
 }
 
-// callDestination is pass for the last module.
+// callDestination is like callNext for the last module: it sends the request to its [Destination].
 func (rn *Runner) callDestination(target hook.Target) error {
 	if target.Service != "" && target.Service != rn.record.Service {
 		rn.record.MarkPersonal() // a cache before the module does not know the service
 		return rn.callNext(rn.last.Detour)
 	}
+
 	modifies := rn.prog.Has(hook.ResponseModifier)
 	if modifies || rn.prog.Has(hook.ErrorHandler) {
 		rn.scope.PassBody()
@@ -49,10 +51,12 @@ func (rn *Runner) callDestination(target hook.Target) error {
 	if !modifies {
 		rn.releaseVM()
 	}
+
 	err := rn.last.Forward(rn.w, rn.req, rn)
 	switch ctx := rn.req.Context(); {
-	case err == nil, rn.modifyErr == nil: // unlike in pass, an outage drops the hook's headers, such as Cache-Control
-	case errors.Is(rn.modifyErr, hook.ErrBodyTooLarge): // the upstream's, not the client's
+	// Unlike in callNext, a failure of the upstream drops the hook's headers, such as Cache-Control.
+	case err == nil, rn.modifyErr == nil:
+	case errors.Is(rn.modifyErr, hook.ErrBodyTooLarge): // the upstream's body, so the status is not 413
 		err = &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: rn.modifyErr}
 	case errors.Is(rn.modifyErr, hook.ErrUpstreamBody) && ctx.Err() == nil:
 		err = httpmsg.UpstreamError(ctx, rn.modifyErr)
@@ -71,6 +75,8 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 	if !rn.prog.Has(hook.ResponseModifier) {
 		return nil
 	}
+
+	// Put the values that earlier hooks have set in front of the upstream's, so that the hook sees them.
 	var hookHeaders savedHeader
 	for _, name := range rn.state.Decisions().Headers {
 		if values := rn.w.Header()[name]; len(values) > 0 && name != "Server" { // the exchange has copied that one
@@ -78,6 +84,7 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 			res.Header[name] = slices.Concat(values, res.Header[name])
 		}
 	}
+
 	rn.modifyErr = rn.run(hook.ResponseModifier, func(vm *js.VM) error {
 		run := rn.scope.StartResponseModifier(vm, res, rn.bodies, rn.repeater)
 		if hookHeaders != nil {
@@ -88,7 +95,10 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 	if rn.modifyErr != nil {
 		return rn.modifyErr
 	}
+
 	rn.releaseVM() // sending the body needs no VM
+	// Take those values out again, because the ResponseWriter still has them. If the hook has changed them, its version
+	// replaces the ResponseWriter's.
 	for _, f := range hookHeaders {
 		switch current := res.Header[f.name]; {
 		case !hasPrefix(current, f.values):
@@ -102,8 +112,8 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 	return nil
 }
 
-// RunsInFront reports whether prog is a Worker that can run in front of its route's service. One that also has hooks of
-// the proxy does not, because it uses those on routes with a service.
+// RunsInFront reports whether prog is a Worker that can run in front of its route's service. A Worker that also has
+// hooks for the proxy cannot, because on routes with a service it uses those hooks instead.
 func RunsInFront(prog *js.Program) bool {
 	hasProxyHooks := prog.Has(hook.FetchUpstream) || prog.Has(hook.RequestModifier) || prog.Has(hook.ResponseModifier)
 	return prog.Member(hook.RequestHandler) && !hasProxyHooks
@@ -121,12 +131,15 @@ func FitsInFront(prog *js.Program) error {
 // handleInFront runs a Worker whose requests to its own host go to the service. If it throws after
 // ctx.passThroughOnException, the service gets the client's request.
 func (rn *Runner) handleInFront() error {
-	rn.record.MarkPersonal() // like requestModifier, it may reject the next client, so a cache must not respond for it
+	// Like requestModifier, the Worker may reject the next client, so a cache must not respond in its place.
+	rn.record.MarkPersonal()
 	rn.scope.SetOrigin(rn.last.Origin(rn.w, rn.req))
+
 	err := rn.run(hook.RequestHandler, rn.scope.RequestHandler)
 	if !rn.scope.PassThrough(err) {
 		return err
 	}
+
 	rn.logFailures(zapcore.ErrorLevel, "a Worker failed, and the request was passed to the service")
 	rn.discardHeaders()
 	rn.releaseVM()

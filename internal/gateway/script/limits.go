@@ -21,7 +21,7 @@ func (m MaxLimits) Apply(base js.Limits, wanted resource.ModuleLimits) js.Limits
 	return base
 }
 
-// Check reports the limits that Apply lowers.
+// Check returns an error for each limit that Apply would lower.
 func (m MaxLimits) Check(wanted resource.ModuleLimits) error {
 	check := func(name string, limit resource.Duration, maximum time.Duration) error {
 		if atMost(limit, maximum) == time.Duration(limit) {
@@ -35,6 +35,7 @@ func (m MaxLimits) Check(wanted resource.ModuleLimits) error {
 	return errors.Join(check("cpu", wanted.CPU, m.CPU), check("timeout", wanted.Timeout, m.Timeout))
 }
 
+// atMost returns limit, lowered to maximum unless that is 0.
 func atMost(limit resource.Duration, maximum time.Duration) time.Duration {
 	if maximum == 0 {
 		return time.Duration(limit)

@@ -19,13 +19,14 @@ type filledOptions struct {
 // SchemaError reports that a module's export `options` is not a JSON Schema.
 type SchemaError struct{ error }
 
-// FillOptions adds the defaults of the JSON Schema that a module exports as `options`, if it does, and
-// compares the options with it. The error joins field errors about "data", or is a schemaError.
+// FillOptions adds the defaults of the JSON Schema that a module exports as `options`, if it does, and validates the
+// options against it. The error joins field errors about "data", or is a [SchemaError].
 func FillOptions(prog *js.Program, options json.RawMessage) (json.RawMessage, error) {
 	schema := prog.Data("options")
 	if schema == nil {
 		return options, nil
 	}
+
 	// A collection compiles the schema and explains violations.
 	collection := &resource.Collection{Name: "options", Namespace: resource.DefaultNamespace, Schema: schema}
 	if err := collection.Validate(); err != nil {
@@ -34,11 +35,13 @@ func FillOptions(prog *js.Program, options json.RawMessage) (json.RawMessage, er
 	if collection.Schema == nil {
 		return nil, SchemaError{errors.New("schema must be an object")}
 	}
+
 	var schemaValue, data any
 	if err := errors.Join(unmarshalKeepingNumbers(schema, &schemaValue), unmarshalKeepingNumbers(options, &data)); err != nil {
 		return nil, err
 	}
 	addDefaults(schemaValue, data)
+
 	filled, err := json.Marshal(data)
 	if err != nil {
 		return nil, err
@@ -61,6 +64,7 @@ func addDefaults(schema, data any) {
 	if object == nil {
 		return
 	}
+
 	for name, property := range properties {
 		property, _ := property.(map[string]any)
 		if _, present := object[name]; !present {

@@ -37,6 +37,7 @@ func (p *pools) poolFor(view *overlay.View) *js.Pool {
 	if mode == overlay.Baseline && !view.ChangesData() {
 		return p.stable.Load()
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.candidateBegan.Equal(began) {
@@ -46,6 +47,7 @@ func (p *pools) poolFor(view *overlay.View) *js.Pool {
 			p.stable.Swap(p.newPool()).Close() // or the old values would return after a promotion
 		}
 	}
+
 	if p.groups[mode] == nil {
 		p.groups[mode] = p.newPool()
 	}

@@ -21,7 +21,7 @@ var (
 			`Value is not an object: (?:undefined|null)|Cannot convert undefined or null to object|[Uu]nexpected end of JSON input.{0,6}|` +
 			`object is not iterable|atob: the string is not valid base64|The operation timed out\.)$`,
 	)
-	// fixedStart matches how messages begin that go on with a value.
+	// fixedStart matches the constant beginning of messages that continue with a value.
 	fixedStart = regexp.MustCompile(
 		`^(?:Invalid URL|Invalid time zone specified|Value is not an object|(?:collection|document) not found): `,
 	)
@@ -32,12 +32,13 @@ var (
 		`no upstreams available|(?:unexpected )?EOF|does not look like a TLS handshake|certificate signed by unknown authority)$`)
 )
 
-// Reason describes the failure of one of the modules without data of the request. A script can put
-// anything into an exception, so its message is kept only as far as it is written in the source, or by the gateway.
+// Reason describes the failure of one of the modules without revealing data of the request. A script can put anything
+// into an exception, so only those parts of its message are kept that appear in the source or come from the gateway.
 func Reason(scriptErr *js.Error, modules []*resource.Module) string {
 	if !slices.Contains([]js.Kind{js.Throw, js.Reject, js.Panic, js.Refused}, scriptErr.Kind) {
 		return scriptErr.Error()
 	}
+
 	name := errorName.FindString(scriptErr.Message)
 	message := scriptErr.Message[len(name):]
 	safeText := prefixInSource(message, modules)
@@ -56,9 +57,10 @@ func Reason(scriptErr *js.Error, modules []*resource.Module) string {
 			prefixInSource(m[1], modules) == m[1] {
 			safeText = m[0]
 		}
-		safeText = max(safeText, fixedStart.FindString(message)) // the longer prefix
+		safeText = max(safeText, fixedStart.FindString(message)) // both are prefixes of message, so this is the longer
 		safeText += "…" + safeCause(scriptErr)
 	}
+
 	safe := *scriptErr
 	safe.Message = name + safeText
 	return safe.Error()
@@ -93,6 +95,7 @@ func prefixInSource(text string, modules []*resource.Module) string {
 			if end < len(text) && text[end-1] != ' ' && text[end] != ' ' {
 				continue
 			}
+
 			at := bytes.Index(source, []byte(text[:end]))
 			if at < 0 {
 				break

@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// watchRestriction arranges for one warning if a header that the hooks have set displaces a restriction of the
-// upstream. They have set it before there was a response, so their author may not know that some pages have their own.
+// watchRestriction arranges for one warning if a header that the hooks have set replaces a restriction of the upstream.
+// Hooks set it before there is a response, so their author may not know that some pages have their own.
 func (rn *Runner) watchRestriction(header string) {
 	var (
 		warned       *atomic.Bool
@@ -25,6 +25,7 @@ func (rn *Runner) watchRestriction(header string) {
 	default:
 		return
 	}
+
 	earlier := rn.state.Decisions().OnReplace
 	rn.state.Decide().OnReplace = func(name string, kept, dropped []string) {
 		switch {

@@ -19,8 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Runner runs the hooks of one request. It borrows a VM when the first of them is due, and keeps
-// it as long as hooks that follow can use it.
+// Runner runs the hooks of one request. It borrows a VM when the first hook is due, and keeps it as long as later hooks
+// can use it.
 type Runner struct {
 	*program
 	runtime        *Runtime
@@ -29,7 +29,7 @@ type Runner struct {
 	req            *http.Request
 	scope          *hook.Scope
 	vm             *js.VM      // borrowed, or nil
-	pool           *js.Pool    // that vm belongs to
+	pool           *js.Pool    // the pool that vm belongs to
 	leaveView      func()      // to call before vm is returned; see [overlay.View.Enter]
 	earlierHeaders savedHeader // the response headers that earlier handlers have set
 
@@ -38,21 +38,21 @@ type Runner struct {
 	record *Record // nil for a step, before which no cache stores
 	state  *hook.State
 	traced bool
-	hook   int // that runs, in hook.Hooks
-	began  time.Time
+	hook   int       // the running hook, as an index into hook.Hooks
+	began  time.Time // when that hook began
 	span   trace.Span
 
 	failures []failure // not yet logged
 
 	last          Destination    // nil unless the module is the last of its route
-	modifyErr     error          // of its responseModifier, in the proxy
+	modifyErr     error          // the error of responseModifier, when the proxy has called it
 	repeater      *hook.Repeater // nil unless MayRepeat
 	guard         bool           // the step has guard: true
 	hasService    bool
 	hasSetHeaders bool // hooks have set response headers before there is a response
 }
 
-// newRunner prepares a program for a request. The caller must call around or finish.
+// newRunner prepares a program for a request. The caller must call serve or finish.
 func (b *Bundle) newRunner(
 	w http.ResponseWriter, r *http.Request, compiled *program, names telemetry.Names, info hook.Info,
 ) *Runner {
@@ -93,7 +93,7 @@ func (rn *Runner) beginHook(index int) {
 	}
 }
 
-// endHook counts the hook that has run.
+// endHook records the duration and the result of the hook that has run.
 func (rn *Runner) endHook(err error) {
 	stats := &rn.stats.hooks[rn.hook]
 	stats.Took.Observe(time.Since(rn.began))
@@ -125,6 +125,7 @@ func (rn *Runner) handleHookResult(err error) error {
 		rn.warnOnce(&rn.warnedOfRefusal, hook.Hooks[rn.hook].Name+" cannot serve a refused request, "+
 			"unless its module is a step with servesRefused: true", err)
 	}
+
 	rn.endHook(failure)
 	if rn.record != nil && rn.scope.ReadClient() {
 		rn.record.MarkPersonal()
@@ -132,6 +133,7 @@ func (rn *Runner) handleHookResult(err error) error {
 	if failure != nil {
 		rn.recordFailure(failure)
 	}
+
 	switch js.KindOf(err) {
 	case 0, js.Throw, js.Reject:
 		rn.releaseVMIfBusy()
@@ -170,30 +172,35 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 	leave := rn.leaveView
 	index := rn.hook
 	alreadyCounted := slices.ContainsFunc(rn.failures, func(f failure) bool { return f.hook == index })
+
 	failed := sync.OnceValue(func() bool {
 		defer pool.Put(vm)
 		defer leave()
+
 		err := finish()
-		if errors.Is(err, hook.ErrRefused) { // returned has reported that
+		if errors.Is(err, hook.ErrRefused) { // handleHookResult has reported that
 			return false
 		}
+
 		rn.reportBackground(err)
 		if err == nil || errors.Is(err, context.Canceled) { // the client left before the work was registered
 			return false
 		}
+
 		if !alreadyCounted {
 			rn.stats.hooks[index].Failures.Add(1)
 		}
 		rn.runtime.logFailure(zapcore.ErrorLevel, msgBackgroundFailed, rn.names, hook.Hooks[index].Name, err)
 		return true
 	})
+
 	rn.runtime.tasks.start(func() { failed() })
 	rn.state.AddBackground(failed)
 }
 
 // finish releases the VM and sends the rest of a script's response. If that fails, it aborts the response, so that the
-// client does not take it for complete. The client of a canceled request may still be reading: a read timeout, a
-// half-closed connection and a revoked key all cancel the context.
+// client does not mistake it for complete. It does so even for a canceled request, whose client may still be reading: a
+// read timeout, a half-closed connection and a revoked key all cancel the context.
 func (rn *Runner) finish() {
 	rn.releaseVM()
 	if err := rn.scope.SendRest(); err != nil {

@@ -1,4 +1,9 @@
 // Package script runs the hooks of modules for routes, steps, sites and schedules.
+//
+// A [Runtime] (runtime.go) compiles lists of modules into a [Bundle] (bundle.go), which keeps its VMs in pools.go.
+// step.go, last.go, site.go, authenticate.go and scheduled.go are the ways to run one. For a request they create a
+// [Runner] (runner.go), whose order of hooks is in sequence.go. sitewriter.go, headers.go, framing.go and
+// restrictions.go pass responses through the hooks. failures.go, status.go, reason.go and hostreason.go report errors.
 package script
 
 import (
@@ -62,11 +67,12 @@ type Record struct {
 // MarkPersonal records that another request for the same URL may get another response, or be rejected.
 func (r *Record) MarkPersonal() { r.personal++ }
 
-// Personal counts the calls of MarkPersonal. A cache stores a response only if there was none behind it.
+// Personal returns the number of calls of MarkPersonal. A cache stores a response only if that has not grown while the
+// response was produced.
 func (r *Record) Personal() uint32 { return r.personal }
 
-// trackPersonal makes the hooks of a route or a site mark their response as personal if they can reject the request, or
-// once they have read more of it than its method and URL. A requestHandler is like an upstream.
+// trackPersonal makes the hooks of a route or a site mark their response as personal if they can reject the request,
+// or once they have read more of it than its method and URL. A requestHandler is treated like an upstream.
 func (rn *Runner) trackPersonal(record *Record) *Runner {
 	rn.record = record
 	if rn.prog.Has(hook.RequestModifier) {

@@ -24,16 +24,19 @@ func (b *Bundle) RunScheduled(ctx context.Context, namespace *resource.Namespace
 			)
 		}
 	}()
+
 	compiled, err := b.load(ctx)
 	if err != nil {
 		return fmt.Errorf("compile: %w", err)
 	}
+
 	pool := compiled.pools.poolFor(nil)
 	vm, err := pool.Get(ctx)
 	if err != nil {
 		return err
 	}
 	defer pool.Put(vm)
+
 	stats := &compiled.stats.hooks[hook.Scheduled]
 	began := time.Now()
 	info := hook.Info{Namespace: namespace, MaxBody: compiled.maxBody()}
@@ -44,6 +47,7 @@ func (b *Bundle) RunScheduled(ctx context.Context, namespace *resource.Namespace
 	if js.KindOf(err) == js.Cancelled && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
+
 	stats.Took.Observe(time.Since(began))
 	if err != nil {
 		stats.Failures.Add(1)

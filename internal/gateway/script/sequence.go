@@ -15,12 +15,13 @@ import (
 // Next handles the requests to which a module does not respond. A *StatusError sets the status.
 type Next func(http.ResponseWriter, *http.Request) error
 
-// serve is the one sequence of hooks, for steps, sites and the last module of a route: fetchUpstream,
+// serve runs the hooks in their order, for steps, sites and the last module of a route alike: fetchUpstream,
 // requestModifier, then requestHandler or next with responseModifier, and errorHandler if any of these fails.
 // next is nil for the last module, which has a [Destination] instead.
 func (rn *Runner) serve(next Next) error {
 	defer rn.finish()
 	rn.state.Admission.BeginHooks(rn.guard)
+
 	host := rn.req.Host
 	target, err := rn.fetchUpstream()
 	if err == nil && !rn.scope.Answered() && rn.prog.Has(hook.RequestModifier) {
@@ -29,6 +30,7 @@ func (rn *Runner) serve(next Next) error {
 			return err
 		})
 	}
+
 	if err == nil && !rn.scope.Answered() {
 		rn.state.Admission.EndChecks()
 		switch {
@@ -47,11 +49,12 @@ func (rn *Runner) serve(next Next) error {
 			return rn.callNext(next)
 		}
 	}
+
 	return rn.handleError(err)
 }
 
-// usesRequestHandler reports whether requestHandler responds. That of a route's last module yields to the route's
-// service, unless it is a Worker in front of it.
+// usesRequestHandler reports whether requestHandler responds to the request. In a route's last module it yields to the
+// route's service, unless it is a Worker that runs in front of that service.
 func (rn *Runner) usesRequestHandler() bool {
 	yields := rn.last != nil && rn.hasService && !RunsInFront(rn.prog)
 	return rn.prog.Has(hook.RequestHandler) && !yields
@@ -61,11 +64,11 @@ var errNoURL = errors.New(
 	"fetchUpstream returned no URL: to fall back to the route's service, list the module in use instead of modules",
 )
 
-// fetchUpstream runs that hook, if there is one. A module that serves routes with and without a service can rely on
-// ctx.service() in it, because it is skipped where only requestHandler can respond.
+// fetchUpstream runs the hook of that name, if there is one. It is skipped where only requestHandler can respond, so a
+// module that serves routes with and without a service can rely on ctx.service() in it.
 //
-// In the field modules, it needs a service and must choose, because modules there rely on the failure to keep out
-// unknown tenants.
+// In the field modules, the hook needs a service and must choose an upstream, because modules there rely on the failure
+// to keep out unknown tenants.
 func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 	inModules := rn.last != nil // a step with origin: true cannot have this hook
 	applies := rn.hasService || (!inModules && !rn.usesRequestHandler())
@@ -79,12 +82,14 @@ func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 			return err
 		})
 	}
+
 	if target.Chosen() {
 		d := rn.state.Decide()
 		d.Service = cmp.Or(target.Service, d.Service)
 		d.URL = target.URL
 		d.Preferred = target.Preferred
 	}
+
 	// An unknown address does not fail the request, because an instance can leave at any time.
 	if len(target.Preferred) > 0 && !rn.warnedOfAddress.Load() {
 		if unknown := rn.scope.CheckPreferred(target.Preferred); unknown != nil {
@@ -102,7 +107,7 @@ func (rn *Runner) handle() error {
 	return rn.run(hook.RequestHandler, rn.scope.RequestHandler)
 }
 
-// recordDecisions records for the proxy what the hooks have done before it. host is the request's before they ran.
+// recordDecisions records for the proxy what the hooks have changed. host is the request's host before they ran.
 func (rn *Runner) recordDecisions(host string) {
 	if rn.scope.HostChanged() && !rn.state.Decisions().OwnHost {
 		d := rn.state.Decide()
@@ -115,27 +120,30 @@ func (rn *Runner) recordDecisions(host string) {
 	rn.noteHeaders()
 }
 
-// callNext calls next, and passes what it writes or its error to the hooks.
+// callNext calls next, and passes its response to responseModifier, or its error to errorHandler.
 func (rn *Runner) callNext(next Next) error {
 	modifies := rn.prog.Has(hook.ResponseModifier)
 	switch {
 	case rn.readsResponseBody():
 		httpmsg.AcceptReadable(rn.req.Header)
-	case modifies:
+	case modifies: // keep the VM for the hook
 	case rn.prog.Has(hook.ErrorHandler):
 		rn.releaseVM()
-	default:
+	default: // no hook follows
 		rn.releaseVM()
 		return next(rn.w, rn.req)
 	}
+
 	if rn.MayRepeat() {
 		rn.RepeatWith(next)
 	}
+
 	rn.scope.PassBody()
 	w := &siteWriter{runner: rn, w: rn.w, modifies: modifies, earlier: rn.earlierHeaders}
 	if modifies && rn.hasSetHeaders {
 		w.earlier = saveHeader(rn.w.Header())
 	}
+
 	err := w.serve(next)
 	switch {
 	case err == nil || w.hasBegun():
@@ -146,14 +154,15 @@ func (rn *Runner) callNext(next Next) error {
 	return rn.handleError(err)
 }
 
-// handleError runs errorHandler if the request has failed with cause, which may be nil. If that does not respond, the
-// error has the status of the *StatusError in cause, if any.
+// handleError runs errorHandler if the request has failed with cause, which may be nil. If errorHandler does not
+// respond, the result has the status of the *StatusError in cause, if any.
 func (rn *Runner) handleError(cause error) error {
 	if cause == nil {
 		return nil
 	}
+
 	statusErr := hookFailure(rn.req.Context(), cause)
-	notByScript := len(rn.failures) == 0 // or whatever else is no script
+	notByScript := len(rn.failures) == 0 // the upstream or the gateway has failed
 	if rn.scope.Answered() {
 		if notByScript {
 			rn.logRescuedRequest(cause)
@@ -161,11 +170,13 @@ func (rn *Runner) handleError(cause error) error {
 		rn.logFailures(zapcore.ErrorLevel, msgFailedAfterResponse)
 		return nil
 	}
+
 	rn.discardHeaders()
 	if !rn.prog.Has(hook.ErrorHandler) || rn.req.Context().Err() != nil || statusErr.Status == http.StatusNotImplemented {
 		statusErr.Logged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)
 		return statusErr
 	}
+
 	var responded bool
 	err := rn.run(hook.ErrorHandler, func(vm *js.VM) (err error) {
 		if rn.state.Admission.Refused(statusErr.Status, true) {
@@ -184,6 +195,7 @@ func (rn *Runner) handleError(cause error) error {
 	case err != nil && !errors.Is(err, hook.ErrRefused):
 		statusErr = hookFailure(rn.req.Context(), errors.Join(err, cause))
 	}
+
 	statusErr.Logged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)
 	rn.discardHeaders()
 	return statusErr

@@ -39,8 +39,8 @@ type SiteOptions struct {
 	Limits js.Limits
 }
 
-// NewSite compiles and checks modules as if they were put. ctx bounds that and nothing else. Close
-// must be called.
+// NewSite compiles the modules, and checks them as if they were being stored. ctx bounds only that work. The caller
+// must call Close.
 func (rt *Runtime) NewSite(ctx context.Context, opts SiteOptions) (*Site, error) {
 	namespace := cmp.Or(opts.Namespace, resource.DefaultNamespace)
 	s := &Site{runtime: rt, limits: opts.Limits, namespace: namespace, namespaceResource: &resource.Namespace{Name: namespace}}
@@ -55,11 +55,13 @@ func (s *Site) Replace(ctx context.Context, modules []*resource.Module) error {
 	for _, m := range modules {
 		m.Namespace = s.namespace
 	}
+
 	next := s.runtime.newBundle(modules, &s.limits)
 	if err := next.check(ctx); err != nil {
 		next.close()
 		return err
 	}
+
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	if before := s.code.Swap(next); before != nil {
@@ -77,11 +79,13 @@ func (b *Bundle) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var errs []error
 	for _, m := range b.Modules[1:] { // load has compiled the entry and its imports
-		_, err := b.runtime.Engine.Check(ctx, Source(m), *b.siteLimits) // which logs its warning
+		_, err := b.runtime.Engine.Check(ctx, Source(m), *b.siteLimits) // Check logs its own warning
 		errs = append(errs, err)
 	}
+
 	if compiled.prog.Has(hook.Authenticate) {
 		b.runtime.logger(b.name()).Warn(
 			"dgate_js does not run the hook authenticate: call it from requestModifier and do not export it, "+
@@ -89,6 +93,7 @@ func (b *Bundle) check(ctx context.Context) error {
 			zap.String("rule", string(lint.UnusedAuthenticate)),
 		)
 	}
+
 	if compiled.prog.Has(hook.FetchUpstream) {
 		errs = append(errs, unfitError(compiled.prog,
 			"fetchUpstream: there is no service here to choose an upstream for; "+
@@ -112,7 +117,7 @@ func FitsAround(prog *js.Program) error {
 	return nil
 }
 
-// unfitError is why a program that works is of no use on a site.
+// unfitError returns the error for a program that is valid, but cannot run where it is used.
 func unfitError(prog *js.Program, why string) error {
 	return &js.Error{Kind: js.NotFunction, Module: prog.Entry(), File: prog.Entry(), Message: why}
 }
@@ -127,8 +132,8 @@ func (s *Site) Close() {
 	}
 }
 
-// Serve runs the modules around next. client is the client's IP address. The error is a
-// *StatusError, or one that next has returned; then nothing has been written, unless it was by next.
+// Serve runs the modules around next. client is the client's IP address. The error is a *StatusError, or one that next
+// has returned. After an error nothing has been written, except perhaps by next.
 func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, record *Record, next Next) error {
 	bundle := s.code.Load()
 	record.Names = bundle.name()
@@ -136,6 +141,7 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, reco
 	if err != nil {
 		return bundle.runtime.reportLoadFailure(r.Context(), record.Names, err)
 	}
+
 	info := hook.Info{RemoteAddr: client, State: &record.Script, Namespace: s.namespaceResource}
 	return bundle.newRunner(w, r, compiled, record.Names, info).trackPersonal(record).serve(
 		func(w http.ResponseWriter, r *http.Request) error { return KeepHeaders(w, r, &record.Script, next) },

@@ -24,20 +24,22 @@ type siteWriter struct {
 	w        http.ResponseWriter
 	modifies bool // there is a responseModifier
 
-	state       writerState
-	status      int                     // that next has written
-	earlier     savedHeader             // the headers before next, which a Response of the hook keeps
-	refusal     http.Header             // a copy of the header if the response is a refusal, or nil
-	nextRequest *http.Request           // the request of next
-	run         *hook.ResponseRun       // not finished, or nil
-	cancel      context.CancelCauseFunc // ends next
-	stopTimeout func() bool             // stops waiting for the hook's time to be up; nil if nothing is held back
-	res         *http.Response          // the response of run
-	framing     framing                 // of res, as it came
-	held        []byte                  // the body so far, for run
-	lateHeader  http.Header             // the headers that next sets while its response is held: trailers
-	err         error                   // of responseModifier
-	broken      bool                    // the client has a partial response, which must be aborted
+	state   writerState
+	status  int         // the status that next has written
+	earlier savedHeader // the headers before next, which a Response of the hook keeps
+	refusal http.Header // a copy of the header if the response is a refusal, or nil
+
+	nextRequest *http.Request
+	run         *hook.ResponseRun       // the unfinished run of responseModifier, or nil
+	cancel      context.CancelCauseFunc // cancels nextRequest
+	stopTimeout func() bool             // stops watching the hook's timeout; nil unless holding
+
+	res        *http.Response // the response of run
+	framing    framing        // of res, before the hook
+	held       []byte         // the body so far, for run
+	lateHeader http.Header    // gets what next sets while its response is held: trailers
+	err        error          // of responseModifier
+	broken     bool           // the client has a partial response, which must be aborted
 }
 
 // writerState says where the output of next goes.
@@ -76,10 +78,12 @@ func (sw *siteWriter) serve(next Next) error {
 			sw.runner.endHook(nil)
 		}
 	}()
+
 	err := sw.callNext(next)
 	if err == nil && sw.state == postponed {
 		err = sw.resume()
 	}
+
 	switch {
 	case sw.state == failed:
 		return sw.err
@@ -92,6 +96,7 @@ func (sw *siteWriter) serve(next Next) error {
 	case sw.state == untouched && sw.modifies:
 		sw.WriteHeader(http.StatusOK)
 	}
+
 	if sw.state == holding {
 		sw.run.Deliver(sw.held)
 		sw.finish()
@@ -108,6 +113,7 @@ func (sw *siteWriter) callNext(next Next) error {
 	ctx, cancel := context.WithCancelCause(sw.runner.req.Context())
 	defer cancel(nil)
 	sw.cancel = cancel
+
 	defer func() {
 		if sw.state == holding && context.Cause(ctx) == errTimeUp { //nolint:errorlint // it is compared as it was given
 			sw.finish()
@@ -119,6 +125,7 @@ func (sw *siteWriter) callNext(next Next) error {
 			panic(panicValue)
 		}
 	}()
+
 	sw.nextRequest = sw.runner.req.WithContext(ctx)
 	return next(sw, sw.nextRequest)
 }
@@ -156,7 +163,8 @@ func (sw *siteWriter) upgrades(status int) bool {
 	return status == http.StatusSwitchingProtocols || (sw.runner.req.Method == http.MethodConnect && successful)
 }
 
-// startHook starts the hook.
+// startHook starts responseModifier for a response with the given status. If the hook waits for the body, the writer
+// goes into the state holding.
 func (sw *siteWriter) startHook(status int) {
 	runner := sw.runner
 	header := sw.w.Header()
@@ -172,6 +180,7 @@ func (sw *siteWriter) startHook(status int) {
 		Request:       sw.nextRequest,
 	}
 	sw.framing = framingOf(header)
+
 	if err := runner.borrowVM(); err != nil {
 		sw.fail(err)
 		return
@@ -180,10 +189,12 @@ func (sw *siteWriter) startHook(status int) {
 		sw.refusal = header.Clone()
 		runner.scope.Refuse(runner.vm, status)
 	}
+
 	runner.beginHook(hook.ResponseModifier)
 	sw.run = runner.scope.StartResponseModifier(runner.vm, sw.res, runner.bodies, runner.repeater)
 	sw.run.Keep(sw.earlier.addTo)
 	sw.run.Wait()
+
 	switch {
 	case sw.run.Done():
 		sw.finish()
@@ -197,7 +208,7 @@ func (sw *siteWriter) startHook(status int) {
 	}
 }
 
-// stopWatchingTimeout reports whether next is still within the hook's timeout.
+// stopWatchingTimeout stops the hook's timeout from canceling next, and reports whether that was in time.
 func (sw *siteWriter) stopWatchingTimeout() bool {
 	stop := sw.stopTimeout
 	sw.stopTimeout = nil
@@ -213,18 +224,21 @@ func (sw *siteWriter) finish() {
 	if err == nil && !inTime { // it settled just after next was canceled, so the body is incomplete
 		err = errTimeUp
 	}
+
 	err = sw.runner.handleHookResult(err)
 	overruled := sw.refusal != nil && errors.Is(err, hook.ErrRefused)
 	if err != nil && !overruled {
 		sw.fail(err)
 		return
 	}
+
 	sw.runner.releaseVM()
 	if sw.runner.scope.Answered() { // the hook has sent its own response
 		sw.state = dropping
 		sw.lateHeader = http.Header{}
 		return
 	}
+
 	res := sw.res
 	header := sw.w.Header()
 	replaced := run.Replaced() || res.Body == http.NoBody
@@ -234,26 +248,29 @@ func (sw *siteWriter) finish() {
 		res = &http.Response{StatusCode: sw.status}
 		replaced = false
 	}
+
 	sw.framing.restore(header, res, replaced)
 	sw.w.WriteHeader(res.StatusCode)
 	switch {
 	case res.Body != nil:
 		sw.send(res.Body, replaced && res.ContentLength < 0)
-	case !replaced && len(sw.held) > 0: // the hook has settled without it
+	case !replaced && len(sw.held) > 0: // the hook has finished without reading the body
 		sw.send(io.NopCloser(bytes.NewReader(sw.held)), false)
 	}
+
 	if replaced {
 		sw.state = dropping
 		sw.lateHeader = http.Header{}
 		return
 	}
+
 	maps.Copy(header, sw.lateHeader)
 	sw.state = passing
 	sw.lateHeader = nil
 	sw.held = nil
 }
 
-// send sends a body. One of unknown length may be a stream of events.
+// send writes a body to the client. flush is for one of unknown length, which may be a stream of events.
 func (sw *siteWriter) send(body io.ReadCloser, flush bool) {
 	defer body.Close() //nolint:errcheck // reading reports the errors that matter
 	to := io.Writer(sw.w)
@@ -267,7 +284,7 @@ func (sw *siteWriter) send(body io.ReadCloser, flush bool) {
 
 // fail records the failure of the hook. Nothing has been sent.
 func (sw *siteWriter) fail(err error) {
-	if errors.Is(err, hook.ErrBodyTooLarge) { // not the client's
+	if errors.Is(err, hook.ErrBodyTooLarge) { // the response's body, so the status is not 413
 		err = &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: err}
 	}
 	sw.state = failed
@@ -281,6 +298,7 @@ func (sw *siteWriter) Write(p []byte) (int, error) {
 	if sw.state == untouched {
 		sw.WriteHeader(http.StatusOK)
 	}
+
 	switch sw.state {
 	case postponed:
 		sw.held = append(sw.held, p...)
@@ -307,13 +325,14 @@ func (sw *siteWriter) Write(p []byte) (int, error) {
 // maxPostponed is how much of an opaque response is buffered before the hook starts anyway.
 const maxPostponed = 64 << 10
 
-// resume starts the hook on a postponed response. The hook may repeat the request as soon as it reads a header, so it
-// is better that next has returned, and has released its locks and connections.
+// resume starts the hook on a postponed response. It is postponed because the hook may repeat the request as soon as it
+// reads a header, and by then next should have returned and released its locks and connections.
 func (sw *siteWriter) resume() (err error) {
 	body := sw.held
 	trailers := sw.lateHeader
 	sw.held = nil
 	sw.lateHeader = nil
+
 	sw.startHook(sw.status)
 	if len(body) > 0 {
 		_, err = sw.Write(body)
@@ -329,6 +348,7 @@ func (sw *siteWriter) hold(p []byte) {
 	if sw.held == nil {
 		sw.held = make([]byte, 0, min(max(sw.res.ContentLength, int64(len(p))), limit, 1<<20))
 	}
+
 	sw.held = append(sw.held, p...)
 	sw.runner.vm.Bodies().Add(len(p))
 	switch {
@@ -363,7 +383,7 @@ func (sw *siteWriter) FlushError() error {
 }
 
 // Flush implements [http.Flusher].
-func (sw *siteWriter) Flush() { _ = sw.FlushError() } // it has no way to say
+func (sw *siteWriter) Flush() { _ = sw.FlushError() } // Flush cannot return an error
 
 // Hijack implements [http.Hijacker].
 func (sw *siteWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {

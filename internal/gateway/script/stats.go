@@ -13,7 +13,7 @@ import (
 type HookStats struct {
 	// Took is how long calls took, waiting included.
 	Took telemetry.Durations
-	// Failures counts calls that failed, those of clients that left excepted.
+	// Failures counts the calls that have failed, except those whose client had left.
 	Failures atomic.Uint64
 }
 
@@ -23,8 +23,8 @@ type moduleStats struct {
 	users int
 }
 
-// statsRegistry has the stats of modules that a route or a site begins with. Both can have one of the
-// same name.
+// statsRegistry has the stats of the entry modules of routes and sites. A route and a site may have modules of the same
+// name, which then share their stats.
 type statsRegistry struct {
 	mu     sync.Mutex
 	byName map[telemetry.Names]*moduleStats
@@ -43,7 +43,7 @@ func (m *statsRegistry) use(name telemetry.Names) *moduleStats {
 	return s
 }
 
-// drop undoes use.
+// drop removes a user, and forgets the counters after the last one.
 func (m *statsRegistry) drop(name telemetry.Names) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -17,6 +17,7 @@ func hookFailure(ctx context.Context, err error) *httpmsg.StatusError {
 	if timeout := httpmsg.BodyTimeout(err); timeout != nil && errors.Is(err, hook.ErrRequestBody) {
 		return timeout
 	}
+
 	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
 	if httpmsg.ClientLeft(ctx, err) && (!ok || statusErr.Status != httpmsg.StatusClientClosed) {
 		return &httpmsg.StatusError{Status: httpmsg.StatusClientClosed, Err: err}
@@ -24,9 +25,10 @@ func hookFailure(ctx context.Context, err error) *httpmsg.StatusError {
 	if ok {
 		return statusErr
 	}
+
 	code := resource.CodeOf(err)
 	switch {
-	case js.KindOf(err) == js.Busy, code == resource.NoLeader, code == resource.Overloaded: // nothing was done
+	case js.KindOf(err) == js.Busy, code == resource.NoLeader, code == resource.Overloaded: // temporary
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: err}
 	case errors.Is(err, hook.ErrRequestBody):
 		status := http.StatusBadRequest
@@ -43,6 +45,7 @@ func hookFailure(ctx context.Context, err error) *httpmsg.StatusError {
 	return &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: err}
 }
 
+// causeError is the error that errorHandler receives.
 type causeError struct {
 	error
 	status int

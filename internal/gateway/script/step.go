@@ -50,12 +50,13 @@ func (s *Step) start(w http.ResponseWriter, r *http.Request, info hook.Info) (*R
 	if err != nil {
 		return nil, s.Bundle.runtime.reportLoadFailure(r.Context(), s.Names, err)
 	}
-	upstream.RemoveOwnHeaders(r.Header) // a hook could take the client's for the gateway's
+
+	upstream.RemoveOwnHeaders(r.Header) // a hook could mistake the client's for the gateway's
 	return s.Bundle.newRunner(w, r, compiled, s.Names, info), nil
 }
 
-// optionsFor are the options with the defaults of the module. They were checked when they were stored, but
-// perhaps under another environment or by another program: if they do not fit, the module does not run.
+// optionsFor returns the step's options with the defaults of the module. They were checked when they were stored, but
+// perhaps in another environment or by another program. If they are invalid now, the module does not run.
 func (s *Step) optionsFor(compiled *program) (json.RawMessage, error) {
 	f := s.filled.Load()
 	if f == nil || f.program != compiled {
