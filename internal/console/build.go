@@ -22,7 +22,7 @@ func build() (map[string][]byte, error) {
 	all := map[string][]byte{Page: page}
 	result := api.Build(api.BuildOptions{
 		EntryPoints:      []string{"app.ts", "app.css"},
-		Plugins:          []api.Plugin{{Name: "embedded", Setup: embedded}},
+		Plugins:          []api.Plugin{{Name: "embedded", Setup: setUpEmbeddedSources}},
 		Bundle:           true,
 		Format:           api.FormatESModule,
 		Target:           api.ES2022,
@@ -33,18 +33,18 @@ func build() (map[string][]byte, error) {
 		TsconfigRaw:   "{}",
 		Outdir:        "out",
 	})
-	var mistakes []error
+	var errs []error
 	for _, m := range result.Errors {
-		at := ""
+		location := ""
 		if m.Location != nil {
-			at = fmt.Sprintf("%s:%d: ", m.Location.File, m.Location.Line)
+			location = fmt.Sprintf("%s:%d: ", m.Location.File, m.Location.Line)
 		}
-		mistakes = append(mistakes, errors.New(at+m.Text))
+		errs = append(errs, errors.New(location+m.Text))
 	}
 	for _, f := range result.OutputFiles {
 		all[path.Base(strings.ReplaceAll(f.Path, `\`, "/"))] = f.Contents
 	}
-	return all, errors.Join(mistakes...)
+	return all, errors.Join(errs...)
 }
 
 // generated are files that the sources can import, and that are made of what the program knows.
@@ -52,8 +52,9 @@ var generated = map[string]func() ([]byte, error){
 	"registry.json": registryJSON, "declarations.json": declarationsJSON,
 }
 
-// embedded has esbuild read the sources from the program. They name each other by paths with their extension.
-func embedded(build api.PluginBuild) {
+// setUpEmbeddedSources has esbuild read the sources from the program. They name each other by paths with their
+// extension.
+func setUpEmbeddedSources(build api.PluginBuild) {
 	build.OnResolve(api.OnResolveOptions{Filter: ".*"}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
 		if generated[args.Path] != nil {
 			return api.OnResolveResult{Path: args.Path, Namespace: "generated"}, nil

@@ -20,8 +20,8 @@ import (
 // Page is the name of the page itself. The others are below /dgate/console/.
 const Page = "index.html"
 
-// types are those of the files.
-var types = map[string]string{
+// contentTypes are those of the files.
+var contentTypes = map[string]string{
 	Page: "text/html; charset=utf-8", "app.js": "text/javascript; charset=utf-8",
 	"app.css": "text/css; charset=utf-8",
 }
@@ -34,7 +34,7 @@ const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; 
 // file is one as browsers get it.
 type file struct {
 	plain, gzip []byte
-	tag         string
+	etag        string
 }
 
 // files are made once, with the first request.
@@ -45,8 +45,8 @@ var files = sync.OnceValues(func() (map[string]file, error) {
 	}
 	all := map[string]file{}
 	for name, data := range plain {
-		var packed bytes.Buffer
-		w, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // the level is one there is
+		var compressed bytes.Buffer
+		w, _ := gzip.NewWriterLevel(&compressed, gzip.BestCompression) // the level is one there is
 		if _, err := w.Write(data); err != nil {
 			return nil, err
 		}
@@ -54,7 +54,7 @@ var files = sync.OnceValues(func() (map[string]file, error) {
 			return nil, err
 		}
 		sum := sha256.Sum256(data)
-		all[name] = file{data, packed.Bytes(), hex.EncodeToString(sum[:12])}
+		all[name] = file{data, compressed.Bytes(), hex.EncodeToString(sum[:12])}
 	}
 	return all, nil
 })
@@ -69,17 +69,17 @@ func Serve(w http.ResponseWriter, r *http.Request, name string) error {
 		return err
 	}
 	f, header := all[name], w.Header()
-	header.Set("Content-Type", types[name])
+	header.Set("Content-Type", contentTypes[name])
 	header.Set("Content-Security-Policy", contentPolicy)
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Referrer-Policy", "same-origin") // Caddy's admin endpoint wants to know where requests come from
 	header.Set("Cache-Control", "no-cache")      // asks each time whether it has changed
 	header.Add("Vary", "Accept, Accept-Encoding")
 	data := f.plain
-	tag := f.tag
+	tag := f.etag
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		data = f.gzip
-		tag = f.tag + "-gzip"
+		tag = f.etag + "-gzip"
 		header.Set("Content-Encoding", "gzip")
 	}
 	header.Set("ETag", `"`+tag+`"`)

@@ -30,7 +30,7 @@ func get(t *testing.T, name string, header ...string) *httptest.ResponseRecorder
 
 func TestServe(t *testing.T) {
 	size := 0
-	for name := range types {
+	for name := range contentTypes {
 		plain, packed := get(t, name), get(t, name, "Accept-Encoding", "gzip, br")
 		size += packed.Body.Len()
 		body, err := gzip.NewReader(packed.Body)

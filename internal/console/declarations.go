@@ -46,7 +46,7 @@ var (
 type declarationReader struct {
 	all     declarations
 	module  string        // that the line is in
-	in      *declaredType // likewise
+	iface   *declaredType // likewise
 	depth   int           // of its members
 	comment []string
 }
@@ -59,27 +59,27 @@ func declarationsJSON() ([]byte, error) {
 			r.comment = append(r.comment, strings.Trim(text, "/* "))
 			continue
 		}
-		r.line(text, len(line)-len(strings.TrimLeft(line, "\t")))
+		r.readLine(text, len(line)-len(strings.TrimLeft(line, "\t")))
 		r.comment = nil
 	}
 	return json.Marshal(r.all)
 }
 
-func (r *declarationReader) line(text string, depth int) {
+func (r *declarationReader) readLine(text string, depth int) {
 	if depth == 0 {
 		r.module = ""
 	}
 	if depth < r.depth {
-		r.in = nil
+		r.iface = nil
 	}
 	if m := interfaceLine.FindStringSubmatch(text); m != nil {
-		r.in = r.all.Types[m[1]]
+		r.iface = r.all.Types[m[1]]
 		r.depth = depth + 1
-		if r.in == nil {
-			r.in = &declaredType{Members: []declared{}}
-			r.all.Types[m[1]] = r.in
+		if r.iface == nil {
+			r.iface = &declaredType{Members: []declared{}}
+			r.all.Types[m[1]] = r.iface
 		}
-		r.in.Extends = append(r.in.Extends, typeNames.FindAllString(m[2], -1)...)
+		r.iface.Extends = append(r.iface.Extends, typeNames.FindAllString(m[2], -1)...)
 		return
 	}
 	if m := moduleLine.FindStringSubmatch(text); m != nil {
@@ -87,8 +87,8 @@ func (r *declarationReader) line(text string, depth int) {
 		r.all.Modules[r.module] = []declared{}
 		return
 	}
-	if m := memberLine.FindStringSubmatch(text); m != nil && r.in != nil && depth == r.depth {
-		r.add(&r.in.Members, m)
+	if m := memberLine.FindStringSubmatch(text); m != nil && r.iface != nil && depth == r.depth {
+		r.add(&r.iface.Members, m)
 	} else if m := exportLine.FindStringSubmatch(text); m != nil && r.module != "" && depth == 1 {
 		exports := r.all.Modules[r.module]
 		r.add(&exports, m)

@@ -39,20 +39,20 @@ type Info struct {
 
 // String is for people: "v1.2.3 (0123456789ab, 2006-01-02T15:04:05Z)", or "dev (after 1.2.3)".
 func (i Info) String() string {
-	var known []string
+	var details []string
 	if i.Commit != "" {
-		known = append(known, i.Commit)
+		details = append(details, i.Commit)
 	}
 	if !i.Time.IsZero() {
-		known = append(known, i.Time.UTC().Format(time.RFC3339))
+		details = append(details, i.Time.UTC().Format(time.RFC3339))
 	}
 	if i.Follows != "" {
-		known = append(known, "after "+i.Follows)
+		details = append(details, "after "+i.Follows)
 	}
-	if len(known) == 0 {
+	if len(details) == 0 {
 		return i.Version
 	}
-	return i.Version + " (" + strings.Join(known, ", ") + ")"
+	return i.Version + " (" + strings.Join(details, ", ") + ")"
 }
 
 // Get tells what this program was built from.
@@ -61,10 +61,10 @@ func Get() Info {
 	if !ok {
 		return Info{Version: unknown, Follows: Release}
 	}
-	return read(build, checkout)
+	return infoFrom(build, checkout)
 }
 
-func read(build *debug.BuildInfo, checkout string) Info {
+func infoFrom(build *debug.BuildInfo, checkout string) Info {
 	info := Info{Version: checkout}
 	if checkout == "" {
 		info.Version = versionOf(build)

@@ -19,20 +19,20 @@ type Map struct {
 	SourcesContent []*string `json:"sourcesContent,omitempty"`
 }
 
-// comment is the prefix of an inline source map.
-const comment = "//# sourceMappingURL=data:application/json;base64,"
+// commentPrefix is the prefix of an inline source map.
+const commentPrefix = "//# sourceMappingURL=data:application/json;base64,"
 
 // Comment returns the map as an inline comment, for the last line of a script.
 func (m *Map) Comment() string {
 	data, _ := json.Marshal(m) // a Map always marshals
-	return comment + base64.StdEncoding.EncodeToString(data) + "\n"
+	return commentPrefix + base64.StdEncoding.EncodeToString(data) + "\n"
 }
 
 // Split separates a script from the inline source map on its last line. The map is nil if there is none.
 func Split(code []byte) ([]byte, *Map) {
 	last := bytes.TrimRight(code, "\r\n")
 	i := bytes.LastIndexByte(last, '\n') + 1
-	encoded, ok := bytes.CutPrefix(last[i:], []byte(comment))
+	encoded, ok := bytes.CutPrefix(last[i:], []byte(commentPrefix))
 	if !ok {
 		return code, nil
 	}
@@ -70,9 +70,9 @@ type Segment struct{ Column, Source, Line, Original int }
 func (m *Map) Segments() ([][]Segment, error) {
 	lines := strings.Split(m.Mappings, ";")
 	all := make([][]Segment, len(lines))
-	var at Segment
+	var current Segment
 	for i, line := range lines {
-		at.Column = 0
+		current.Column = 0
 		for text := range strings.SplitSeq(line, ",") {
 			if text == "" {
 				continue
@@ -81,14 +81,14 @@ func (m *Map) Segments() ([][]Segment, error) {
 			if err != nil {
 				return nil, err
 			}
-			at.Column += fields[0]
+			current.Column += fields[0]
 			if len(fields) < 4 {
 				continue
 			}
-			at.Source += fields[1]
-			at.Line += fields[2]
-			at.Original += fields[3]
-			all[i] = append(all[i], at)
+			current.Source += fields[1]
+			current.Line += fields[2]
+			current.Original += fields[3]
+			all[i] = append(all[i], current)
 		}
 	}
 	return all, nil
@@ -118,7 +118,7 @@ func (m *Map) SetSegments(lines [][]Segment) {
 }
 
 // Find returns the source file and position for a position in the script. Here, lines and columns are 1-based.
-func (m *Map) Find(line, column int) (source string, l, c int, ok bool) {
+func (m *Map) Find(line, column int) (source string, srcLine, srcColumn int, ok bool) {
 	lines, err := m.Segments()
 	if err != nil || line < 1 || line > len(lines) {
 		return "", 0, 0, false

@@ -14,16 +14,16 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// mark is a byte-order mark, and the encoding that it stands for.
-type mark struct {
+// byteOrderMark is a byte-order mark, and the encoding that it stands for.
+type byteOrderMark struct {
 	bytes    string
 	encoding encoding.Encoding
 }
 
-// marks has longer ones first: that of UTF-32 begins like one of UTF-16.
+// byteOrderMarks has longer ones first: that of UTF-32 begins like one of UTF-16.
 //
 //nolint:gochecknoglobals // a constant table
-var marks = []mark{
+var byteOrderMarks = []byteOrderMark{
 	{"\xff\xfe\x00\x00", utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM)},
 	{"\x00\x00\xfe\xff", utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM)},
 	{"\xff\xfe", utf16LE},
@@ -38,21 +38,21 @@ var (
 
 const utf8Mark = "\xef\xbb\xbf"
 
-// der is how a certificate, a key or an archive of both begins in its binary form.
-const der = "\x30\x82"
+// derPrefix is how a certificate, a key or an archive of both begins in its binary form.
+const derPrefix = "\x30\x82"
 
 // Decode returns the text of a file as UTF-8 without a byte-order mark. The file may be UTF-8,
 // UTF-16 or UTF-32. Nothing else is changed: line breaks stay as they are. What is no such text,
 // such as bytes or text in an older encoding, is an [*Error].
 func Decode(data []byte) ([]byte, error) {
-	for _, m := range marks {
+	for _, m := range byteOrderMarks {
 		if rest, ok := bytes.CutPrefix(data, []byte(m.bytes)); ok {
 			if decoded, ok := decode(m.encoding, rest); ok {
 				return decoded, nil
 			}
 		}
 	}
-	if enc := unmarked(data); enc != nil {
+	if enc := guessUTF16(data); enc != nil {
 		if decoded, ok := decode(enc, data); ok {
 			return decoded, nil
 		}
@@ -63,7 +63,7 @@ func Decode(data []byte) ([]byte, error) {
 		r, size := utf8.DecodeRune(data[i:])
 		switch {
 		case r == utf8.RuneError && size <= 1, r == 0:
-			return nil, &Error{Line: line, Byte: data[i], der: bytes.HasPrefix(data, []byte(der))}
+			return nil, &Error{Line: line, Byte: data[i], looksLikeDER: bytes.HasPrefix(data, []byte(derPrefix))}
 		case r == '\n':
 			line++
 		}
@@ -72,9 +72,9 @@ func Decode(data []byte) ([]byte, error) {
 	return data, nil
 }
 
-// unmarked tells UTF-16 without a byte-order mark by its characters, most of which are ASCII: a key
+// guessUTF16 tells UTF-16 without a byte-order mark by its characters, most of which are ASCII: a key
 // of random bytes is no text.
-func unmarked(data []byte) encoding.Encoding {
+func guessUTF16(data []byte) encoding.Encoding {
 	var zeros [2]int // in the first and in the second byte of characters
 	for i, b := range data {
 		if b == 0 {
@@ -97,22 +97,22 @@ func decode(enc encoding.Encoding, data []byte) ([]byte, bool) {
 	if err != nil || bytes.IndexByte(decoded, 0) >= 0 {
 		return nil, false
 	}
-	again, err := enc.NewEncoder().Bytes(decoded)
-	return decoded, err == nil && bytes.Equal(again, data)
+	reencoded, err := enc.NewEncoder().Bytes(decoded)
+	return decoded, err == nil && bytes.Equal(reencoded, data)
 }
 
 // Error says where a file is not text.
 type Error struct {
-	Line int  // from 1
-	Byte byte // the first that is wrong
-	der  bool // whether it begins as certificates and keys in DER do
+	Line         int  // from 1
+	Byte         byte // the first that is wrong
+	looksLikeDER bool // whether it begins as certificates and keys in DER do
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Problem()) }
 
 // Problem is the error without the line, for messages that have it elsewhere.
 func (e *Error) Problem() string {
-	if e.der {
+	if e.looksLikeDER {
 		return "this is not text, but looks like a certificate or a key in DER or PKCS #12; save it as PEM"
 	}
 	return fmt.Sprintf("this is not valid UTF-8 (it has the byte 0x%02x); save the file as UTF-8", e.Byte)

@@ -33,52 +33,52 @@ func (s Style) Paint(color, text string) string {
 	return "\x1b[" + color + "m" + text + "\x1b[0m"
 }
 
-// around is how many lines are shown before and behind the one with the place.
-const around = 1
+// contextLines is how many lines are shown before and behind the one with the place.
+const contextLines = 1
 
 // Write shows a line of a text, counted from 1, and marks a column of it, counted from 1 in bytes; 0 marks none.
 func (s Style) Write(w io.Writer, text []byte, line, column int) {
-	all := strings.Split(string(text), "\n")
-	if line < 1 || line > len(all) {
+	lines := strings.Split(string(text), "\n")
+	if line < 1 || line > len(lines) {
 		return
 	}
-	before, _ := shown(all[line-1][:min(max(column-1, 0), len(all[line-1]))])
-	last := min(line+around, len(all))
-	if last > line && last == len(all) && all[last-1] == "" { // the text ends with a line break
+	caretColumn, _ := printableLine(lines[line-1][:min(max(column-1, 0), len(lines[line-1]))])
+	last := min(line+contextLines, len(lines))
+	if last > line && last == len(lines) && lines[last-1] == "" { // the text ends with a line break
 		last--
 	}
 	digits := len(fmt.Sprint(last))
-	room := max(1, s.Width-digits-len("  >  | "))
+	width := max(1, s.Width-digits-len("  >  | "))
 	start := 0 // the first column that is shown
-	if s.Width > 0 && before >= room {
-		start = before - room/2
+	if s.Width > 0 && caretColumn >= width {
+		start = caretColumn - width/2
 	}
-	for n := max(line-around, 1); n <= last; n++ {
-		_, code := shown(all[n-1])
-		code = s.cut(code, start, room)
+	for n := max(line-contextLines, 1); n <= last; n++ {
+		_, code := printableLine(lines[n-1])
+		code = s.clip(code, start, width)
 		if n != line {
 			fmt.Fprintln(w, s.Paint(Gray, strings.TrimRight(fmt.Sprintf("    %*d | %s", digits, n, code), " ")))
 			continue
 		}
 		fmt.Fprintf(w, "  %s %*d | %s\n", s.Paint(Red, ">"), digits, n, code)
 		if column > 0 {
-			fmt.Fprintf(w, "    %*s | %s%s\n", digits, "", strings.Repeat(" ", before-start), s.Paint(Red, "^"))
+			fmt.Fprintf(w, "    %*s | %s%s\n", digits, "", strings.Repeat(" ", caretColumn-start), s.Paint(Red, "^"))
 		}
 	}
 }
 
-// cut gives the part of a line that there is room for.
-func (s Style) cut(line string, start, room int) string {
+// clip gives the part of a line that there is room for.
+func (s Style) clip(line string, start, width int) string {
 	runes := []rune(line)
 	runes = runes[min(start, len(runes)):]
-	if s.Width > 0 && len(runes) > room {
-		runes = append(runes[:room-1:room-1], '…')
+	if s.Width > 0 && len(runes) > width {
+		runes = append(runes[:width-1:width-1], '…')
 	}
 	return string(runes)
 }
 
-// shown is a line without tabs and control characters, and how many columns it has.
-func shown(line string) (columns int, printable string) {
+// printableLine is a line without tabs and control characters, and how many columns it has.
+func printableLine(line string) (columns int, printable string) {
 	printable = text.PrintableLine(strings.ReplaceAll(strings.TrimSuffix(line, "\r"), "\t", "  "))
 	return len([]rune(printable)), printable
 }

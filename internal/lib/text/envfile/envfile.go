@@ -30,7 +30,7 @@ func Setenv(name, value string) error {
 // The warnings are about lines that probably do not mean what their author intended.
 func Load(files []string, set func(name, value string) error) (warnings []string, err error) {
 	for _, file := range files {
-		content, err := read(file)
+		content, err := readFile(file)
 		if err != nil {
 			return warnings, fmt.Errorf("--envfile: %w", err)
 		}
@@ -38,7 +38,7 @@ func Load(files []string, set func(name, value string) error) (warnings []string
 			file: file, lines: strings.Split(strings.TrimSuffix(content, "\n"), "\n"), values: map[string]string{},
 		}
 		for p.more() {
-			if err := p.assignment(); err != nil {
+			if err := p.parseAssignment(); err != nil {
 				return warnings, err
 			}
 		}
@@ -52,7 +52,7 @@ func Load(files []string, set func(name, value string) error) (warnings []string
 	return warnings, nil
 }
 
-func read(file string) (string, error) {
+func readFile(file string) (string, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return "", err
@@ -72,34 +72,34 @@ func read(file string) (string, error) {
 }
 
 type parser struct {
-	file     string
-	lines    []string
-	read     int // how many lines
-	values   map[string]string
-	warnings []string
+	file       string
+	lines      []string
+	lineNumber int // how many lines
+	values     map[string]string
+	warnings   []string
 }
 
-func (p *parser) more() bool { return p.read < len(p.lines) }
+func (p *parser) more() bool { return p.lineNumber < len(p.lines) }
 
 func (p *parser) next() string {
-	p.read++
-	return strings.TrimSuffix(p.lines[p.read-1], "\r")
+	p.lineNumber++
+	return strings.TrimSuffix(p.lines[p.lineNumber-1], "\r")
 }
 
-// assignment reads a line, and the following ones that belong to its value.
-func (p *parser) assignment() error {
+// parseAssignment reads a line, and the following ones that belong to its value.
+func (p *parser) parseAssignment() error {
 	line := strings.TrimSpace(p.next())
 	if strings.Contains(line, "\r") {
 		p.warnings = append(p.warnings, fmt.Sprintf(
 			"%s:%d: a carriage return alone does not end a line; save the file with LF or CRLF line endings",
 			p.file,
-			p.read,
+			p.lineNumber,
 		))
 	}
 	if line == "" || line[0] == '#' {
 		return nil
 	}
-	place := fmt.Sprintf("%s:%d", p.file, p.read)
+	place := fmt.Sprintf("%s:%d", p.file, p.lineNumber)
 	name, value, found := strings.Cut(line, "=")
 	name = strings.TrimPrefix(name, "export ")
 	switch {
@@ -116,7 +116,7 @@ func (p *parser) assignment() error {
 		value = strings.TrimRight(before, " \t")
 	}
 	quoted := strings.HasPrefix(value, `"`) || strings.HasPrefix(value, "'")
-	closed := quoted && len(value) > 1 && closes(value, value[:1])
+	closed := quoted && len(value) > 1 && endsWithQuote(value, value[:1])
 	hashInQuotes := quoted && !closed        // as in KEY="a # b"
 	hashInWord := !quoted && value == before // as in KEY=a#b
 	if commented && (hashInQuotes || hashInWord) {
@@ -126,11 +126,11 @@ func (p *parser) assignment() error {
 		)
 	}
 	if quoted {
-		first := p.read
+		first := p.lineNumber
 		var ended bool
 		value, ended = p.unquote(value, line)
 		switch {
-		case closed && (p.read > first || !ended):
+		case closed && (p.lineNumber > first || !ended):
 			warn(
 				"a comment after the closing quote makes the value of " + name +
 					" continue on the next lines; move the comment to its own line",
@@ -149,22 +149,22 @@ func (p *parser) unquote(value, line string) (_ string, ended bool) {
 	quote := value[:1]
 	escaped := `\` + quote
 	parts := []string{value}
-	for ended = closes(line, quote); !ended && p.more(); ended = closes(line, quote) {
+	for ended = endsWithQuote(line, quote); !ended && p.more(); ended = endsWithQuote(line, quote) {
 		line = strings.ReplaceAll(p.next(), escaped, quote)
 		parts = append(parts, line)
 	}
 	for i := range parts { // Caddy unescapes everything so far each time it looks for another line
-		passes := len(parts) - i
+		rounds := len(parts) - i
 		if ended {
-			passes--
+			rounds--
 		}
-		for ; passes > 0 && strings.Contains(parts[i], escaped); passes-- {
+		for ; rounds > 0 && strings.Contains(parts[i], escaped); rounds-- {
 			parts[i] = strings.ReplaceAll(parts[i], escaped, quote)
 		}
 	}
 	return strings.TrimSuffix(strings.TrimPrefix(strings.Join(parts, "\n"), quote), quote), ended
 }
 
-func closes(line, quote string) bool {
+func endsWithQuote(line, quote string) bool {
 	return strings.HasSuffix(line, quote) && !strings.HasSuffix(line, `\`+quote)
 }

@@ -15,36 +15,36 @@ import (
 )
 
 var (
-	// edge is the line that begins or ends a block. Two of them may have no line break in between.
-	edge = regexp.MustCompile(`-+ ?(BEGIN|END) ([A-Z0-9 ]*[A-Z0-9]) ?-{1,5}`)
-	// escape is a line break or a tab that is written out, as in a variable of the environment.
-	escape = regexp.MustCompile(`\\+[nrt]`)
+	// boundaryPattern is the line that begins or ends a block. Two of them may have no line break in between.
+	boundaryPattern = regexp.MustCompile(`-+ ?(BEGIN|END) ([A-Z0-9 ]*[A-Z0-9]) ?-{1,5}`)
+	// escapePattern is a line break or a tab that is written out, as in a variable of the environment.
+	escapePattern = regexp.MustCompile(`\\+[nrt]`)
 )
 
 // Has tells whether there is a line that begins or ends a block.
-func Has(text string) bool { return edge.MatchString(text) }
+func Has(text string) bool { return boundaryPattern.MatchString(text) }
 
 // Decode reads all blocks. The error completes a sentence that begins with what the text is, and
 // says which block is damaged. It does not repeat the text.
 func Decode(text string) ([]*pem.Block, error) {
 	var blocks []*pem.Block
 	begun, kind := -1, "" // where the content of the open block is, and what it is
-	for _, at := range edge.FindAllStringSubmatchIndex(text, -1) {
-		if commented(text[:at[0]]) {
+	for _, match := range boundaryPattern.FindAllStringSubmatchIndex(text, -1) {
+		if endsInComment(text[:match[0]]) {
 			continue
 		}
-		begins := text[at[2]:at[3]] == "BEGIN"
-		name := text[at[4]:at[5]]
+		begins := text[match[2]:match[3]] == "BEGIN"
+		name := text[match[4]:match[5]]
 		switch number := len(blocks) + 1; {
 		case begins && begun >= 0:
 			return nil, fmt.Errorf("is damaged: block %d, %s, has no line -----END %[2]s-----", number, kind)
 		case begins:
-			begun = at[1]
+			begun = match[1]
 			kind = name
 		case begun < 0 || name != kind:
 			return nil, fmt.Errorf("is damaged: block %d has a line -----END %s----- but no BEGIN line", number, name)
 		default:
-			block, err := decode(kind, text[begun:at[0]])
+			block, err := decode(kind, text[begun:match[0]])
 			if err != nil {
 				return nil, fmt.Errorf("is damaged: block %d, %s, %w", number, kind, err)
 			}
@@ -58,24 +58,24 @@ func Decode(text string) ([]*pem.Block, error) {
 	return blocks, nil
 }
 
-// commented tells whether the line that before ends with is a comment.
-func commented(before string) bool {
+// endsInComment tells whether the line that before ends with is a comment.
+func endsInComment(before string) bool {
 	return strings.HasPrefix(strings.TrimSpace(before[strings.LastIndexByte(before, '\n')+1:]), "#")
 }
 
-// encrypted is the header of a key that a passphrase protects.
-const encrypted = "Proc-Type"
+// encryptedHeader is the header of a key that a passphrase protects.
+const encryptedHeader = "Proc-Type"
 
 // decode reads what is between the lines of a block. Of headers, only that of encrypted keys counts.
 func decode(kind, content string) (*pem.Block, error) {
-	content = escape.ReplaceAllString(content, "\n")
-	if strings.Contains(content, encrypted+":") {
-		return &pem.Block{Type: kind, Headers: map[string]string{encrypted: "4,ENCRYPTED"}}, nil
+	content = escapePattern.ReplaceAllString(content, "\n")
+	if strings.Contains(content, encryptedHeader+":") {
+		return &pem.Block{Type: kind, Headers: map[string]string{encryptedHeader: "4,ENCRYPTED"}}, nil
 	}
 	var digits strings.Builder
 	for line := range strings.Lines(content) {
 		if !strings.Contains(line, ":") {
-			digits.WriteString(strings.Map(digit, line))
+			digits.WriteString(strings.Map(dropFiller, line))
 		}
 	}
 	encoding := base64.StdEncoding
@@ -92,9 +92,9 @@ func decode(kind, content string) (*pem.Block, error) {
 	return &pem.Block{Type: kind, Bytes: data}, nil
 }
 
-// digit removes what is between the digits of base64 for people and programs: space, quotes,
+// dropFiller removes what is between the digits of base64 for people and programs: space, quotes,
 // backslashes and marks that cannot be seen.
-func digit(r rune) rune {
+func dropFiller(r rune) rune {
 	if unicode.IsSpace(r) || unicode.In(r, unicode.Cf) || strings.ContainsRune("\"'\\", r) {
 		return -1
 	}
@@ -106,7 +106,7 @@ func digit(r rune) rune {
 func PrivateKey(blocks []*pem.Block) (*pem.Block, error) {
 	for _, b := range blocks {
 		switch {
-		case b.Type == "ENCRYPTED PRIVATE KEY", b.Headers[encrypted] != "":
+		case b.Type == "ENCRYPTED PRIVATE KEY", b.Headers[encryptedHeader] != "":
 			return nil, errors.New("must not be encrypted with a passphrase")
 		case b.Type == "PRIVATE KEY", strings.HasSuffix(b.Type, " PRIVATE KEY"):
 			return b, nil
