@@ -54,7 +54,7 @@ var files = sync.OnceValues(func() (map[string]file, error) {
 			return nil, err
 		}
 		sum := sha256.Sum256(data)
-		all[name] = file{data, compressed.Bytes(), hex.EncodeToString(sum[:12])}
+		all[name] = file{plain: data, gzip: compressed.Bytes(), etag: hex.EncodeToString(sum[:12])}
 	}
 	return all, nil
 })
@@ -68,7 +68,9 @@ func Serve(w http.ResponseWriter, r *http.Request, name string) error {
 	if err != nil {
 		return err
 	}
-	f, header := all[name], w.Header()
+
+	f := all[name]
+	header := w.Header()
 	header.Set("Content-Type", contentTypes[name])
 	header.Set("Content-Security-Policy", contentPolicy)
 	header.Set("X-Content-Type-Options", "nosniff")

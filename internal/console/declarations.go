@@ -110,5 +110,5 @@ func (r *declarationReader) add(to *[]declared, match []string) {
 		}
 	}
 	help, _, _ := strings.Cut(strings.Join(r.comment, " "), "@")
-	*to = append(*to, declared{match[1], match[2], strings.TrimSpace(help)})
+	*to = append(*to, declared{Name: match[1], Text: match[2], Help: strings.TrimSpace(help)})
 }

@@ -39,8 +39,17 @@ func registryJSON() ([]byte, error) {
 		refers := k.Refers()
 		for _, f := range k.Fields {
 			one.Fields = append(one.Fields, field{
-				f.Name, f.Type, f.Required, f.Default, f.Help, f.Label, f.Choices, f.Toggle, f.Quiet, f.Secret,
-				refers[f.Name],
+				Name:     f.Name,
+				Type:     f.Type,
+				Required: f.Required,
+				Default:  f.Default,
+				Help:     f.Help,
+				Label:    f.Label,
+				Choices:  f.Choices,
+				Toggle:   f.Toggle,
+				Quiet:    f.Quiet,
+				Secret:   f.Secret,
+				Refers:   refers[f.Name],
 			})
 		}
 		kinds = append(kinds, one)

@@ -28,7 +28,8 @@ func Has(text string) bool { return boundaryPattern.MatchString(text) }
 // says which block is damaged. It does not repeat the text.
 func Decode(text string) ([]*pem.Block, error) {
 	var blocks []*pem.Block
-	begun, kind := -1, "" // where the content of the open block is, and what it is
+	begun := -1 // where the content of the open block begins, or -1 outside a block
+	kind := ""  // the type of the open block
 	for _, match := range boundaryPattern.FindAllStringSubmatchIndex(text, -1) {
 		if endsInComment(text[:match[0]]) {
 			continue
