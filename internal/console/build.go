@@ -13,12 +13,13 @@ import (
 //go:embed app
 var sources embed.FS
 
-// build makes the files that browsers get of the sources.
+// build compiles the sources, and returns the files for browsers by name.
 func build() (map[string][]byte, error) {
 	page, err := sources.ReadFile("app/" + Page)
 	if err != nil {
 		return nil, err
 	}
+
 	all := map[string][]byte{Page: page}
 	result := api.Build(api.BuildOptions{
 		EntryPoints:      []string{"app.ts", "app.css"},
@@ -33,6 +34,7 @@ func build() (map[string][]byte, error) {
 		TsconfigRaw:   "{}",
 		Outdir:        "out",
 	})
+
 	var errs []error
 	for _, m := range result.Errors {
 		location := ""
@@ -41,19 +43,19 @@ func build() (map[string][]byte, error) {
 		}
 		errs = append(errs, errors.New(location+m.Text))
 	}
+
 	for _, f := range result.OutputFiles {
 		all[path.Base(strings.ReplaceAll(f.Path, `\`, "/"))] = f.Contents
 	}
 	return all, errors.Join(errs...)
 }
 
-// generated are files that the sources can import, and that are made of what the program knows.
+// generated has the files that the sources can import, and that are generated from the program's own data.
 var generated = map[string]func() ([]byte, error){
 	"registry.json": registryJSON, "declarations.json": declarationsJSON,
 }
 
-// setUpEmbeddedSources has esbuild read the sources from the program. They name each other by paths with their
-// extension.
+// setUpEmbeddedSources makes esbuild read the sources from the binary. Their imports must include the file extension.
 func setUpEmbeddedSources(build api.PluginBuild) {
 	build.OnResolve(api.OnResolveOptions{Filter: ".*"}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
 		if generated[args.Path] != nil {
@@ -61,6 +63,7 @@ func setUpEmbeddedSources(build api.PluginBuild) {
 		}
 		return api.OnResolveResult{Path: path.Join(path.Dir(args.Importer), args.Path), Namespace: "app"}, nil
 	})
+
 	build.OnLoad(api.OnLoadOptions{
 		Filter: ".*", Namespace: "generated",
 	}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
@@ -68,6 +71,7 @@ func setUpEmbeddedSources(build api.PluginBuild) {
 		text := string(data)
 		return api.OnLoadResult{Contents: &text, Loader: api.LoaderJSON}, err
 	})
+
 	build.OnLoad(api.OnLoadOptions{
 		Filter: ".*", Namespace: "app",
 	}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {

@@ -1,9 +1,10 @@
-// Package console has the page on which people watch and change a gateway in a browser. Its sources are in
-// app, and are compiled when the first one asks for it. The page uses the admin API like any other client: this
-// package serves files, and knows nothing of what is stored.
+// Package console serves the web page on which people watch and change a gateway. Its sources are in app, and are
+// compiled at the first request. The page uses the admin API like any other client: this package serves files, and
+// knows nothing of what is stored.
 //
-// In app, views has a file for each view, which shell.ts lists; forms makes forms for resources of what the registry
-// says; shared has what several of them need. Elements are made with shared/dom.ts, so that texts stay texts.
+// In app, views has a file for each view, and shell.ts lists them. forms builds the forms for resources from the
+// registry, and shared has what several of them need. Elements are created with shared/dom.ts, so that text is never
+// interpreted as HTML.
 package console
 
 import (
@@ -20,49 +21,51 @@ import (
 // Page is the name of the page itself. The others are below /dgate/console/.
 const Page = "index.html"
 
-// contentTypes are those of the files.
+// contentTypes has the Content-Type of each file.
 var contentTypes = map[string]string{
 	Page: "text/html; charset=utf-8", "app.js": "text/javascript; charset=utf-8",
 	"app.css": "text/css; charset=utf-8",
 }
 
-// contentPolicy lets the page use its own files and the API beside them, and nothing else. Texts cannot become HTML
-// by accident, either: the browser refuses to make any.
+// contentPolicy lets the page use its own files and the API of its origin, and nothing else. With Trusted Types, the
+// browser also refuses to turn any text into HTML.
 const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// file is one as browsers get it.
+// file is a compiled file, ready to be served.
 type file struct {
 	plain, gzip []byte
 	etag        string
 }
 
-// files are made once, with the first request.
+// files compiles and compresses the files once, at the first request.
 var files = sync.OnceValues(func() (map[string]file, error) {
 	plain, err := build()
 	if err != nil {
 		return nil, err
 	}
+
 	all := map[string]file{}
 	for name, data := range plain {
 		var compressed bytes.Buffer
-		w, _ := gzip.NewWriterLevel(&compressed, gzip.BestCompression) // the level is one there is
+		w, _ := gzip.NewWriterLevel(&compressed, gzip.BestCompression) // the level is valid
 		if _, err := w.Write(data); err != nil {
 			return nil, err
 		}
 		if err := w.Close(); err != nil {
 			return nil, err
 		}
+
 		sum := sha256.Sum256(data)
 		all[name] = file{plain: data, gzip: compressed.Bytes(), etag: hex.EncodeToString(sum[:12])}
 	}
 	return all, nil
 })
 
-// Wanted tells whether a request is from somebody who opens the page: programs do not ask for HTML.
+// Wanted reports whether a request comes from a browser that opens the page. Programs do not ask for HTML.
 func Wanted(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
 
-// Serve answers with a file.
+// Serve responds with the named file.
 func Serve(w http.ResponseWriter, r *http.Request, name string) error {
 	all, err := files()
 	if err != nil {
@@ -75,8 +78,9 @@ func Serve(w http.ResponseWriter, r *http.Request, name string) error {
 	header.Set("Content-Security-Policy", contentPolicy)
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Referrer-Policy", "same-origin") // Caddy's admin endpoint wants to know where requests come from
-	header.Set("Cache-Control", "no-cache")      // asks each time whether it has changed
+	header.Set("Cache-Control", "no-cache")      // the browser revalidates each time
 	header.Add("Vary", "Accept, Accept-Encoding")
+
 	data := f.plain
 	tag := f.etag
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
@@ -84,6 +88,7 @@ func Serve(w http.ResponseWriter, r *http.Request, name string) error {
 		tag = f.etag + "-gzip"
 		header.Set("Content-Encoding", "gzip")
 	}
+
 	header.Set("ETag", `"`+tag+`"`)
 	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(data))
 	return nil

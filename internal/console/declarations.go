@@ -9,7 +9,8 @@ import (
 	scripts "github.com/dgate-io/caddy-dgate/types"
 )
 
-// declarations are what code can use, for its completion. They are read from the TypeScript declarations.
+// declarations describes what a module's code can use, for completion in the editor. It is read from the TypeScript
+// declarations.
 type declarations struct {
 	// Types has interfaces by their names.
 	Types map[string]*declaredType `json:"types"`
@@ -42,13 +43,13 @@ var (
 	typeNames     = regexp.MustCompile(`\b[A-Z]\w*`)
 )
 
-// declarationReader reads declarations line by line; indentation tells what a line belongs to.
+// declarationReader reads declarations line by line. The indentation shows what a line belongs to.
 type declarationReader struct {
 	all     declarations
-	module  string        // that the line is in
-	iface   *declaredType // likewise
-	depth   int           // of its members
-	comment []string
+	module  string        // the module that the line is in, or ""
+	iface   *declaredType // the interface that the line is in, or nil
+	depth   int           // the indentation of that interface's members
+	comment []string      // the lines of the preceding doc comment
 }
 
 func declarationsJSON() ([]byte, error) {
@@ -65,6 +66,7 @@ func declarationsJSON() ([]byte, error) {
 	return json.Marshal(r.all)
 }
 
+// readLine records what a line declares. depth is its indentation, in tabs.
 func (r *declarationReader) readLine(text string, depth int) {
 	if depth == 0 {
 		r.module = ""
@@ -72,6 +74,7 @@ func (r *declarationReader) readLine(text string, depth int) {
 	if depth < r.depth {
 		r.iface = nil
 	}
+
 	if m := interfaceLine.FindStringSubmatch(text); m != nil {
 		r.iface = r.all.Types[m[1]]
 		r.depth = depth + 1
@@ -82,11 +85,13 @@ func (r *declarationReader) readLine(text string, depth int) {
 		r.iface.Extends = append(r.iface.Extends, typeNames.FindAllString(m[2], -1)...)
 		return
 	}
+
 	if m := moduleLine.FindStringSubmatch(text); m != nil {
 		r.module = m[1]
 		r.all.Modules[r.module] = []declared{}
 		return
 	}
+
 	if m := memberLine.FindStringSubmatch(text); m != nil && r.iface != nil && depth == r.depth {
 		r.add(&r.iface.Members, m)
 	} else if m := exportLine.FindStringSubmatch(text); m != nil && r.module != "" && depth == 1 {
@@ -102,13 +107,15 @@ func (r *declarationReader) readLine(text string, depth int) {
 	}
 }
 
-// add appends what a line declares. Of a function with several forms, the first is enough.
+// add appends a declaration, whose name and text are match[1] and match[2]. Of an overloaded function, only the first
+// form is kept.
 func (r *declarationReader) add(to *[]declared, match []string) {
 	for _, d := range *to {
 		if d.Name == match[1] {
 			return
 		}
 	}
+
 	help, _, _ := strings.Cut(strings.Join(r.comment, " "), "@")
 	*to = append(*to, declared{Name: match[1], Text: match[2], Help: strings.TrimSpace(help)})
 }

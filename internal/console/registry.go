@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// kind is what forms and tables are made of.
+// kind describes a kind of resource, for the console's forms and tables.
 type kind struct {
 	Name   string   `json:"name"`
 	Plural string   `json:"plural"`
@@ -28,7 +28,7 @@ type field struct {
 	Toggle   bool     `json:"toggle,omitempty"`
 	Quiet    bool     `json:"quiet,omitempty"`
 	Secret   bool     `json:"secret,omitempty"`
-	Refers   string   `json:"refers,omitempty"` // to resources of this kind
+	Refers   string   `json:"refers,omitempty"` // the kind of resource that the field names
 }
 
 // registryJSON describes all kinds and policies, and the settings of a new namespace.
@@ -54,6 +54,7 @@ func registryJSON() ([]byte, error) {
 		}
 		kinds = append(kinds, one)
 	}
+
 	policies, err := policyinfo.List()
 	if err != nil {
 		return nil, err

@@ -1,5 +1,5 @@
-// Package version tells what this program was built from. It asks what Go has put into the binary;
-// only what Go cannot know of a build by xcaddy.sh comes from there.
+// Package version reports what this program was built from. It reads the build information that Go puts into the
+// binary. Only what Go cannot know about a build by xcaddy.sh comes from that script.
 package version
 
 import (
@@ -11,25 +11,25 @@ import (
 	"golang.org/x/mod/module"
 )
 
-// Path is that of this module.
+// Path is the path of this module.
 const Path = "github.com/dgate-io/caddy-dgate"
 
 // Release is the number of the newest release in CHANGELOG.md. It is in the source because a build may have neither
 // tags nor a repository.
 const Release = "0.7.0"
 
-// unknown is the version of a build that tells none, as that of a folder without a repository.
+// unknown is the version of a build that has none, such as one from a folder without a repository.
 const unknown = "dev"
 
-// checkout is the version of the checkout that xcaddy.sh has built from, and empty in other builds.
-// If it is set, the main package was built inside the checkout, and so vcs.* of Go speak of it.
+// checkout is the version of the checkout that xcaddy.sh has built from, and empty in other builds. If it is set, the
+// main package was built inside the checkout, so Go's vcs.* settings describe that.
 var checkout string //nolint:gochecknoglobals // the linker can set nothing else
 
-// Info is what a build knows of itself. What it does not know is empty.
+// Info describes a build. Fields that are not known are empty.
 type Info struct {
 	// Version is a tag such as v1.2.3, a pseudo-version of Go, with "+dirty" if files had been changed, or "dev".
 	Version string
-	// Commit is the hash of the commit, 12 digits of it.
+	// Commit is the first 12 digits of the commit's hash.
 	Commit string
 	// Time is when the commit was made.
 	Time time.Time
@@ -37,7 +37,7 @@ type Info struct {
 	Follows string
 }
 
-// String is for people: "v1.2.3 (0123456789ab, 2006-01-02T15:04:05Z)", or "dev (after 1.2.3)".
+// String formats the information for people: "v1.2.3 (0123456789ab, 2006-01-02T15:04:05Z)", or "dev (after 1.2.3)".
 func (i Info) String() string {
 	var details []string
 	if i.Commit != "" {
@@ -49,13 +49,14 @@ func (i Info) String() string {
 	if i.Follows != "" {
 		details = append(details, "after "+i.Follows)
 	}
+
 	if len(details) == 0 {
 		return i.Version
 	}
 	return i.Version + " (" + strings.Join(details, ", ") + ")"
 }
 
-// Get tells what this program was built from.
+// Get returns what this program was built from.
 func Get() Info {
 	build, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -69,6 +70,8 @@ func infoFrom(build *debug.BuildInfo, checkout string) Info {
 	if checkout == "" {
 		info.Version = versionOf(build)
 	}
+
+	// The vcs.* settings describe the main module, which may be another one.
 	if checkout != "" || build.Main.Path == Path {
 		for _, s := range build.Settings {
 			switch s.Key {
@@ -79,7 +82,8 @@ func infoFrom(build *debug.BuildInfo, checkout string) Info {
 			}
 		}
 	}
-	// A pseudo-version has both in it: all there is if the module came from a proxy.
+
+	// A pseudo-version has the commit and its time. That is all there is if the module came from a proxy.
 	plain, _, _ := strings.Cut(info.Version, "+")
 	if info.Commit == "" && module.IsPseudoVersion(plain) {
 		info.Commit, _ = module.PseudoVersionRev(plain)
@@ -91,8 +95,8 @@ func infoFrom(build *debug.BuildInfo, checkout string) Info {
 	return info
 }
 
-// versionOf is the version of this module in a build. That of a module which a folder stands for says
-// nothing: any files can be in there.
+// versionOf returns the version of this module in a build. If a folder replaces the module, the version is unknown,
+// because the folder can have any files.
 func versionOf(build *debug.BuildInfo) string {
 	own := &build.Main
 	if own.Path != Path {
@@ -102,6 +106,7 @@ func versionOf(build *debug.BuildInfo) string {
 		}
 		own = build.Deps[i]
 	}
+
 	if own.Replace != nil {
 		own = own.Replace
 	}

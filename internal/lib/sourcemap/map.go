@@ -36,6 +36,7 @@ func Split(code []byte) ([]byte, *Map) {
 	if !ok {
 		return code, nil
 	}
+
 	data, err := base64.StdEncoding.DecodeString(string(encoded))
 	m := new(Map)
 	if err != nil || json.Unmarshal(data, m) != nil {
@@ -81,6 +82,8 @@ func (m *Map) Segments() ([][]Segment, error) {
 			if err != nil {
 				return nil, err
 			}
+
+			// Each field is relative to the previous segment. The column starts anew on each line.
 			current.Column += fields[0]
 			if len(fields) < 4 {
 				continue
@@ -123,7 +126,9 @@ func (m *Map) Find(line, column int) (source string, srcLine, srcColumn int, ok 
 	if err != nil || line < 1 || line > len(lines) {
 		return "", 0, 0, false
 	}
+
 	segments := lines[line-1]
+	// Find the last segment that begins at or before the column.
 	i := sort.Search(len(segments), func(i int) bool { return segments[i].Column > column-1 }) - 1
 	if i < 0 || segments[i].Source < 0 || segments[i].Source >= len(m.Sources) {
 		return "", 0, 0, false

@@ -18,16 +18,21 @@ func Decode(s string) ([]int, error) {
 	fields := make([]int, 0, 5)
 	n := 0
 	shift := 0
+
 	for i := range len(s) {
 		d := strings.IndexByte(digits, s[i])
 		if d < 0 || shift > 30 {
 			return nil, fmt.Errorf("bad source map segment %q", s)
 		}
+
+		// The low 5 bits of a digit are data, and the sixth says that another digit follows.
 		n |= d & 31 << shift
 		shift += 5
 		if d&32 != 0 {
 			continue
 		}
+
+		// The lowest bit of the number is its sign.
 		if n&1 != 0 {
 			n = -(n >> 1)
 		} else {
@@ -37,6 +42,7 @@ func Decode(s string) ([]int, error) {
 		n = 0
 		shift = 0
 	}
+
 	if len(fields) == 0 || shift != 0 {
 		return nil, fmt.Errorf("bad source map segment %q", s)
 	}
@@ -45,15 +51,16 @@ func Decode(s string) ([]int, error) {
 
 // Encode writes n as a base64 VLQ.
 func Encode(b *strings.Builder, n int) {
-	u := n << 1
+	u := n << 1 // the lowest bit is the sign
 	if n < 0 {
 		u = -n<<1 | 1
 	}
+
 	for {
 		d := u & 31
 		u >>= 5
 		if u > 0 {
-			d |= 32
+			d |= 32 // the continuation bit
 		}
 		b.WriteByte(digits[d])
 		if u == 0 {

@@ -1,6 +1,5 @@
-// Package text reads text as people and their programs save it: Windows writes UTF-16 or puts a
-// byte-order mark in front. Everything that takes the content of a file as text decodes it here, so
-// that the same text means the same in all of them.
+// Package text decodes text files as editors save them: Windows writes UTF-16, or puts a byte-order mark in front.
+// Everything that takes the content of a file as text decodes it here, so that a file means the same everywhere.
 package text
 
 import (
@@ -20,7 +19,7 @@ type byteOrderMark struct {
 	encoding encoding.Encoding
 }
 
-// byteOrderMarks has longer ones first: that of UTF-32 begins like one of UTF-16.
+// byteOrderMarks has the longer marks first, because that of UTF-32 begins like that of UTF-16.
 //
 //nolint:gochecknoglobals // a constant table
 var byteOrderMarks = []byteOrderMark{
@@ -38,12 +37,12 @@ var (
 
 const utf8Mark = "\xef\xbb\xbf"
 
-// derPrefix is how a certificate, a key or an archive of both begins in its binary form.
+// derPrefix is how a certificate, a key or an archive of both begins in its binary form, DER.
 const derPrefix = "\x30\x82"
 
-// Decode returns the text of a file as UTF-8 without a byte-order mark. The file may be UTF-8,
-// UTF-16 or UTF-32. Nothing else is changed: line breaks stay as they are. What is no such text,
-// such as bytes or text in an older encoding, is an [*Error].
+// Decode returns the text of a file as UTF-8 without a byte-order mark. The file may be UTF-8, UTF-16 or UTF-32.
+// Nothing else is changed: line breaks stay as they are. For anything else, such as binary data or text in an older
+// encoding, it returns an [*Error].
 func Decode(data []byte) ([]byte, error) {
 	for _, m := range byteOrderMarks {
 		if rest, ok := bytes.CutPrefix(data, []byte(m.bytes)); ok {
@@ -57,6 +56,8 @@ func Decode(data []byte) ([]byte, error) {
 			return decoded, nil
 		}
 	}
+
+	// Otherwise, the text must be valid UTF-8 without NUL bytes.
 	data = bytes.TrimPrefix(data, []byte(utf8Mark))
 	line := 1
 	for i := 0; i < len(data); {
@@ -72,16 +73,17 @@ func Decode(data []byte) ([]byte, error) {
 	return data, nil
 }
 
-// guessUTF16 tells UTF-16 without a byte-order mark by its characters, most of which are ASCII: a key
-// of random bytes is no text.
+// guessUTF16 recognizes UTF-16 without a byte-order mark, or returns nil. More than half of the characters must have a
+// zero byte, as ASCII does, so that a key of random bytes is not taken for text.
 func guessUTF16(data []byte) encoding.Encoding {
-	var zeros [2]int // in the first and in the second byte of characters
+	var zeros [2]int // counts zeros in the first and in the second byte of the characters
 	for i, b := range data {
 		if b == 0 {
 			zeros[i%2]++
 		}
 	}
-	switch half := len(data) / 4; {
+
+	switch half := len(data) / 4; { // half of the characters, which have two bytes each
 	case zeros[1] > half:
 		return utf16LE
 	case zeros[0] > half:
@@ -90,8 +92,8 @@ func guessUTF16(data []byte) encoding.Encoding {
 	return nil
 }
 
-// decode tells whether data is text in that encoding. The library replaces what is not, which shows
-// when the text is encoded again.
+// decode converts data to UTF-8, and reports whether it is valid text in that encoding. The library replaces invalid
+// input without an error, so the result is encoded again and compared.
 func decode(enc encoding.Encoding, data []byte) ([]byte, bool) {
 	decoded, err := enc.NewDecoder().Bytes(data)
 	if err != nil || bytes.IndexByte(decoded, 0) >= 0 {
@@ -103,14 +105,14 @@ func decode(enc encoding.Encoding, data []byte) ([]byte, bool) {
 
 // Error says where a file is not text.
 type Error struct {
-	Line         int  // from 1
-	Byte         byte // the first that is wrong
+	Line         int  // 1-based
+	Byte         byte // the first invalid byte
 	looksLikeDER bool // whether it begins as certificates and keys in DER do
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Problem()) }
 
-// Problem is the error without the line, for messages that have it elsewhere.
+// Problem returns the error's message without the line number, for callers that show that elsewhere.
 func (e *Error) Problem() string {
 	if e.looksLikeDER {
 		return "this is not text, but looks like a certificate or a key in DER or PKCS #12; save it as PEM"
@@ -124,6 +126,7 @@ func Word(s string) string {
 	if decoded, err := Decode([]byte(s)); err == nil {
 		s = string(decoded)
 	}
+
 	s = strings.TrimSpace(s)
 	n := len(s)
 	opensQuote := n > 1 && (s[0] == '"' || s[0] == '\'')

@@ -33,26 +33,31 @@ func (s Style) Paint(color, text string) string {
 	return "\x1b[" + color + "m" + text + "\x1b[0m"
 }
 
-// contextLines is how many lines are shown before and behind the one with the place.
+// contextLines is how many lines are shown before and after the marked one.
 const contextLines = 1
 
-// Write shows a line of a text, counted from 1, and marks a column of it, counted from 1 in bytes; 0 marks none.
+// Write prints a line of a text with its context, and marks a column of it. line is 1-based, and column is a 1-based
+// byte offset, or 0 to mark none.
 func (s Style) Write(w io.Writer, text []byte, line, column int) {
 	lines := strings.Split(string(text), "\n")
 	if line < 1 || line > len(lines) {
 		return
 	}
+
 	caretColumn, _ := printableLine(lines[line-1][:min(max(column-1, 0), len(lines[line-1]))])
 	last := min(line+contextLines, len(lines))
 	if last > line && last == len(lines) && lines[last-1] == "" { // the text ends with a line break
 		last--
 	}
+
+	// If the marked column does not fit, scroll sideways so that it is in the middle.
 	digits := len(fmt.Sprint(last))
 	width := max(1, s.Width-digits-len("  >  | "))
 	start := 0 // the first column that is shown
 	if s.Width > 0 && caretColumn >= width {
 		start = caretColumn - width/2
 	}
+
 	for n := max(line-contextLines, 1); n <= last; n++ {
 		_, code := printableLine(lines[n-1])
 		code = s.clip(code, start, width)
@@ -67,7 +72,7 @@ func (s Style) Write(w io.Writer, text []byte, line, column int) {
 	}
 }
 
-// clip gives the part of a line that there is room for.
+// clip returns the part of a line that begins at the column start and fits into width.
 func (s Style) clip(line string, start, width int) string {
 	runes := []rune(line)
 	runes = runes[min(start, len(runes)):]
@@ -77,7 +82,7 @@ func (s Style) clip(line string, start, width int) string {
 	return string(runes)
 }
 
-// printableLine is a line without tabs and control characters, and how many columns it has.
+// printableLine returns a line without tabs and control characters, and its width in columns.
 func printableLine(line string) (columns int, printable string) {
 	printable = text.PrintableLine(strings.ReplaceAll(strings.TrimSuffix(line, "\r"), "\t", "  "))
 	return len([]rune(printable)), printable

@@ -34,6 +34,7 @@ func Load(files []string, set func(name, value string) error) (warnings []string
 		if err != nil {
 			return warnings, fmt.Errorf("--envfile: %w", err)
 		}
+
 		p := parser{
 			file: file, lines: strings.Split(strings.TrimSuffix(content, "\n"), "\n"), values: map[string]string{},
 		}
@@ -42,6 +43,7 @@ func Load(files []string, set func(name, value string) error) (warnings []string
 				return warnings, err
 			}
 		}
+
 		warnings = append(warnings, p.warnings...)
 		for name, value := range p.values {
 			if err := set(name, value); err != nil {
@@ -58,6 +60,7 @@ func readFile(file string) (string, error) {
 		return "", err
 	}
 	defer f.Close() //nolint:errcheck // it was only read
+
 	data, err := io.ReadAll(io.LimitReader(f, maxSize+1))
 	if err != nil {
 		return "", err
@@ -65,16 +68,18 @@ func readFile(file string) (string, error) {
 	if len(data) > maxSize {
 		return "", fmt.Errorf("%s is larger than %d bytes", file, maxSize)
 	}
+
 	if decoded, err := text.Decode(data); err == nil { // Caddy passes other encodings through
 		data = decoded
 	}
 	return string(data), nil
 }
 
+// parser parses one file.
 type parser struct {
 	file       string
 	lines      []string
-	lineNumber int // how many lines
+	lineNumber int // the number of lines read so far
 	values     map[string]string
 	warnings   []string
 }
@@ -86,7 +91,7 @@ func (p *parser) next() string {
 	return strings.TrimSuffix(p.lines[p.lineNumber-1], "\r")
 }
 
-// parseAssignment reads a line, and the following ones that belong to its value.
+// parseAssignment parses the next line, and the following ones that belong to its value.
 func (p *parser) parseAssignment() error {
 	line := strings.TrimSpace(p.next())
 	if strings.Contains(line, "\r") {
@@ -96,9 +101,11 @@ func (p *parser) parseAssignment() error {
 			p.lineNumber,
 		))
 	}
+
 	if line == "" || line[0] == '#' {
 		return nil
 	}
+
 	place := fmt.Sprintf("%s:%d", p.file, p.lineNumber)
 	name, value, found := strings.Cut(line, "=")
 	name = strings.TrimPrefix(name, "export ")
@@ -110,6 +117,7 @@ func (p *parser) parseAssignment() error {
 	case strings.TrimLeft(value, " \t") != value:
 		return fmt.Errorf("%s: there is whitespace after =; remove it, or quote the value", place)
 	}
+
 	warn := func(problem string) { p.warnings = append(p.warnings, place+": "+problem) }
 	before, _, commented := strings.Cut(value, "#")
 	if commented {
@@ -125,6 +133,7 @@ func (p *parser) parseAssignment() error {
 				" is cut off at #, which starts a comment even in quotes; set it in the environment instead",
 		)
 	}
+
 	if quoted {
 		first := p.lineNumber
 		var ended bool
@@ -139,6 +148,7 @@ func (p *parser) parseAssignment() error {
 			warn("the quote in the value of " + name + " is not closed, so the value runs to the end of the file")
 		}
 	}
+
 	p.values[name] = value
 	return nil
 }
@@ -153,6 +163,7 @@ func (p *parser) unquote(value, line string) (_ string, ended bool) {
 		line = strings.ReplaceAll(p.next(), escaped, quote)
 		parts = append(parts, line)
 	}
+
 	for i := range parts { // Caddy unescapes everything so far each time it looks for another line
 		rounds := len(parts) - i
 		if ended {
@@ -165,6 +176,7 @@ func (p *parser) unquote(value, line string) (_ string, ended bool) {
 	return strings.TrimSuffix(strings.TrimPrefix(strings.Join(parts, "\n"), quote), quote), ended
 }
 
+// endsWithQuote reports whether a line ends with a quote that is not escaped.
 func endsWithQuote(line, quote string) bool {
 	return strings.HasSuffix(line, quote) && !strings.HasSuffix(line, `\`+quote)
 }

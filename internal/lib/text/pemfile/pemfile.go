@@ -1,6 +1,6 @@
-// Package pemfile reads PEM as people have it: joined without line breaks, indented, on one line,
-// with \n written out or with a byte-order mark in between. [encoding/pem] passes over such blocks
-// without a word. Here there are as many blocks as lines that begin one, or an error.
+// Package pemfile reads PEM in the forms in which people paste it: joined without line breaks, indented, on one line,
+// with \n written out, or with a byte-order mark in between. [encoding/pem] silently skips such blocks. Here, each
+// BEGIN line gives a block or an error.
 package pemfile
 
 import (
@@ -15,13 +15,13 @@ import (
 )
 
 var (
-	// boundaryPattern is the line that begins or ends a block. Two of them may have no line break in between.
+	// boundaryPattern matches the line that begins or ends a block. There need not be a line break between two of them.
 	boundaryPattern = regexp.MustCompile(`-+ ?(BEGIN|END) ([A-Z0-9 ]*[A-Z0-9]) ?-{1,5}`)
-	// escapePattern is a line break or a tab that is written out, as in a variable of the environment.
+	// escapePattern matches a line break or a tab that is written out, as in an environment variable.
 	escapePattern = regexp.MustCompile(`\\+[nrt]`)
 )
 
-// Has tells whether there is a line that begins or ends a block.
+// Has reports whether text has a line that begins or ends a block.
 func Has(text string) bool { return boundaryPattern.MatchString(text) }
 
 // Decode reads all blocks. The error completes a sentence that begins with what the text is, and
@@ -34,6 +34,7 @@ func Decode(text string) ([]*pem.Block, error) {
 		if endsInComment(text[:match[0]]) {
 			continue
 		}
+
 		begins := text[match[2]:match[3]] == "BEGIN"
 		name := text[match[4]:match[5]]
 		switch number := len(blocks) + 1; {
@@ -53,13 +54,14 @@ func Decode(text string) ([]*pem.Block, error) {
 			begun = -1
 		}
 	}
+
 	if begun >= 0 {
 		return nil, fmt.Errorf("is damaged: block %d, %s, has no line -----END %[2]s-----", len(blocks)+1, kind)
 	}
 	return blocks, nil
 }
 
-// endsInComment tells whether the line that before ends with is a comment.
+// endsInComment reports whether the last line of before is a comment.
 func endsInComment(before string) bool {
 	return strings.HasPrefix(strings.TrimSpace(before[strings.LastIndexByte(before, '\n')+1:]), "#")
 }
@@ -67,18 +69,20 @@ func endsInComment(before string) bool {
 // encryptedHeader is the header of a key that a passphrase protects.
 const encryptedHeader = "Proc-Type"
 
-// decode reads what is between the lines of a block. Of headers, only that of encrypted keys counts.
+// decode decodes the content of a block. It ignores all headers but that of an encrypted key, whose data it leaves out.
 func decode(kind, content string) (*pem.Block, error) {
 	content = escapePattern.ReplaceAllString(content, "\n")
 	if strings.Contains(content, encryptedHeader+":") {
 		return &pem.Block{Type: kind, Headers: map[string]string{encryptedHeader: "4,ENCRYPTED"}}, nil
 	}
+
 	var digits strings.Builder
 	for line := range strings.Lines(content) {
 		if !strings.Contains(line, ":") {
 			digits.WriteString(strings.Map(dropFiller, line))
 		}
 	}
+
 	encoding := base64.StdEncoding
 	if !strings.HasSuffix(digits.String(), "=") {
 		encoding = base64.RawStdEncoding
@@ -93,8 +97,8 @@ func decode(kind, content string) (*pem.Block, error) {
 	return &pem.Block{Type: kind, Bytes: data}, nil
 }
 
-// dropFiller removes what is between the digits of base64 for people and programs: space, quotes,
-// backslashes and marks that cannot be seen.
+// dropFiller is a mapping for [strings.Map] that removes what may stand between the digits of base64: white space,
+// quotes, backslashes and invisible characters.
 func dropFiller(r rune) rune {
 	if unicode.IsSpace(r) || unicode.In(r, unicode.Cf) || strings.ContainsRune("\"'\\", r) {
 		return -1
