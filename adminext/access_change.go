@@ -11,8 +11,8 @@ import (
 )
 
 // checkAccess returns an error unless the caller has the permission e.need. For a dry run, the lower permission
-// e.dryRun is enough. If the caller is admitted only because of e.dryRun, checkAccess sets c.review. It rejects a dry
-// run that the endpoint would execute as a real change.
+// e.dryRun is enough. If the caller is admitted only because of e.dryRun, checkAccess sets c.readerDryRun. It rejects a
+// dry run that the endpoint would execute as a real change.
 func (c *call) checkAccess(e endpoint) error {
 	err := c.rights.require(e.need)
 	if e.admitsKeysRole && c.rights.Role == resource.RoleKeys {
@@ -83,7 +83,7 @@ func (c *call) authorizeChange(requested *change.Change) error {
 func (c *call) pinIfUnchanged(requested *change.Change) bool {
 	obj := resource.Clone(requested.Object)
 	// Redact a domain's private key, so that the comparison below ignores it. Validate checks that the key matches the
-	// certificate, so comparing the certificates is enough. In a dry run by a read-only token (c.review), skip that
+	// certificate, so comparing the certificates is enough. In a dry run by a read-only token, skip that
 	// validation, because the caller must not learn whether the key is valid.
 	if d, ok := obj.(*resource.Domain); ok && d.PrivateKey != "" && (c.readerDryRun || d.Validate() == nil) {
 		d.PrivateKey = resource.Redacted

@@ -219,7 +219,10 @@ func (u upload) convert() (conv conversion, err error) {
 func openAPIDocument(content []byte) json.RawMessage {
 	var versions struct{ OpenAPI, Swagger json.RawMessage }
 	document, err := manifest.JSON(content)
-	if err != nil || json.Unmarshal(document, &versions) != nil || (versions.OpenAPI == nil && versions.Swagger == nil) {
+	if err != nil || json.Unmarshal(document, &versions) != nil {
+		return nil
+	}
+	if versions.OpenAPI == nil && versions.Swagger == nil {
 		return nil
 	}
 	return document

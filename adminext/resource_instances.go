@@ -68,7 +68,9 @@ func listInstances(c *call) (*reply, error) {
 				return err
 			}
 			if key := rec.Key; c.rights.coversNamespace(key.Namespace) {
-				lists = append(lists, adminapi.InstanceList{Namespace: key.Namespace, Name: key.Name, Addresses: addresses})
+				lists = append(lists, adminapi.InstanceList{
+Namespace: key.Namespace, Name: key.Name, Addresses: addresses,
+})
 			}
 		}
 		return nil

@@ -1,6 +1,15 @@
 // Package caddymodule integrates DGate with Caddy's configuration. It registers the dgate app, its global option
 // block, and the `caddy dgate` command. Routing, scripts and storage are implemented in the packages that it
 // imports.
+//
+// # Source files
+//
+//   - app.go: the app's options and its life cycle in Caddy
+//   - caddyfile.go, options.go, hosts.go, limits.go, sockets.go, backup.go and encryption.go: parsing and validating
+//     the options
+//   - resources.go, validate.go, firstload.go and bundles.go: reading, checking and applying the resource files
+//   - admin.go, operations.go, probes.go, health.go and usage.go: the methods that the admin API calls
+//   - aliases.go and version.go: aliases for the types of subpackages, and the output of `caddy version`
 package caddymodule
 
 import (

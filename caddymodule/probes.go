@@ -132,8 +132,8 @@ func (a *App) Started(ctx context.Context) error {
 		return err
 	}
 
-	// Fail if a peer has fewer self-check faults than this node (c.Own). A follower with faults also fails if no peer
-	// was available for comparison (c.Unknown): its leader is running and may be healthy, so the faults may be specific
+	// Fail if a peer has fewer self-check faults than this node (Own). A follower with faults also fails if no peer
+	// was available for comparison (Unknown): its leader is running and may be healthy, so the faults may be specific
 	// to this node.
 	if c := a.node.Compare(); c.Own || (c.Unknown && a.node.Store.Follows()) {
 		return selfCheckError(c.Faults)

@@ -4,6 +4,15 @@
 //
 // Package domaintls, which does not depend on Caddy, decides which names may get a certificate and which custom
 // certificate a name is served with.
+//
+// # Source files
+//
+//   - certs.go, config.go and options.go: the keeper, the settings of one configuration, and the certificates option
+//   - permission.go and manager.go: the two modules
+//   - ports.go, handshakes.go and eviction.go: by_port, canceling handshakes, and evicting from Caddy's cache
+//   - events.go, failures.go and retryafter.go: the results of issuance, and the backoff after a failure
+//   - prefetch.go, watch.go and restore.go: background work
+//   - status.go and metrics.go: reports for the admin API and Prometheus
 package certs
 
 import (

@@ -58,7 +58,9 @@ func (k *Keeper) watch(ctx context.Context) {
 }
 
 // warnOfExpiry logs a warning for each expiring certificate, at most once a day.
-func (k *Keeper) warnOfExpiry(ctx context.Context, config *Config, now time.Time, lastWarned map[resource.Key]time.Time) {
+func (k *Keeper) warnOfExpiry(
+	ctx context.Context, config *Config, now time.Time, lastWarned map[resource.Key]time.Time,
+) {
 	for d := range k.Domains() {
 		if d.Own == nil || !resource.EndsSoon(d.Own, now) {
 			delete(lastWarned, d.Key)

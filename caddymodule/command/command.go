@@ -1,4 +1,8 @@
 // Package command implements `caddy dgate`, which exposes dgate-cli as a Caddy subcommand.
+//
+// It adds four commands, whose files begin with their names: check, dev, init and test. findings.go prints errors and
+// warnings, and projectenv.go reads .env files. upgrade.go lists the behavior changes that check reports for a backup,
+// and storedroutes.go and storedcode.go collect what it needs to know about each route.
 package command
 
 import (

@@ -38,7 +38,8 @@ func (n *Node) coverage(ctx context.Context, cand *gateway.Candidate, inUse []in
 			continue
 		}
 		cov.Diverts = true
-		isRarelyUsed := recent[candidate.Route{Namespace: d.From.Namespace, Name: d.From.Name}].Requests < candidate.Enough
+		earlier := recent[candidate.Route{Namespace: d.From.Namespace, Name: d.From.Name}]
+		isRarelyUsed := earlier.Requests < candidate.Enough
 		if d.From.Kind == "route" && isRarelyUsed {
 			shadowing[d.To] = true
 			addRoute(d.From)

@@ -12,7 +12,9 @@
 //   - messenger.go and purges.go: messages to the other nodes
 //   - stats.go, events.go and the files named for metrics: statistics, Caddy events and Prometheus metrics
 //   - schedules.go and backups.go: scheduled modules and backups
-//   - limits.go and the remaining files: rate limits, usage totals and the certificate storage
+//   - limits.go and totals.go: rate limits and usage totals
+//   - storage.go: the certificate storage
+//   - undo.go: what an undo would drop from the storage of modules
 package node
 
 import (

@@ -184,7 +184,9 @@ func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (all
 }
 
 // scanQuotas checks all consumers of a namespace against its quotas.
-func (a *alerts) scanQuotas(ctx context.Context, namespace string, quotas ratelimit.Quotas) (scan quotaScan, err error) {
+func (a *alerts) scanQuotas(
+	ctx context.Context, namespace string, quotas ratelimit.Quotas,
+) (scan quotaScan, err error) {
 	checks := 0
 	err = a.node.Store.DB().View(func(r *state.Reader) error {
 		for record, err := range r.Page(ctx, "consumer", namespace, "", 0) {

@@ -94,7 +94,8 @@ func shortHash(s string) uint32 {
 // work calls fn. If exempt is true, the time that fn takes does not count against the CPU limit.
 func (c *Codec) work(exempt bool, fn func()) {
 	if exempt {
-		defer c.host.SetExempt(c.host.SetExempt(true)) // the inner call exempts now, and the outer one restores the setting
+		// The inner call runs now, and the deferred one restores the previous setting.
+		defer c.host.SetExempt(c.host.SetExempt(true))
 	}
 	fn()
 }
