@@ -39,7 +39,7 @@ type bundler struct {
 	stubbed  atomic.Bool
 	mu       sync.Mutex
 	imported map[string]bool
-	loaded   map[string]*loaded
+	loaded   map[string]*loadedSource
 	// unresolved holds the error message for each import() or require() call that could not be resolved.
 	unresolved map[importSite]string
 }
@@ -48,7 +48,7 @@ type bundleOutput struct {
 	code     []byte
 	srcMap   []byte
 	files    map[string]string // maps the file names in source positions to module names
-	original original
+	original originalFiles
 }
 
 func newBundler(sources []Source, o Options) *bundler {
@@ -56,7 +56,7 @@ func newBundler(sources []Source, o Options) *bundler {
 		Options: o, byName: make(map[string]Source, len(sources)), entry: sources[0], imported: map[string]bool{},
 	}
 	b.unresolved = map[importSite]string{}
-	b.loaded = map[string]*loaded{}
+	b.loaded = map[string]*loadedSource{}
 
 	for _, s := range sources {
 		b.byName[s.Name] = s
@@ -177,7 +177,7 @@ func (b *bundler) entryCode() string {
 // to the entry module. It contains no import or export, which would make esbuild treat a CommonJS module as an ES
 // module. A hook name that does not occur in the entry module is omitted: esbuild would take it for a global, and
 // rename other modules' variables of that name.
-func (b *bundler) declaredHooksCode(entry *loaded) string {
+func (b *bundler) declaredHooksCode(entry *loadedSource) string {
 	text := string(entry.script)
 	var s strings.Builder
 

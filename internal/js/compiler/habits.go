@@ -102,7 +102,7 @@ func findConstantTests(node any, standard bool, report func(lint.Rule, ast.Node,
 
 // bindParameters records that the parameters of the function fn have the given kinds, in order.
 func (f constantTestFinder) bindParameters(fn ast.Node, kinds ...valueKind) {
-	if call, ok := fn.(*ast.CallExpression); ok && nameBegins(call.Callee, "__name") && len(call.ArgumentList) > 0 {
+	if call, ok := fn.(*ast.CallExpression); ok && hasNamePrefix(call.Callee, "__name") && len(call.ArgumentList) > 0 {
 		fn = call.ArgumentList[0] // see keepNames
 	}
 

@@ -90,7 +90,7 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 		return u, true
 	}
 
-	u.Position = f.editable(definitions[i].from)
+	u.Position = f.editablePosition(definitions[i].from)
 	for other, e := range f.exported {
 		u.Used = u.Used || (other != name && isNamed(e, id.Name))
 	}
@@ -126,7 +126,7 @@ func (f *hookFinder) helper(name string) (h Helper, ok bool) {
 	for _, owner := range f.owners[name] {
 		switch i, _ := slices.BinarySearch(reads, owner.from); {
 		case i < len(reads) && owner.has(reads[i]):
-			h.Position = cmp.Or(f.editable(owner.from), h.Position)
+			h.Position = cmp.Or(f.editablePosition(owner.from), h.Position)
 		case f.literals[owner]:
 			h.InLiteral = true
 		// defined in the author's code, not in a third-party package

@@ -57,11 +57,11 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 		exists:  o.HasGlobal,
 		defined: map[string]bool{"arguments": true, "require": true, "module": true, "exports": true},
 	}
-	worker := workerOf(t)
+	worker := newWorkerChecker(t)
 
 	add := func(rule lint.Rule, node ast.Node, warning string) {
 		if len(found.Patterns) < MaxFindings {
-			if at := t.editable(node.Idx0()); at != "" {
+			if at := t.editablePosition(node.Idx0()); at != "" {
 				found.Patterns.Add(rule, "", "%s: %s", at, warning)
 			}
 		}

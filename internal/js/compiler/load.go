@@ -18,7 +18,7 @@ const noSourceMap = "\n//# sourceMappingURL=none:"
 
 // loadUser returns a user module's code for esbuild, with generated code appended, and selects its loader.
 func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
-	src := &loaded{Source: b.byName[args.Path]}
+	src := &loadedSource{Source: b.byName[args.Path]}
 	src.script, src.inline = sourcemap.Split(src.Code)
 
 	b.mu.Lock()

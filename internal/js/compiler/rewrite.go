@@ -16,11 +16,11 @@ import (
 // translateRegexes rewrites regular expression literals to the syntax that goja supports.
 func (s *Script) translateRegexes(program *ast.Program) (err error) {
 	walk(program, func(node any) {
-		if s, ok := node.(*ast.ExpressionStatement); ok {
+		if stmt, ok := node.(*ast.ExpressionStatement); ok {
 			// goja does not validate a literal whose value is unused. Wrap the literal in an array to force validation.
-			if _, ok := s.Expression.(*ast.RegExpLiteral); ok {
-				s.Expression = &ast.ArrayLiteral{
-					LeftBracket: s.Idx0(), RightBracket: s.Idx1(), Value: []ast.Expression{s.Expression},
+			if _, ok := stmt.Expression.(*ast.RegExpLiteral); ok {
+				stmt.Expression = &ast.ArrayLiteral{
+					LeftBracket: stmt.Idx0(), RightBracket: stmt.Idx1(), Value: []ast.Expression{stmt.Expression},
 				}
 			}
 		}
@@ -29,9 +29,9 @@ func (s *Script) translateRegexes(program *ast.Program) (err error) {
 			return
 		}
 		s.UsesRegex = true
-		source, flags, failed := regex.Translate(regex.Written{Source: literal.Pattern, Flags: literal.Flags})
-		if failed != nil {
-			err = errorAt(program, literal.Idx, "regular expression: "+failed.Error())
+		source, flags, translateErr := regex.Translate(regex.Written{Source: literal.Pattern, Flags: literal.Flags})
+		if translateErr != nil {
+			err = errorAt(program, literal.Idx, "regular expression: "+translateErr.Error())
 			return
 		}
 		if source != literal.Pattern {
@@ -53,12 +53,12 @@ func errorAt(program *ast.Program, at file.Idx, message string) error {
 // guardBigInts adds size checks to shifts and exponentiation, which can produce a huge BigInt in one step. esbuild has
 // already rewritten exponentiation to calls of __pow.
 func (s *Script) guardBigInts(program *ast.Program) {
-	guard := func(name string) ast.Expression {
+	runtimeFunc := func(name string) ast.Expression {
 		return &ast.DotExpression{
 			Left: &ast.Identifier{Name: runtimeParam}, Identifier: ast.Identifier{Name: unistring.String(name)},
 		}
 	}
-	shift := func(left, right ast.Expression) ast.Expression {
+	checkedCount := func(left, right ast.Expression) ast.Expression {
 		// If either operand is a Number, the result cannot be a BigInt, because mixing the two types throws.
 		if isNumber(left) || isNumber(right) {
 			return right
@@ -66,7 +66,7 @@ func (s *Script) guardBigInts(program *ast.Program) {
 		s.UsesShift = true
 		at := right.Idx0()
 		call := &ast.CallExpression{
-			Callee: guard("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right}, RightParenthesis: at,
+			Callee: runtimeFunc("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right}, RightParenthesis: at,
 		}
 		id, ok := right.(*ast.Identifier)
 		if !ok {
@@ -89,16 +89,16 @@ func (s *Script) guardBigInts(program *ast.Program) {
 			s.UsesBigInt = s.UsesBigInt || isBigInt(node)
 		case *ast.BinaryExpression:
 			if node.Operator == jstoken.SHIFT_LEFT || node.Operator == jstoken.SHIFT_RIGHT {
-				node.Right = shift(node.Left, node.Right)
+				node.Right = checkedCount(node.Left, node.Right)
 			}
 		case *ast.AssignExpression:
 			if node.Operator == jstoken.SHIFT_LEFT || node.Operator == jstoken.SHIFT_RIGHT {
-				node.Right = shift(nil, node.Right)
+				node.Right = checkedCount(nil, node.Right)
 			}
 		case *ast.Binding:
 			if id, ok := node.Target.(*ast.Identifier); ok && strings.HasPrefix(id.Name.String(), "__pow") &&
 				isMathPow(node.Initializer) {
-				node.Initializer = guard("pow")
+				node.Initializer = runtimeFunc("pow")
 				s.UsesPow = true
 			}
 		}

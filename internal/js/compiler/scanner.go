@@ -80,7 +80,7 @@ func (s *scanner) next() token {
 	s.fork = nil
 	s.regex = false
 	s.text = ""
-	s.space()
+	s.skipSpace()
 	s.start = s.pos
 	if s.pos >= len(s.src) {
 		s.tok = tokEOF
@@ -89,20 +89,20 @@ func (s *scanner) next() token {
 	c := s.src[s.pos]
 	switch {
 	case isWordByte(c):
-		s.word()
+		s.scanWord()
 	case isDigit(c), c == '.' && s.pos+1 < len(s.src) && isDigit(s.src[s.pos+1]):
-		s.number()
+		s.scanNumber()
 	case c == '"' || c == '\'':
-		s.str(c)
+		s.scanString(c)
 	case c == '`':
 		s.pos++
-		s.template()
+		s.scanTemplate()
 	case c == '/':
 		s.scanSlash()
 	case strings.IndexByte("([{", c) >= 0:
-		s.open(c, c == '(' && s.isControl())
+		s.scanOpen(c, c == '(' && s.isControl())
 	case strings.IndexByte(")]}", c) >= 0:
-		s.close(c)
+		s.scanClose(c)
 	default:
 		s.scanPunctuator(c)
 	}
@@ -119,8 +119,8 @@ func (s *scanner) set(tok token, operand, ambiguous bool) {
 	s.lastWord = ""
 }
 
-// space skips white space and comments.
-func (s *scanner) space() {
+// skipSpace skips white space and comments.
+func (s *scanner) skipSpace() {
 	s.newline = false
 	for s.pos < len(s.src) {
 		switch c := s.src[s.pos]; {
@@ -173,7 +173,7 @@ func isWordByte(c byte) bool {
 		c >= utf8.RuneSelf
 }
 
-func (s *scanner) word() {
+func (s *scanner) scanWord() {
 	for s.pos < len(s.src) {
 		c := s.src[s.pos]
 		wideSpace := c >= utf8.RuneSelf && s.atUnicodeSpace()
@@ -183,15 +183,15 @@ func (s *scanner) word() {
 		s.pos++
 	}
 	word := s.src[s.start:s.pos]
-	before := s.lastWord
-	if always, ok := keywords[word]; ok && !s.member {
-		s.set(tokKeyword, false, !always)
+	previousWord := s.lastWord
+	if reserved, ok := keywords[word]; ok && !s.member {
+		s.set(tokKeyword, false, !reserved)
 	} else {
 		s.set(tokOperand, true, false)
 	}
 	s.text = word
 	s.lastWord = word
-	if word == "await" && before == "for" {
+	if word == "await" && previousWord == "for" {
 		s.lastWord = "for"
 	}
 }
@@ -206,20 +206,20 @@ func (s *scanner) atUnicodeSpace() bool {
 	return '\u2000' <= r && r <= '\u200a'
 }
 
-func (s *scanner) number() {
-	s.alnum()
+func (s *scanner) scanNumber() {
+	s.skipAlnum()
 	mayHaveFraction := s.src[s.start] != '0' || s.pos == s.start+1 // unlike 0x1f or 017
 	if mayHaveFraction && s.pos < len(s.src) && s.src[s.pos] == '.' {
 		s.pos++
 		if s.pos < len(s.src) && (isDigit(s.src[s.pos]) || s.src[s.pos]|0x20 == 'e') {
-			s.alnum()
+			s.skipAlnum()
 		}
 	}
 	s.set(tokOperand, true, false)
 }
 
-// alnum skips letters and digits, and the sign of an exponent.
-func (s *scanner) alnum() {
+// skipAlnum skips letters and digits, and the sign of an exponent.
+func (s *scanner) skipAlnum() {
 	hex := s.src[s.start] == '0' && s.start+1 < len(s.src) && s.src[s.start+1]|0x20 == 'x'
 	for ; s.pos < len(s.src); s.pos++ {
 		c := s.src[s.pos]
@@ -233,8 +233,8 @@ func (s *scanner) alnum() {
 	}
 }
 
-// str skips a string literal. An unterminated one ends at the end of the line.
-func (s *scanner) str(quote byte) {
+// scanString skips a string literal. An unterminated one ends at the end of the line.
+func (s *scanner) scanString(quote byte) {
 	for s.pos++; s.pos < len(s.src); s.pos++ {
 		switch s.src[s.pos] {
 		case '\\':
@@ -255,8 +255,8 @@ func (s *scanner) str(quote byte) {
 	s.set(tokOperand, true, false)
 }
 
-// template skips the text of a template up to its end or to a substitution.
-func (s *scanner) template() {
+// scanTemplate skips the text of a template up to its end or to a substitution.
+func (s *scanner) scanTemplate() {
 	for ; s.pos < len(s.src); s.pos++ {
 		switch s.src[s.pos] {
 		case '\\':
@@ -268,7 +268,7 @@ func (s *scanner) template() {
 		case '$':
 			if s.pos+1 < len(s.src) && s.src[s.pos+1] == '{' {
 				s.pos++
-				s.open('$', false)
+				s.scanOpen('$', false)
 				return
 			}
 		}
@@ -287,14 +287,14 @@ func (s *scanner) isControl() bool {
 	return false
 }
 
-func (s *scanner) open(c byte, control bool) {
+func (s *scanner) scanOpen(c byte, control bool) {
 	s.pos++
 	s.control = append(s.control, control)
 	s.tmpl = append(s.tmpl, c == '$')
 	s.set(tokOpen, false, false)
 }
 
-func (s *scanner) close(c byte) {
+func (s *scanner) scanClose(c byte) {
 	s.pos++
 	control := false
 	if n := len(s.control) - 1; n >= 0 {
@@ -303,7 +303,7 @@ func (s *scanner) close(c byte) {
 		s.control = s.control[:n]
 		s.tmpl = s.tmpl[:n]
 		if tmpl && c == '}' {
-			s.template()
+			s.scanTemplate()
 			if s.tok == tokOperand {
 				s.tok = tokClose
 			}

@@ -82,15 +82,15 @@ func (s Source) applySourceMap(e *Error) {
 	}
 }
 
-// loaded is a source that is part of the bundle.
-type loaded struct {
+// loadedSource is a source that is part of the bundle.
+type loadedSource struct {
 	Source
 	script []byte         // the code without its source map
 	inline *sourcemap.Map // the inline source map, or nil
 }
 
 // files returns the source's file name and those in its source map, except for third-party files.
-func (s *loaded) files() []string {
+func (s *loadedSource) files() []string {
 	files := []string{s.File()}
 	if s.inline != nil {
 		for _, file := range s.inline.Sources {

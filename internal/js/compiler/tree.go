@@ -42,9 +42,9 @@ func (t *tree) position(at file.Idx) file.Position {
 	return p
 }
 
-// editable formats a source position for a warning. It returns "" for a position in a third-party package, which the
-// author cannot edit.
-func (t *tree) editable(at file.Idx) string {
+// editablePosition formats a source position for a warning. It returns "" for a position in a third-party package,
+// which the author cannot edit.
+func (t *tree) editablePosition(at file.Idx) string {
 	p := t.position(at)
 	if strings.Contains(p.Filename, packagesDir) || (!t.original.mapped && t.original.inPackage(p.Line)) {
 		return ""
@@ -52,8 +52,8 @@ func (t *tree) editable(at file.Idx) string {
 	return p.String()
 }
 
-// original describes the input files of an entry module that was already a bundle when this package received it.
-type original struct {
+// originalFiles describes the input files of an entry module that was already a bundle when this package received it.
+type originalFiles struct {
 	mapped     bool     // the module has a source map
 	file       string   // name of the source file embedded in the source map, if there is exactly one
 	unexported []string // the hooks that the file declares but does not export
@@ -70,7 +70,7 @@ type section struct {
 // wrangler have it too.
 var sectionComment = regexp.MustCompile(`^// \S+\.[cm]?[jt]sx?\n`)
 
-func originalOf(entry *loaded) (o original) {
+func originalOf(entry *loadedSource) (o originalFiles) {
 	o.mapped = entry.inline != nil
 	if o.mapped {
 		if text, ok := entry.inline.Embedded(); ok {
@@ -92,7 +92,7 @@ func originalOf(entry *loaded) (o original) {
 	return o
 }
 
-func (o *original) inPackage(line int) bool {
+func (o *originalFiles) inPackage(line int) bool {
 	i, _ := slices.BinarySearchFunc(o.sections, line, func(s section, line int) int { return s.line - line })
 	return i > 0 && o.sections[i-1].inPackage
 }

@@ -16,9 +16,9 @@ func workersWarning(node any) string {
 	case *ast.DotExpression:
 		switch name := n.Identifier.Name; {
 		// "raw" covers c.req.raw.cf in the Hono framework
-		case name == "cf" && (nameBegins(n.Left, "req") || nameBegins(n.Left, "raw")):
+		case name == "cf" && (hasNamePrefix(n.Left, "req") || hasNamePrefix(n.Left, "raw")):
 			return "request.cf is undefined; use ctx.request().remoteAddress and ctx.request().tls"
-		case name == "webSocket" && nameBegins(n.Left, "res"):
+		case name == "webSocket" && hasNamePrefix(n.Left, "res"):
 			return "response.webSocket is undefined; return the response to pass the WebSocket on, or use new WebSocket(url)"
 		}
 	case *ast.PropertyKeyed:
@@ -38,16 +38,16 @@ func workersWarning(node any) string {
 	return ""
 }
 
-// worker finds code in a Cloudflare Worker that is valid in DGate but behaves differently than on Cloudflare.
-type worker struct {
+// workerChecker finds code in a Cloudflare Worker that is valid in DGate but behaves differently than on Cloudflare.
+type workerChecker struct {
 	*tree
 	variables map[unistring.String]bool // the module-level variables; nil if the module is not a Worker
 	fetch     span                      // range of the object literal that has the fetch method
 	encodes   bool                      // the code sets Content-Encoding: gzip without the encodeBody option
 }
 
-func workerOf(t *tree) worker {
-	w := worker{tree: t}
+func newWorkerChecker(t *tree) workerChecker {
+	w := workerChecker{tree: t}
 	walk(t.Program, func(node any) {
 		block, ok := node.(*ast.BlockStatement)
 		if !ok || w.variables != nil {
@@ -58,7 +58,7 @@ func workerOf(t *tree) worker {
 			if declaration, ok := statement.(*ast.VariableStatement); ok { // esbuild declares module variables with var
 				for _, b := range declaration.List {
 					eachBound(b.Target, func(id *ast.Identifier) { names[id.Name] = true })
-					if members(b.Initializer)["fetch"] != nil && t.editable(b.Idx0()) != "" {
+					if members(b.Initializer)["fetch"] != nil && t.editablePosition(b.Idx0()) != "" {
 						w.variables, w.fetch = names, spanOf(b.Initializer)
 					}
 				}
@@ -75,32 +75,32 @@ var (
 	gzipHeader = regexp.MustCompile(`(?i)"content-encoding"[:,] "gzip"`)
 )
 
-func (w worker) code(n ast.Node) string {
+func (w workerChecker) textOf(n ast.Node) string {
 	from := max(int(n.Idx0())-w.File.Base(), 0)
 	// Limit the length, so that searching the text of nested nodes does not take quadratic time.
 	return w.text[from:min(max(from, int(n.Idx1())-w.File.Base()), from+4096, len(w.text))]
 }
 
-func (w worker) warning(node any) string {
+func (w workerChecker) warning(node any) string {
 	if w.variables == nil {
 		return ""
 	}
 	var counter ast.Expression
 	switch n := node.(type) {
 	case *ast.NewExpression:
-		if isNamed(n.Callee, "CompressionStream") && strings.Contains(w.code(n), `"gzip"`) && w.encodes {
+		if isNamed(n.Callee, "CompressionStream") && strings.Contains(w.textOf(n), `"gzip"`) && w.encodes {
 			return "Workers compresses gzip data again if a response has Content-Encoding: gzip, but DGate does not; set encodeBody: \"manual\" for the same result in both"
 		}
-		if isNamed(n.Callee, "ReadableStream") && failsFirst(w.code(n)) {
+		if isNamed(n.Callee, "ReadableStream") && failsFirst(w.textOf(n)) {
 			return "if a response stream fails before its first chunk, the client gets 500, where Workers aborts a 200; enqueue a chunk first"
 		}
 	case *ast.CallExpression:
-		if nameBegins(n.Callee, "waitUntil") && lateRead.MatchString(w.code(n)) {
+		if hasNamePrefix(n.Callee, "waitUntil") && lateRead.MatchString(w.textOf(n)) {
 			return "reading the request in waitUntil delays the response until the upload ends, where Workers rejects the read; await the body first"
 		}
 		if isNamed(n.Callee, "fetch") && len(n.ArgumentList) == 2 {
-			if init := members(n.ArgumentList[1]); init["redirect"] == nil && nameBegins(init["body"], "body") &&
-				strings.Contains(w.code(init["body"]), "req") {
+			if init := members(n.ArgumentList[1]); init["redirect"] == nil && hasNamePrefix(init["body"], "body") &&
+				strings.Contains(w.textOf(init["body"]), "req") {
 				return "with a streamed body, fetch returns a 307 or 308 response, where Workers rejects; set the option redirect to \"manual\" or \"error\""
 			}
 		}
@@ -142,8 +142,8 @@ func brotliWarning(name, value ast.Expression) string {
 	return "Content-Encoding: br does not compress the body; unless it is compressed already, use gzip or Caddy's encode directive"
 }
 
-// nameBegins reports whether e is a variable or property whose name starts with prefix.
-func nameBegins(e ast.Expression, prefix string) bool {
+// hasNamePrefix reports whether e is a variable or property whose name starts with prefix.
+func hasNamePrefix(e ast.Expression, prefix string) bool {
 	if dot, ok := e.(*ast.DotExpression); ok {
 		e = &dot.Identifier
 	}
