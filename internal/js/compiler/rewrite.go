@@ -96,8 +96,8 @@ func (s *Script) guardBigInts(program *ast.Program) {
 				node.Right = checkedCount(nil, node.Right)
 			}
 		case *ast.Binding:
-			if id, ok := node.Target.(*ast.Identifier); ok && strings.HasPrefix(id.Name.String(), "__pow") &&
-				isMathPow(node.Initializer) {
+			id, ok := node.Target.(*ast.Identifier)
+			if ok && strings.HasPrefix(id.Name.String(), "__pow") && isMathPow(node.Initializer) {
 				node.Initializer = runtimeFunc("pow")
 				s.UsesPow = true
 			}

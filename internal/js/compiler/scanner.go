@@ -310,5 +310,8 @@ func (s *scanner) scanClose(c byte) {
 			return
 		}
 	}
-	s.set(tokClose, !(c == ')' && control), c == '}')
+
+	// The ")" of a control statement ends no operand. A "}" may end either a block or an object literal.
+	endsControl := c == ')' && control
+	s.set(tokClose, !endsControl, c == '}')
 }

@@ -130,9 +130,8 @@ func isStrict(module *ast.ObjectLiteral) bool {
 func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code string) (shared []*ast.Binding) {
 	words := map[string]bool{}
 	for _, m := range modules {
-		for word := range strings.FieldsFuncSeq(code[m.Idx0()-1:m.Idx1()-1], func(c rune) bool {
-			return c < 0x80 && !isWordByte(byte(c)) && !isDigit(byte(c))
-		}) {
+		isSeparator := func(c rune) bool { return c < 0x80 && !isWordByte(byte(c)) && !isDigit(byte(c)) }
+		for word := range strings.FieldsFuncSeq(code[m.Idx0()-1:m.Idx1()-1], isSeparator) {
 			words[word] = true
 		}
 	}

@@ -29,7 +29,7 @@ func (out *bundleOutput) parse() (*tree, error) {
 	text := string(bytes.TrimRight(out.code, "\n")) + "\n//# sourceMappingURL=bundle.map\n"
 	loader := func(string) ([]byte, error) { return out.srcMap, nil }
 	program, err := goja.Parse("bundle.js", text, parser.WithSourceMapLoader(loader))
-	return &tree{program, out, text}, err
+	return &tree{Program: program, bundleOutput: out, text: text}, err
 }
 
 // position maps an offset in the bundle to a position in the original source file.
@@ -76,7 +76,8 @@ func originalOf(entry *loadedSource) (o originalFiles) {
 		if text, ok := entry.inline.Embedded(); ok {
 			for i, content := range entry.inline.SourcesContent {
 				if content != nil && i < len(entry.inline.Sources) {
-					o.file, o.unexported = entry.inline.Sources[i], unexportedHooks(entry.inline.Sources[i], text)
+					o.file = entry.inline.Sources[i]
+					o.unexported = unexportedHooks(entry.inline.Sources[i], text)
 				}
 			}
 		}
@@ -86,7 +87,7 @@ func originalOf(entry *loadedSource) (o originalFiles) {
 	for line := range bytes.Lines(entry.script) {
 		n++
 		if sectionComment.Match(line) {
-			o.sections = append(o.sections, section{n, bytes.Contains(line, []byte(packagesDir))})
+			o.sections = append(o.sections, section{line: n, inPackage: bytes.Contains(line, []byte(packagesDir))})
 		}
 	}
 	return o

@@ -59,7 +59,8 @@ func newWorkerChecker(t *tree) workerChecker {
 				for _, b := range declaration.List {
 					eachBound(b.Target, func(id *ast.Identifier) { names[id.Name] = true })
 					if members(b.Initializer)["fetch"] != nil && t.editablePosition(b.Idx0()) != "" {
-						w.variables, w.fetch = names, spanOf(b.Initializer)
+						w.variables = names
+						w.fetch = spanOf(b.Initializer)
 					}
 				}
 			}
@@ -77,8 +78,9 @@ var (
 
 func (w workerChecker) textOf(n ast.Node) string {
 	from := max(int(n.Idx0())-w.File.Base(), 0)
+	to := max(from, int(n.Idx1())-w.File.Base())
 	// Limit the length, so that searching the text of nested nodes does not take quadratic time.
-	return w.text[from:min(max(from, int(n.Idx1())-w.File.Base()), from+4096, len(w.text))]
+	return w.text[from:min(to, from+4096, len(w.text))]
 }
 
 func (w workerChecker) warning(node any) string {
