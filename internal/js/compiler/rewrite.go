@@ -24,16 +24,19 @@ func (s *Script) translateRegexes(program *ast.Program) (err error) {
 				}
 			}
 		}
+
 		literal, ok := node.(*ast.RegExpLiteral)
 		if !ok || err != nil {
 			return
 		}
+
 		s.UsesRegex = true
 		source, flags, translateErr := regex.Translate(regex.Written{Source: literal.Pattern, Flags: literal.Flags})
 		if translateErr != nil {
 			err = errorAt(program, literal.Idx, "regular expression: "+translateErr.Error())
 			return
 		}
+
 		if source != literal.Pattern {
 			literal.Pattern = source
 			literal.Flags = flags
@@ -58,16 +61,20 @@ func (s *Script) guardBigInts(program *ast.Program) {
 			Left: &ast.Identifier{Name: runtimeParam}, Identifier: ast.Identifier{Name: unistring.String(name)},
 		}
 	}
+
+	// checkedCount returns the right operand of a shift, wrapped in a size check unless none is needed.
 	checkedCount := func(left, right ast.Expression) ast.Expression {
 		// If either operand is a Number, the result cannot be a BigInt, because mixing the two types throws.
 		if isNumber(left) || isNumber(right) {
 			return right
 		}
+
 		s.UsesShift = true
 		at := right.Idx0()
 		call := &ast.CallExpression{
 			Callee: runtimeFunc("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right}, RightParenthesis: at,
 		}
+
 		id, ok := right.(*ast.Identifier)
 		if !ok {
 			return call
@@ -83,6 +90,7 @@ func (s *Script) guardBigInts(program *ast.Program) {
 		}
 		return &ast.ConditionalExpression{Test: test, Consequent: id, Alternate: call}
 	}
+
 	walk(program, func(node any) {
 		switch node := node.(type) {
 		case *ast.NumberLiteral:

@@ -76,16 +76,19 @@ func (s *scanner) clone() *scanner {
 	return &c
 }
 
+// next advances to the next token and returns its class.
 func (s *scanner) next() token {
 	s.fork = nil
 	s.regex = false
 	s.text = ""
+
 	s.skipSpace()
 	s.start = s.pos
 	if s.pos >= len(s.src) {
 		s.tok = tokEOF
 		return s.tok
 	}
+
 	c := s.src[s.pos]
 	switch {
 	case isWordByte(c):
@@ -157,7 +160,7 @@ func lineEnd(s string) int {
 		switch c := s[i]; {
 		case c == '\n' || c == '\r':
 			return i
-		case c == 0xe2 && (strings.HasPrefix(s[i:], "\u2028") || strings.HasPrefix(s[i:], "\u2029")):
+		case c == 0xe2 && (strings.HasPrefix(s[i:], "\u2028") || strings.HasPrefix(s[i:], "\u2029")): // 0xe2 is the first byte of both in UTF-8
 			return i
 		}
 	}
@@ -173,6 +176,7 @@ func isWordByte(c byte) bool {
 		c >= utf8.RuneSelf
 }
 
+// scanWord reads an identifier or keyword. After a dot, a keyword is only a property name.
 func (s *scanner) scanWord() {
 	for s.pos < len(s.src) {
 		c := s.src[s.pos]
@@ -182,6 +186,7 @@ func (s *scanner) scanWord() {
 		}
 		s.pos++
 	}
+
 	word := s.src[s.start:s.pos]
 	previousWord := s.lastWord
 	if reserved, ok := keywords[word]; ok && !s.member {
@@ -189,8 +194,10 @@ func (s *scanner) scanWord() {
 	} else {
 		s.set(tokOperand, true, false)
 	}
+
 	s.text = word
 	s.lastWord = word
+	// The "(" after "for await" belongs to the for statement.
 	if word == "await" && previousWord == "for" {
 		s.lastWord = "for"
 	}
@@ -206,6 +213,7 @@ func (s *scanner) atUnicodeSpace() bool {
 	return '\u2000' <= r && r <= '\u200a'
 }
 
+// scanNumber reads a numeric literal. Here and in skipAlnum, c|0x20 converts an ASCII letter to lower case.
 func (s *scanner) scanNumber() {
 	s.skipAlnum()
 	mayHaveFraction := s.src[s.start] != '0' || s.pos == s.start+1 // unlike 0x1f or 017
@@ -287,6 +295,8 @@ func (s *scanner) isControl() bool {
 	return false
 }
 
+// scanOpen reads an opening bracket. c is '$' for the "${" of a template, and control is true for the "(" of if, while,
+// for or with.
 func (s *scanner) scanOpen(c byte, control bool) {
 	s.pos++
 	s.control = append(s.control, control)
@@ -294,6 +304,7 @@ func (s *scanner) scanOpen(c byte, control bool) {
 	s.set(tokOpen, false, false)
 }
 
+// scanClose reads a closing bracket. If it ends a substitution, the rest of the template is read too.
 func (s *scanner) scanClose(c byte) {
 	s.pos++
 	control := false

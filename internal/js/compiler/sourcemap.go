@@ -16,10 +16,12 @@ func fixSourceMap(data []byte, rename func(string) string) ([]byte, error) {
 	if err := json.Unmarshal(data, &m); err != nil {
 		return nil, fmt.Errorf("js: read source map: %w", err)
 	}
+
 	for i, s := range m.Sources {
 		m.Sources[i] = rename(s)
 	}
 	m.Names = []string{}
+
 	var err error
 	if m.Mappings, err = shiftColumns(dropRepeats(m.Mappings)); err != nil {
 		return nil, err
@@ -34,6 +36,7 @@ func dropRepeats(mappings string) string {
 	lines := strings.Split(mappings, ";")
 	for i, line := range lines {
 		for {
+			// A repeat is one number, the column, followed by "AAA": three zero deltas for the source, line and column.
 			at := strings.LastIndexByte(line, ',')
 			column, same := strings.CutSuffix(line[at+1:], "AAA")
 			if at < 0 || !same || len(strings.TrimLeft(column, sourcemap.Continued)) != 1 {
@@ -53,10 +56,12 @@ func shiftColumns(mappings string) (string, error) {
 	var b strings.Builder
 	b.Grow(len(mappings) + len(mappings)/8)
 	shifted := false // whether the original columns have been shifted
+
 	for i, line := range strings.Split(mappings, ";") {
 		if i > 0 {
 			b.WriteByte(';')
 		}
+
 		for first := true; line != "" && (first || !shifted); first = false {
 			segment, rest, more := strings.Cut(line, ",")
 			fields, err := sourcemap.Decode(segment)
@@ -64,10 +69,10 @@ func shiftColumns(mappings string) (string, error) {
 				return "", err
 			}
 			if first {
-				fields[0]++
+				fields[0]++ // the generated column
 			}
 			if len(fields) >= 4 && !shifted {
-				fields[3]++
+				fields[3]++ // the original column
 				shifted = true
 			}
 			for _, f := range fields {

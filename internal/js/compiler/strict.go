@@ -29,6 +29,7 @@ func makeStrict(program *ast.Program, code string) error {
 	if err != nil {
 		return err
 	}
+
 	body := inner.Body.(*ast.BlockStatement)
 	if sloppy := extractSloppy(body.List); len(sloppy) > 0 {
 		shared := shareVariables(inner, sloppy, code)
@@ -38,6 +39,7 @@ func makeStrict(program *ast.Program, code string) error {
 		outer.DeclarationList = append(outer.DeclarationList, &ast.VariableDeclaration{List: shared})
 		outer.Body.List = append([]ast.Statement{&ast.VariableStatement{List: shared}}, outer.Body.List...)
 	}
+
 	directive := &ast.ExpressionStatement{Expression: &ast.StringLiteral{Literal: `"use strict"`, Value: "use strict"}}
 	body.List = append([]ast.Statement{directive}, body.List...)
 	return nil
@@ -54,6 +56,7 @@ func bundleFunctions(program *ast.Program) (outer *ast.FunctionLiteral, inner *a
 			outer, _ = s.Expression.(*ast.FunctionLiteral)
 		}
 	}
+
 	if outer != nil && len(outer.Body.List) > 0 {
 		var call ast.Expression
 		switch s := outer.Body.List[0].(type) {
@@ -66,6 +69,7 @@ func bundleFunctions(program *ast.Program) (outer *ast.FunctionLiteral, inner *a
 			inner, _ = call.Callee.(*ast.ArrowFunctionLiteral)
 		}
 	}
+
 	if inner == nil {
 		return nil, nil, fmt.Errorf("js: the bundle is not a function")
 	}
@@ -89,6 +93,7 @@ func extractSloppy(statements []ast.Statement) (sloppy []ast.Expression) {
 			if !ok || isStrict(module) {
 				continue
 			}
+
 			call.ArgumentList[0] = &ast.BracketExpression{
 				Left:   &ast.Identifier{Name: sloppyName, Idx: module.LeftBrace},
 				Member: &ast.NumberLiteral{Idx: module.LeftBrace, Value: int64(len(sloppy))},
@@ -128,6 +133,7 @@ func isStrict(module *ast.ObjectLiteral) bool {
 // shareVariables moves variables out of fn if any of the given modules uses them. It turns the variables' declarations
 // into assignments, and returns the bindings to declare in the enclosing function.
 func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code string) (shared []*ast.Binding) {
+	// Treat every word in the modules' text as a possible use of a variable.
 	words := map[string]bool{}
 	for _, m := range modules {
 		isSeparator := func(c rune) bool { return c < 0x80 && !isWordByte(byte(c)) && !isDigit(byte(c)) }
@@ -135,11 +141,13 @@ func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code
 			words[word] = true
 		}
 	}
+
 	isShared := func(b *ast.Binding) bool {
 		id, ok := b.Target.(*ast.Identifier)
-		// correctGeneratorBodies adds uses
+		// __await is always shared, because correctGeneratorBodies adds uses of it that are not in the text.
 		return ok && (words[id.Name.String()] || strings.HasPrefix(id.Name.String(), "__await"))
 	}
+
 	for _, d := range fn.DeclarationList {
 		var own []*ast.Binding
 		for _, b := range d.List {
@@ -151,6 +159,7 @@ func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code
 		}
 		d.List = own
 	}
+
 	body := fn.Body.(*ast.BlockStatement)
 	var list []ast.Statement
 	for _, s := range body.List {
@@ -170,6 +179,7 @@ func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code
 			}
 		}
 	}
+
 	body.List = list
 	return shared
 }

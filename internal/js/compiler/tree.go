@@ -35,7 +35,7 @@ func (out *bundleOutput) parse() (*tree, error) {
 // position maps an offset in the bundle to a position in the original source file.
 func (t *tree) position(at file.Idx) file.Position {
 	p := t.File.Position(int(at) - t.File.Base())
-	// goja escapes the file name like a URL
+	// goja escapes the file name like a URL.
 	if name, err := url.PathUnescape(p.Filename); err == nil && t.files[name] != "" {
 		p.Filename = name
 	}
@@ -70,6 +70,7 @@ type section struct {
 // wrangler have it too.
 var sectionComment = regexp.MustCompile(`^// \S+\.[cm]?[jt]sx?\n`)
 
+// originalOf describes the input files of the entry module, from its source map or else from esbuild's comments.
 func originalOf(entry *loadedSource) (o originalFiles) {
 	o.mapped = entry.inline != nil
 	if o.mapped {
@@ -83,6 +84,7 @@ func originalOf(entry *loadedSource) (o originalFiles) {
 		}
 		return o
 	}
+
 	n := 0
 	for line := range bytes.Lines(entry.script) {
 		n++
@@ -93,6 +95,7 @@ func originalOf(entry *loadedSource) (o originalFiles) {
 	return o
 }
 
+// inPackage reports whether a line of a bundle without a source map comes from a third-party package.
 func (o *originalFiles) inPackage(line int) bool {
 	i, _ := slices.BinarySearchFunc(o.sections, line, func(s section, line int) int { return s.line - line })
 	return i > 0 && o.sections[i-1].inPackage

@@ -11,6 +11,7 @@ import (
 // the expression. This extra call is made for identifiers too.
 func walk(program *ast.Program, f func(node any)) { walkAll(f, program.Body) }
 
+// visitor is the callback of [walk].
 type visitor func(node any)
 
 func walkAll[T ast.Node](f visitor, nodes []T) {
@@ -32,11 +33,13 @@ func (f visitor) exprs(list []ast.Expression) {
 	}
 }
 
+// node visits a node and then its children.
 func (f visitor) node(node any) {
 	switch node.(type) {
 	case nil, *ast.Identifier:
 		return
 	}
+
 	f(node)
 	switch n := node.(type) {
 	case *ast.ArrayLiteral:

@@ -46,6 +46,8 @@ type workerChecker struct {
 	encodes   bool                      // the code sets Content-Encoding: gzip without the encodeBody option
 }
 
+// newWorkerChecker returns the checker for a bundle. The bundle counts as a Worker if one of the author's variables
+// holds an object literal with a fetch member.
 func newWorkerChecker(t *tree) workerChecker {
 	w := workerChecker{tree: t}
 	walk(t.Program, func(node any) {
@@ -53,6 +55,7 @@ func newWorkerChecker(t *tree) workerChecker {
 		if !ok || w.variables != nil {
 			return
 		}
+
 		names := map[unistring.String]bool{}
 		for _, statement := range block.List {
 			if declaration, ok := statement.(*ast.VariableStatement); ok { // esbuild declares module variables with var
@@ -66,6 +69,7 @@ func newWorkerChecker(t *tree) workerChecker {
 			}
 		}
 	})
+
 	w.encodes = w.variables != nil && !strings.Contains(t.text, "encodeBody") && gzipHeader.MatchString(t.text)
 	return w
 }
@@ -76,6 +80,7 @@ var (
 	gzipHeader = regexp.MustCompile(`(?i)"content-encoding"[:,] "gzip"`)
 )
 
+// textOf returns the code of a node in the bundle, up to 4 KiB.
 func (w workerChecker) textOf(n ast.Node) string {
 	from := max(int(n.Idx0())-w.File.Base(), 0)
 	to := max(from, int(n.Idx1())-w.File.Base())
@@ -83,10 +88,12 @@ func (w workerChecker) textOf(n ast.Node) string {
 	return w.text[from:min(to, from+4096, len(w.text))]
 }
 
+// warning returns a warning if node behaves differently than on Cloudflare, or else "".
 func (w workerChecker) warning(node any) string {
 	if w.variables == nil {
 		return ""
 	}
+
 	var counter ast.Expression
 	switch n := node.(type) {
 	case *ast.NewExpression:
@@ -115,6 +122,7 @@ func (w workerChecker) warning(node any) string {
 			counter = n.Left
 		}
 	}
+
 	if id, ok := counter.(*ast.Identifier); ok && w.variables[id.Name] && w.fetch.has(id.Idx) {
 		return "this module variable counts per VM, and concurrent requests use different VMs; to count all requests, use dgate/limit or a document"
 	}
@@ -137,6 +145,7 @@ func leavesTimer(s ast.Statement) bool {
 	return ok && (isNamed(call.Callee, "setTimeout") || isNamed(call.Callee, "setInterval"))
 }
 
+// brotliWarning returns a warning if name and value are the header Content-Encoding: br, or else "".
 func brotliWarning(name, value ast.Expression) string {
 	if keyName(value) != "br" || !strings.EqualFold(keyName(name).String(), "Content-Encoding") {
 		return ""
