@@ -25,11 +25,11 @@ type payloadFile struct {
 // bundle adds to each module the files and packages that it imports. It runs once all files are read, because the
 // routes determine whether "./name" is a file or another module.
 func (l *loader) bundle() {
-	if len(l.sources) == 0 {
+	if len(l.payloadFiles) == 0 {
 		return
 	}
-	importable := l.objs.importable()
-	for _, src := range l.sources {
+	importable := l.resources.importable()
+	for _, src := range l.payloadFiles {
 		m := src.module
 		file := npm.File{
 			Path:  src.path,
@@ -41,9 +41,9 @@ func (l *loader) bundle() {
 		// Without a user in these files, the module's routes are elsewhere, and "./name" may be any stored module.
 		if lists, used := importable[m.Key()]; used || m.Imports != nil {
 			file.Module = func(path string) bool {
-				name, sibling := strings.CutPrefix(stem(path), "./")
-				other := func(listed string) bool { return listed != m.Name && stem(listed) == name }
-				return sibling && slices.ContainsFunc(slices.Concat(slices.Concat(lists...), m.Imports), other)
+				name, isSibling := strings.CutPrefix(trimScriptExtension(path), "./")
+				isOtherModule := func(listed string) bool { return listed != m.Name && trimScriptExtension(listed) == name }
+				return isSibling && slices.ContainsFunc(slices.Concat(slices.Concat(lists...), m.Imports), isOtherModule)
 			}
 		}
 		switch code, bundled, err := file.Bundle(); {
@@ -78,8 +78,8 @@ func (rs Resources) importable() map[resource.Key][][]string {
 
 var scriptExtension = regexp.MustCompile(`(?i)\.([cm]?[jt]s|[jt]sx)$`)
 
-// stem removes the extension of a script, which imports of modules ignore.
-func stem(name string) string { return scriptExtension.ReplaceAllString(name, "") }
+// trimScriptExtension removes the extension of a script, which imports of modules ignore.
+func trimScriptExtension(name string) string { return scriptExtension.ReplaceAllString(name, "") }
 
 // bundledFile returns the path of a file in a module's bundle if the message is about that file, or else "". Names in
 // a bundle are relative to the directory of the payloadFile, without any leading "../".

@@ -24,22 +24,22 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 		bundles.Digests = true
 	}
 	files, err := Reader{MaxSize: MaxExport, Bundles: bundles, SeveralProjects: true}.Read(patterns)
-	objs := files.Resources
-	if err != nil || (len(objs) == 0 && len(files.Projects) == 0) {
+	resources := files.Resources
+	if err != nil || (len(resources) == 0 && len(files.Projects) == 0) {
 		return ""
 	}
 	h := sha256.New()
 	for _, project := range slices.Sorted(maps.Keys(files.Projects)) { // one that lists nothing deletes its members
 		h.Write([]byte(project + " "))
 	}
-	for _, n := range objs.Required() {
-		h.Write([]byte(n.Key().String() + " "))
+	for _, namespace := range resources.Required() {
+		h.Write([]byte(namespace.Key().String() + " "))
 	}
-	for _, obj := range objs {
+	for _, obj := range resources {
 		file, _ := splitPlace(obj.Place)
 		for _, f := range resource.SecretFields(obj.Object) {
-			if placeholder.ReplaceAllString(*f.Value, "") != "" {
-				*f.Value = strings.Join(placeholder.FindAllString(*f.Value, -1), "") + modified(file)
+			if placeholderPattern.ReplaceAllString(*f.Value, "") != "" {
+				*f.Value = strings.Join(placeholderPattern.FindAllString(*f.Value, -1), "") + modTime(file)
 			}
 		}
 		if m, ok := obj.Object.(*resource.Module); ok { // faster than encoding it
@@ -53,21 +53,21 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 		item, _ := json.Marshal([]string{obj.Key().Kind, string(data)}) // strings
 		h.Write(item)
 		h.Write(obj.undecoded)
-		for _, found := range placeholder.FindAllStringSubmatch(string(data), -1) {
-			if name := found[2]; found[1] == "file" {
+		for _, match := range placeholderPattern.FindAllStringSubmatch(string(data), -1) {
+			if name := match[2]; match[1] == "file" {
 				_ = json.Unmarshal([]byte(`"`+name+`"`), &name) // data is JSON
 				if !filepath.IsAbs(name) {
 					name = filepath.Join(filepath.Dir(file), name)
 				}
-				h.Write([]byte(modified(name)))
+				h.Write([]byte(modTime(name)))
 			}
 		}
 	}
 	return hex.EncodeToString(h.Sum(nil)[:8])
 }
 
-// modified returns the modification time of a file, or "" if it is not accessible.
-func modified(name string) string {
+// modTime returns the modification time of a file, or "" if it is not accessible.
+func modTime(name string) string {
 	info, err := os.Stat(name)
 	if err != nil {
 		return ""

@@ -46,7 +46,7 @@ func (l *loader) readEdition(trees []*yaml.Node) (found edition) {
 			if pair[0].Value != editionKey {
 				continue
 			}
-			name, err := l.convert.field(&resource.Field{Type: "int"}, pair[1])
+			name, err := l.convert.fieldToJSON(&resource.Field{Type: "int"}, pair[1])
 			found = edition{string(name), pair[0].Line}
 			if err != nil || editions[found.name] == nil {
 				l.fail(found.line, "edition must be %d; a later one needs a newer DGate", resource.Edition2027)
@@ -56,16 +56,16 @@ func (l *loader) readEdition(trees []*yaml.Node) (found edition) {
 	return found
 }
 
-// fill adds the defaults of the fields that are not written in any of their spellings. A null counts as written,
+// addDefaults adds the defaults of the fields that are not written in any of their spellings. A null counts as written,
 // which is the only way to leave preserveHost unset.
-func (e edition) fill(kind *resource.Kind, fields []member) []member {
-	for _, standard := range editions[e.name][kind.Name] {
+func (e edition) addDefaults(kind *resource.Kind, fields []member) []member {
+	for _, defaultField := range editions[e.name][kind.Name] {
 		written := slices.ContainsFunc(fields, func(m member) bool {
 			f, known := kind.FieldByName(m.name)
-			return known && f.Name == standard.name
+			return known && f.Name == defaultField.name
 		})
 		if !written {
-			fields = append(fields, standard)
+			fields = append(fields, defaultField)
 		}
 	}
 	return fields
@@ -77,31 +77,31 @@ func (l *loader) checkEditions() {
 	if l.reader.Env == nil { // the settings may be in variables
 		return
 	}
-	for _, n := range l.objs.Required() {
-		i := l.objs.index(n.Key())
+	for _, namespace := range l.resources.Required() {
+		i := l.resources.indexOf(namespace.Key())
 		if i < 0 {
 			continue
 		}
 		// Another project lists it, and would turn the settings off again.
-		if _, lacked := required.Complete(*l.objs[i].Object.(*resource.Namespace)); len(lacked) > 0 {
+		if _, missing := required.Complete(*l.resources[i].Object.(*resource.Namespace)); len(missing) > 0 {
 			l.failAt(
-				l.objs[i], "%s lacks {%s}, which the edition at %s needs; add that, or list it alike in both projects",
-				n.Key(), strings.Join(lacked, ", "), n.Place,
+				l.resources[i], "%s lacks {%s}, which the edition at %s needs; add that, or list it alike in both projects",
+				namespace.Key(), strings.Join(missing, ", "), namespace.Place,
 			)
 		}
 	}
 }
 
 func (l *loader) warnOfMixedEditions() {
-	stated := map[string]Resource{} // by project
-	for _, r := range slices.Backward(l.objs) {
+	firstWithEdition := map[string]Resource{} // by project
+	for _, r := range slices.Backward(l.resources) {
 		if r.edition.name != "" {
-			stated[r.Metadata().Project] = r
+			firstWithEdition[r.Metadata().Project] = r
 		}
 	}
 	warned := map[string]bool{}
-	for _, r := range l.objs {
-		other, found := stated[r.Metadata().Project]
+	for _, r := range l.resources {
+		other, found := firstWithEdition[r.Metadata().Project]
 		if !found || r.edition.name == other.edition.name {
 			continue
 		}
@@ -122,24 +122,24 @@ func (r Resource) editionPlace() string {
 	return fmt.Sprintf("%s:%d", file, r.edition.line)
 }
 
-func (rs Resources) index(key resource.Key) int {
+func (rs Resources) indexOf(key resource.Key) int {
 	return slices.IndexFunc(rs, func(r Resource) bool { return r.Key() == key })
 }
 
-// projectIn is a project's use of a namespace.
-type projectIn struct{ project, namespace string }
+// projectNamespace is a project's use of a namespace.
+type projectNamespace struct{ project, namespace string }
 
 // markRequirements marks the resources that have an edition, and whose project does not list their namespace.
 func (l *loader) markRequirements() {
-	listed := map[projectIn]bool{}
-	for _, r := range l.objs {
+	listed := map[projectNamespace]bool{}
+	for _, r := range l.resources {
 		if key := r.Key(); key.Kind == "namespace" {
-			listed[projectIn{r.Metadata().Project, key.Name}] = true
+			listed[projectNamespace{r.Metadata().Project, key.Name}] = true
 		}
 	}
-	for i, r := range l.objs {
-		if in := r.Key().Namespace; in != "" && r.edition.name != "" {
-			l.objs[i].requires = !listed[projectIn{r.Metadata().Project, in}]
+	for i, r := range l.resources {
+		if namespace := r.Key().Namespace; namespace != "" && r.edition.name != "" {
+			l.resources[i].requiresNamespace = !listed[projectNamespace{r.Metadata().Project, namespace}]
 		}
 	}
 }
@@ -147,22 +147,22 @@ func (l *loader) markRequirements() {
 // Required returns the namespaces that a project uses in a file with an edition, but does not list. Whoever stores the
 // resources has to meet these requirements.
 func (rs Resources) Required() (all required.Namespaces) {
-	index := map[string]int{}
+	indexByName := map[string]int{}
 	for _, r := range rs {
-		if !r.requires {
+		if !r.requiresNamespace {
 			continue
 		}
 		name := r.Key().Namespace
-		if _, found := index[name]; !found {
-			index[name] = len(all)
+		if _, found := indexByName[name]; !found {
+			indexByName[name] = len(all)
 			all = append(all, required.Namespace{Name: name, Place: r.editionPlace(), Routes: map[string]bool{}})
 		}
-		if n := &all[index[name]]; !slices.Contains(n.Projects, r.Metadata().Project) {
+		if n := &all[indexByName[name]]; !slices.Contains(n.Projects, r.Metadata().Project) {
 			n.Projects = append(n.Projects, r.Metadata().Project)
 		}
 	}
 	for _, r := range rs {
-		i, found := index[r.Key().Namespace]
+		i, found := indexByName[r.Key().Namespace]
 		if found && r.Key().Kind == "route" && slices.Contains(all[i].Projects, r.Metadata().Project) {
 			all[i].Routes[r.Key().Name] = true
 		}
@@ -173,7 +173,7 @@ func (rs Resources) Required() (all required.Namespaces) {
 // Implied returns the unlisted namespaces that storing the resources would add to an empty store.
 func (rs Resources) Implied() (namespaces Resources) {
 	for _, n := range rs.Required() {
-		if rs.index(n.Key()) < 0 {
+		if rs.indexOf(n.Key()) < 0 {
 			namespaces = append(namespaces, Resource{Object: resource.SafeNamespace(n.Name), Place: n.Place})
 		}
 	}

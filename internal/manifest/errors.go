@@ -23,15 +23,15 @@ func (e *Error) Error() string {
 // Unwrap gives the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// number is the part of a mistake that tells it from equal ones in the same list.
-var number = regexp.MustCompile(`\[[0-9]+\]`)
+// listIndex is the part of a mistake that tells it from equal ones in the same list.
+var listIndex = regexp.MustCompile(`\[[0-9]+\]`)
 
 // maxLines is how many lines are named that have the same mistake.
 const maxLines = 5
 
-// together makes one error of those in a file that have the same problem, at the first line, that
+// groupErrors makes one error of those in a file that have the same problem, at the first line, that
 // names the others.
-func together(errs []*Error, problem func(*Error) string) []error {
+func groupErrors(errs []*Error, problem func(*Error) string) []error {
 	type group struct {
 		*Error
 		lines []string
@@ -40,7 +40,7 @@ func together(errs []*Error, problem func(*Error) string) []error {
 	groups := map[string]*group{}
 	var order []*group
 	for _, e := range errs {
-		key := e.File + "\n" + number.ReplaceAllString(problem(e), "")
+		key := e.File + "\n" + listIndex.ReplaceAllString(problem(e), "")
 		g := groups[key]
 		switch {
 		case g == nil:
@@ -54,7 +54,7 @@ func together(errs []*Error, problem func(*Error) string) []error {
 			g.more++
 		}
 	}
-	all := make([]error, len(order))
+	grouped := make([]error, len(order))
 	for i, g := range order {
 		also := strings.Join(g.lines, ", ")
 		if g.more > 0 {
@@ -63,7 +63,7 @@ func together(errs []*Error, problem func(*Error) string) []error {
 		if also != "" {
 			g.Error = &Error{g.File, g.Line, fmt.Errorf("%w (also at %s)", g.Err, also)}
 		}
-		all[i] = g.Error
+		grouped[i] = g.Error
 	}
-	return all
+	return grouped
 }

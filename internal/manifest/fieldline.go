@@ -45,8 +45,8 @@ func listed(file string) (all []*yaml.Node) {
 	trees, _ := parse(text)
 	for _, tree := range trees {
 		for _, list := range tree.Content {
-			for _, item := range target(list).Content {
-				all = append(all, target(item))
+			for _, item := range resolveAlias(list).Content {
+				all = append(all, resolveAlias(item))
 			}
 		}
 	}

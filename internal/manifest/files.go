@@ -106,13 +106,13 @@ func isOther(trees []*yaml.Node) bool {
 		}
 		openAPI := isOpenAPI(tree)
 		for i := 0; i+1 < len(tree.Content); i += 2 {
-			key, value := tree.Content[i].Value, target(tree.Content[i+1])
+			key, value := tree.Content[i].Value, resolveAlias(tree.Content[i+1])
 			keys = true
 			if _, ok := resource.ByName(key); ok && !isText(value) {
 				return false
 			}
 			list := value.Kind == yaml.SequenceNode && len(value.Content) > 0 &&
-				target(value.Content[0]).Kind == yaml.MappingNode
+				resolveAlias(value.Content[0]).Kind == yaml.MappingNode
 			openAPIKey := openAPI && (key == "servers" || key == "security") // they resemble services and secrets
 			if list && !openAPIKey && resource.Nearest(key, plurals()) != "" {
 				return false

@@ -21,21 +21,21 @@ import (
 
 // loader reads files, one after the other.
 type loader struct {
-	reader  Reader
-	file    string                  // the one that is read, as errors call it
-	dir     string                  // what its payload files are relative to
-	seen    map[resource.Key]string // where a resource was listed first
-	kinds   map[string]bool
-	convert *converter // of the file
-	edition edition    // of the file
-	items   int        // that the file has listed so far
-	objs    Resources
-	sources []payloadFile // the modules among objs that have a payloadFile
-	passed  []string
-	foreign map[string]bool // the files of other programs
-	missing []string        // placeholders without a value
-	project declarations
-	errs    []*Error
+	reader       Reader
+	file         string                  // the one that is read, as errors call it
+	dir          string                  // what its payload files are relative to
+	seen         map[resource.Key]string // where a resource was listed first
+	kinds        map[string]bool
+	convert      *converter // of the file
+	edition      edition    // of the file
+	items        int        // that the file has listed so far
+	resources    Resources
+	payloadFiles []payloadFile // the modules among objs that have a payloadFile
+	passed       []string
+	foreign      map[string]bool // the files of other programs
+	missing      []string        // placeholders without a value
+	project      declarations
+	errs         []*Error
 
 	warnings   lint.Findings
 	unexpanded lint.Findings                       // about the resource that is being read
@@ -124,7 +124,7 @@ func (l *loader) document(node *yaml.Node) {
 		return
 	}
 	for i := 0; i+1 < len(node.Content); i += 2 {
-		key, list := node.Content[i], target(node.Content[i+1])
+		key, list := node.Content[i], resolveAlias(node.Content[i+1])
 		kind, ok := resource.ByName(key.Value)
 		switch {
 		case key.Value == projectKey:
@@ -162,7 +162,7 @@ func fieldOfKey(key string) string {
 
 // item reads one resource.
 func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
-	node = target(node)
+	node = resolveAlias(node)
 	if node.Kind != yaml.MappingNode {
 		l.fail(node.Line, "a %s must be a mapping from fields to values", kind.Name)
 		return
@@ -181,7 +181,7 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 	if fields, ok = l.expand(kind, node, fields); !ok {
 		return
 	}
-	fields = l.edition.fill(kind, fields)
+	fields = l.edition.addDefaults(kind, fields)
 	var undecoded []byte
 	if l.reader.Env == nil {
 		fields, undecoded = withoutVariables(kind, fields)
@@ -210,13 +210,13 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 		return
 	}
 	l.seen[obj.Key()] = where
-	l.objs = append(l.objs, Resource{
+	l.resources = append(l.resources, Resource{
 		Object: obj, Place: where, File: src.path, item: l.items, undecoded: undecoded, edition: l.edition,
 		Templates: l.templates,
 	})
 	l.warnings = append(l.warnings, l.unexpanded.Unique().Of(obj.Key())...)
 	if src.module, ok = obj.(*resource.Module); ok && src.path != "" {
-		l.sources = append(l.sources, src)
+		l.payloadFiles = append(l.payloadFiles, src)
 	}
 }
 
@@ -286,7 +286,7 @@ func (l *loader) fields(kind *resource.Kind, node *yaml.Node) ([]member, error) 
 		if fields[i].name == literalKey {
 			f = &resource.Field{Type: "bool"}
 		}
-		if fields[i].value, err = l.convert.field(f, e.value); err != nil {
+		if fields[i].value, err = l.convert.fieldToJSON(f, e.value); err != nil {
 			return nil, err
 		}
 	}

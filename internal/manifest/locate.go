@@ -48,7 +48,7 @@ func (rs Resources) Locate(err error) error {
 		}
 	}
 	text := front
-	each := together(mistakes, func(e *Error) string {
+	each := groupErrors(mistakes, func(e *Error) string {
 		return e.Err.(*keyed).problem //nolint:errorlint,forcetypeassert // it was made above
 	})
 	for i, m := range each {

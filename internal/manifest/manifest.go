@@ -122,13 +122,13 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	l.markRequirements()
 	l.shareNamespaces()
 	l.checkEditions()
-	if err := errors.Join(together(l.errs, func(e *Error) string { return e.Err.Error() })...); err != nil {
+	if err := errors.Join(groupErrors(l.errs, func(e *Error) string { return e.Err.Error() })...); err != nil {
 		return Files{}, err
 	}
 	order := func(r Resource) int {
 		return slices.IndexFunc(resource.All, func(k *resource.Kind) bool { return k.Name == r.Key().Kind })
 	}
-	slices.SortStableFunc(l.objs, func(a, b Resource) int { return order(a) - order(b) })
+	slices.SortStableFunc(l.resources, func(a, b Resource) int { return order(a) - order(b) })
 	slices.Sort(l.missing)
 	incomplete := slices.ContainsFunc(patterns, func(pattern string) bool {
 		found, _ := matches(pattern) // expand has returned the error
@@ -137,7 +137,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	origin := l.leftBehind()
 	return Files{
 		Project: soleProject(l.project.declared), Projects: projects,
-		Resources: l.objs, Kinds: l.kinds, Unmatched: unmatched, Passed: l.passed,
+		Resources: l.resources, Kinds: l.kinds, Unmatched: unmatched, Passed: l.passed,
 		Missing: slices.Compact(l.missing), Incomplete: incomplete, Warnings: l.warnings.Few(),
 		origin: origin, guarded: l.moved.guarded,
 	}, nil
@@ -152,10 +152,10 @@ type Resource struct {
 	// Templates are the fields whose variables a plan must not show.
 	Templates []resource.Template
 
-	item      int     // of those that its file lists, from 0
-	undecoded []byte  // the fields that need [Reader.Env], if there is none
-	edition   edition // of its file
-	requires  bool    // see [Resources.Required]
+	item              int     // of those that its file lists, from 0
+	undecoded         []byte  // the fields that need [Reader.Env], if there is none
+	edition           edition // of its file
+	requiresNamespace bool    // see [Resources.Required]
 }
 
 // Resources are what was listed, in dependency order.

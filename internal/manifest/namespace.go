@@ -40,7 +40,7 @@ func (l *loader) leftBehind() (origin *Resource) {
 	undescribedRoutes := l.moved.routes && !described
 	inUse := map[string]bool{}
 	var namespaces Resources
-	for _, r := range l.objs {
+	for _, r := range l.resources {
 		inUse[r.Key().Namespace] = true
 		if r.Key().Kind == "namespace" && r.Key().Name != selected {
 			namespaces = append(namespaces, r)

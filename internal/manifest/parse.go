@@ -49,7 +49,7 @@ func JSON(text []byte) (json.RawMessage, error) {
 	if len(trees) > 1 {
 		return nil, fmt.Errorf("there must be one document, not %d", len(trees))
 	}
-	return new(converter).json(trees[0])
+	return new(converter).toJSON(trees[0])
 }
 
 // parseJSON reads one value after the other.

@@ -105,8 +105,8 @@ func (l *loader) fill(f *resource.Field, value json.RawMessage) (json.RawMessage
 
 // What we replace: in fields that errors do not repeat, and in others.
 var (
-	placeholder = regexp.MustCompile(`\{(env|file)\.([^{}]*)\}`)
-	variable    = regexp.MustCompile(`\{(env)\.([^{}]*)\}`)
+	placeholderPattern = regexp.MustCompile(`\{(env|file)\.([^{}]*)\}`)
+	variable           = regexp.MustCompile(`\{(env)\.([^{}]*)\}`)
 )
 
 // variableStart matches JSON that may contain a variable, also as the key of an object: see [stepToken].
@@ -118,7 +118,7 @@ var strange = regexp.MustCompile(`\$\{\w+\}|\{\$\w+(:[^{}]*)?\}|^\{[a-z_]+\.[^{}
 func (l *loader) fillText(f *resource.Field, text string) (string, error) {
 	known := variable
 	if f.Quiet {
-		known = placeholder
+		known = placeholderPattern
 	}
 	if f.Quiet && strange.MatchString(known.ReplaceAllString(text, "")) {
 		return "", errors.New(

@@ -61,7 +61,7 @@ func (l *loader) notePlainCredentials(kind *resource.Kind, node *yaml.Node, fiel
 			continue
 		}
 		text, _ := m.text()
-		if text == resource.Redacted || placeholder.ReplaceAllString(text, "") == "" {
+		if text == resource.Redacted || placeholderPattern.ReplaceAllString(text, "") == "" {
 			continue
 		}
 		l.project.plainCredentials = append(l.project.plainCredentials, &Error{
@@ -85,7 +85,7 @@ func (l *loader) joinProjects() map[string][]string {
 	for _, d := range l.project.declared {
 		projectOf[d.file], files[d.id] = d.id, slices.Compact(append(files[d.id], d.file))
 	}
-	for _, r := range l.objs {
+	for _, r := range l.resources {
 		file, _ := splitPlace(r.Place)
 		id, known := projectOf[file]
 		if !known {
@@ -139,9 +139,9 @@ func (l *loader) shareNamespaces() {
 	if l.reader.Env == nil { // only validated resources can be compared
 		return
 	}
-	kept := l.objs[:0]
+	kept := l.resources[:0]
 	index := map[resource.Key]int{}
-	for _, r := range l.objs {
+	for _, r := range l.resources {
 		switch i, repeated := index[r.Key()]; {
 		case !repeated:
 			if r.Key().Kind == "namespace" {
@@ -156,7 +156,7 @@ func (l *loader) shareNamespaces() {
 			kept[i] = r
 		}
 	}
-	l.objs = kept
+	l.resources = kept
 }
 
 // alike reports whether two resources differ in nothing but their projects.
@@ -176,7 +176,7 @@ func (l *loader) failAt(r Resource, format string, args ...any) {
 // ours, these belong to another program.
 func onlyDeclares(tree *yaml.Node) bool {
 	for pair := range slices.Chunk(tree.Content, 2) {
-		key, value := pair[0].Value, target(pair[1])
+		key, value := pair[0].Value, resolveAlias(pair[1])
 		isProject := key == projectKey && isText(value)
 		isEdition := key == editionKey && isNumber(value.Value)
 		if !isProject && !isEdition {

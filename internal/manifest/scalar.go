@@ -16,11 +16,11 @@ import (
 // cannot: those with half of a surrogate pair, which scripts make when they cut an emoji in two.
 const jsonTag = "!json"
 
-// plain tells whether a scalar has neither quotes nor a tag, so that YAML decides what it is.
-func plain(node *yaml.Node) bool { return node.Style == 0 && node.Tag != "!" }
+// isPlainScalar tells whether a scalar has neither quotes nor a tag, so that YAML decides what it is.
+func isPlainScalar(node *yaml.Node) bool { return node.Style == 0 && node.Tag != "!" }
 
-// scalar converts a value that is not a mapping or a list.
-func scalar(node *yaml.Node) (json.RawMessage, error) {
+// scalarJSON converts a value that is not a mapping or a list.
+func scalarJSON(node *yaml.Node) (json.RawMessage, error) {
 	tag := node.ShortTag()
 	if node.Style&yaml.TaggedStyle != 0 {
 		return tagged(node, tag)
@@ -32,10 +32,10 @@ func scalar(node *yaml.Node) (json.RawMessage, error) {
 		return json.RawMessage(strings.ToLower(node.Value)), nil
 	case "!!float":
 		if infinite.MatchString(node.Value) {
-			return nil, wrongAt(node, "%s is not a number in JSON; a string needs quotes", node.Value)
+			return nil, errorAtNode(node, "%s is not a number in JSON; a string needs quotes", node.Value)
 		}
 	}
-	if plain(node) {
+	if isPlainScalar(node) {
 		if number := numberOf(node.Value); number != nil { // the parser takes the largest for texts
 			return number, nil
 		}
@@ -54,28 +54,28 @@ func tagged(node *yaml.Node, tag string) (json.RawMessage, error) {
 		if value := strings.ToLower(node.Value); value == "true" || value == "false" {
 			return json.RawMessage(value), nil
 		}
-		return nil, wrongAt(node, "a value with the tag !!bool must be true or false")
+		return nil, errorAtNode(node, "a value with the tag !!bool must be true or false")
 	case "!!int", "!!float":
 		if number := numberOf(node.Value); number != nil {
 			return number, nil
 		}
-		return nil, wrongAt(node, "a value with the tag %s must be a valid JSON number, without leading zeros", tag)
+		return nil, errorAtNode(node, "a value with the tag %s must be a valid JSON number, without leading zeros", tag)
 	case "!!binary":
 		data, err := base64.StdEncoding.DecodeString(withoutSpace(node.Value))
 		if err != nil {
-			return nil, wrongAt(node, "a value with the tag !!binary must be base64")
+			return nil, errorAtNode(node, "a value with the tag !!binary must be base64")
 		}
 		if !utf8.Valid(data) {
-			return nil, wrongAt(node, "the tag !!binary has no JSON equivalent; remove it to get a base64 string")
+			return nil, errorAtNode(node, "the tag !!binary has no JSON equivalent; remove it to get a base64 string")
 		}
 		return jsonOf(string(data)), nil
 	case jsonTag:
 		if !json.Valid([]byte(node.Value)) {
-			return nil, wrongAt(node, "a value with the tag %s must be JSON", jsonTag)
+			return nil, errorAtNode(node, "a value with the tag %s must be JSON", jsonTag)
 		}
 		return json.RawMessage(node.Value), nil
 	}
-	return nil, knownTag(node)
+	return nil, checkTag(node)
 }
 
 func withoutSpace(text string) string { return strings.Join(strings.Fields(text), "") }

@@ -105,7 +105,7 @@ func onlyLists(trees []*yaml.Node) (found bool) {
 				continue
 			}
 			if tree.Kind != yaml.MappingNode || !slices.Contains(plurals(), pair[0].Value) ||
-				target(pair[1]).Kind == yaml.MappingNode {
+				resolveAlias(pair[1]).Kind == yaml.MappingNode {
 				return false
 			}
 			found = true

@@ -30,12 +30,12 @@ func variableName(value []byte) string {
 
 // textOrVariable is like [converter.text], but also takes a variable without quotes.
 func (c *converter) textOrVariable(node *yaml.Node) (json.RawMessage, error) {
-	if target(node).Kind == yaml.MappingNode {
-		if data, err := c.json(node); err == nil && variableName(data) != "" {
+	if resolveAlias(node).Kind == yaml.MappingNode {
+		if data, err := c.toJSON(node); err == nil && variableName(data) != "" {
 			return jsonOf("{env." + variableName(data) + "}"), nil
 		}
 	}
-	return c.text(node)
+	return c.stringToJSON(node)
 }
 
 func (l *loader) allows(name string) bool {
@@ -52,7 +52,7 @@ func (l *loader) fillScalar(f *resource.Field, value json.RawMessage) (json.RawM
 	if err != nil || filled == text {
 		return value, err // It keeps its own spelling.
 	}
-	return l.convert.field(f, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: filled})
+	return l.convert.fieldToJSON(f, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: filled})
 }
 
 // fillList expands a field with a list. A variable may stand for the whole list.

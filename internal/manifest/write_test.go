@@ -207,5 +207,5 @@ func jsonOfFile(text []byte) (json.RawMessage, error) {
 	if err != nil || len(trees) != 1 {
 		return nil, err
 	}
-	return new(converter).json(trees[0])
+	return new(converter).toJSON(trees[0])
 }

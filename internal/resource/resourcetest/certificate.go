@@ -34,23 +34,23 @@ func Certificate(tb testing.TB, names ...string) (cert, key string) {
 // Renew makes another certificate for a private key in PEM.
 func Renew(tb testing.TB, key string, names ...string) (cert string) {
 	tb.Helper()
-	return certify(tb, key, time.Now().Add(time.Hour), names)
+	return selfSign(tb, key, time.Now().Add(time.Hour), names)
 }
 
 // Expired makes a certificate for a private key in PEM that is valid no longer.
 func Expired(tb testing.TB, key string, names ...string) (cert string) {
 	tb.Helper()
-	return certify(tb, key, time.Now().Add(-time.Hour), names)
+	return selfSign(tb, key, time.Now().Add(-time.Hour), names)
 }
 
 // Until makes another certificate for a private key in PEM that ends at a time, and has begun
 // 90 days before that or now.
 func Until(tb testing.TB, key string, end time.Time, names ...string) (cert string) {
 	tb.Helper()
-	return certify(tb, key, end, names)
+	return selfSign(tb, key, end, names)
 }
 
-func certify(tb testing.TB, key string, end time.Time, names []string) string {
+func selfSign(tb testing.TB, key string, end time.Time, names []string) string {
 	tb.Helper()
 	block, _ := pem.Decode([]byte(key))
 	private, err := x509.ParsePKCS8PrivateKey(block.Bytes)
@@ -104,8 +104,8 @@ func Chain(tb testing.TB, names ...string) (chain []string, key string) {
 	}
 	templates[0].DNSNames = names
 	for i, template := range templates {
-		by := min(i+1, 2)
-		der, err := x509.CreateCertificate(rand.Reader, template, templates[by], private[i].Public(), private[by])
+		issuer := min(i+1, 2)
+		der, err := x509.CreateCertificate(rand.Reader, template, templates[issuer], private[i].Public(), private[issuer])
 		if err != nil {
 			tb.Fatal(err)
 		}

@@ -17,23 +17,23 @@ const FileName = "dgate.schema.json"
 // File returns the JSON Schema of resource files, with the policies of this program.
 func File() ([]byte, error) {
 	s := NewSet("#/definitions/")
-	s.file = true
+	s.forFiles = true
 	if err := s.DefineSteps(); err != nil {
 		return nil, err
 	}
-	lists := Schema{"project": described(
+	properties := Schema{"project": described(
 		Schema{"type": "string"},
 		"Name of the project that owns the resources of this file, and of the files that are read with it.", "",
 	)}
-	lists["edition"] = described(
+	properties["edition"] = described(
 		Schema{"enum": []any{resource.Edition2027, "2027"}},
 		"Defaults for this file: the safe defaults for namespaces, requestTimeout: 15m and retries: 1 for services, "+
 			"and standard objects for the hooks of modules. A written value wins.", "",
 	)
 	for _, kind := range resource.All {
-		lists[kind.Plural] = described(nullable(Array(s.Resource(kind))), kind.Help, "")
+		properties[kind.Plural] = described(nullable(Array(s.Resource(kind))), kind.Help, "")
 	}
-	root := nullable(Object(lists))
+	root := nullable(Object(properties))
 	maps.Copy(root, Schema{
 		"$schema": "http://json-schema.org/draft-07/schema#", "title": "DGate resources", "definitions": s.Named,
 	})
@@ -42,14 +42,14 @@ func File() ([]byte, error) {
 }
 
 func (s *Set) metadata(kind *resource.Kind) Schema {
-	all := Schema{
+	properties := Schema{
 		"project": s.Output(""), "version": s.Output(0),
 		"createdAt": s.Output(time.Time{}), "updatedAt": s.Output(time.Time{}),
 	}
 	if kind.Name == "route" {
-		all[resource.HostMarker] = described(s.Output(true), "The route does not inherit preserveHost.", "")
+		properties[resource.HostMarker] = described(s.Output(true), "The route does not inherit preserveHost.", "")
 	}
-	return all
+	return properties
 }
 
 // Stored describes a resource in a response, with types that let a generated client send it back.
@@ -80,15 +80,15 @@ func (s *Set) Resource(kind *resource.Kind) Schema {
 		for _, f := range kind.Fields {
 			switch names := s.addField(properties, kind, f); {
 			// the path of a request can have the key
-			case !f.Required, !s.file && slices.Contains(kind.KeyFields(), f.Name):
+			case !f.Required, !s.forFiles && slices.Contains(kind.KeyFields(), f.Name):
 			case kind.Name == "namespace": // without a name, it is the namespace of the files
 			case len(names) == 1:
 				required = append(required, f.Name)
 			default:
-				alternatives = append(alternatives, Schema{"oneOf": requiring(names)})
+				alternatives = append(alternatives, Schema{"oneOf": requireEach(names)})
 			}
 		}
-		if s.file {
+		if s.forFiles {
 			properties["literal"] = described(s.value("bool"), "Keep {env.NAME} as text, except in secret values.", "")
 		}
 		schema := Object(properties, required...)
@@ -116,11 +116,11 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 		schema = s.withVariables(schema)
 	}
 	// For these two, only null declines the default of an edition.
-	if s.file && kind.Name == "namespace" && (f.Name == "errors" || f.Name == "preserveHost") {
+	if s.forFiles && kind.Name == "namespace" && (f.Name == "errors" || f.Name == "preserveHost") {
 		schema = AnyOf(schema, Schema{"type": "null"})
 	}
 	properties[f.Name] = described(schema, f.Help, f.Default)
-	if !s.file {
+	if !s.forFiles {
 		return []string{f.Name}
 	}
 	names := append([]string{f.Name}, f.Aliases...)
@@ -139,14 +139,14 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 
 // hidden keeps a property out of an editor's completions.
 func (s *Set) hidden(schema Schema) Schema {
-	if s.file {
+	if s.forFiles {
 		schema["doNotSuggest"] = true
 	}
 	return schema
 }
 
-// requiring returns, for each name, a schema that requires that property.
-func requiring(names []string) (each []Schema) {
+// requireEach returns, for each name, a schema that requires that property.
+func requireEach(names []string) (each []Schema) {
 	for _, name := range names {
 		each = append(each, Schema{"required": []string{name}})
 	}
@@ -192,8 +192,8 @@ func (s *Set) DefineSteps() error {
 		})
 	}
 	step := Object(properties)
-	choices := requiring(names)
-	if s.file {
+	choices := requireEach(names)
+	if s.forFiles {
 		for _, choice := range choices { // editors would report that "module" is missing
 			choice["errorMessage"] = "A step must name one of: " + strings.Join(names, ", ") + "."
 		}
@@ -208,9 +208,9 @@ func (s *Set) policy(p policyinfo.Policy) Schema {
 	}
 	properties := Schema{}
 	var required []string
-	for _, o := range p.Options {
-		schema := s.option(o.Type)
-		switch p.Name + "." + o.Name { // the registry does not describe nested options
+	for _, option := range p.Options {
+		schema := s.option(option.Type)
+		switch p.Name + "." + option.Name { // the registry does not describe nested options
 		case "llm.models":
 			rate := s.orVariable(Schema{"type": "number"})
 			price := Schema{"input": rate, "output": rate, "cached": rate, "cache_write": rate, "cache_write_1h": rate}
@@ -225,9 +225,9 @@ func (s *Set) policy(p policyinfo.Policy) Schema {
 				"authenticate": s.ref("AuthenticatePolicy"),
 			}))
 		}
-		properties[o.Name] = described(schema, o.Help, o.Default)
-		if o.Required {
-			required = append(required, o.Name)
+		properties[option.Name] = described(schema, option.Help, option.Default)
+		if option.Required {
+			required = append(required, option.Name)
 		}
 	}
 	if required == nil {
@@ -272,7 +272,7 @@ func (s *Set) withVariables(schema Schema) Schema {
 
 // orVariable also allows {env.NAME} in a resource file. Without quotes, YAML reads that as a mapping.
 func (s *Set) orVariable(schema Schema) Schema {
-	if !s.file || len(schema) == 0 {
+	if !s.forFiles || len(schema) == 0 {
 		return schema
 	}
 	variable := s.Define("Variable", func() Schema {
@@ -300,7 +300,7 @@ func (s *Set) orVariable(schema Schema) Schema {
 func (s *Set) value(typ string) Schema {
 	switch typ {
 	case "string":
-		if s.file {
+		if s.forFiles {
 			return Schema{"type": []string{"string", "number"}} // numbers need no quotes
 		}
 		return Schema{"type": "string"}

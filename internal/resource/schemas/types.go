@@ -23,8 +23,8 @@ type Set struct {
 	// Named holds the targets of references.
 	Named Schema
 
-	prefix string
-	file   bool // whether resources are read from a resource file
+	prefix   string
+	forFiles bool // whether resources are read from a resource file
 }
 
 // NewSet returns an empty set whose references begin with prefix.
@@ -159,13 +159,13 @@ func nullable(schema Schema) Schema {
 }
 
 // described returns a copy of a schema with help and a default value, both optional, ahead of its description.
-func described(schema Schema, help, fallback string) Schema {
+func described(schema Schema, help, defaultValue string) Schema {
 	schema = maps.Clone(schema)
-	if fallback != "" {
-		help += " Default: " + fallback + "."
+	if defaultValue != "" {
+		help += " Default: " + defaultValue + "."
 	}
-	if own, _ := schema["description"].(string); help != "" {
-		schema["description"] = strings.TrimSpace(help + " " + own)
+	if existing, _ := schema["description"].(string); help != "" {
+		schema["description"] = strings.TrimSpace(help + " " + existing)
 	}
 	return schema
 }

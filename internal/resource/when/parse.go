@@ -40,7 +40,7 @@ var ErrBrace = errors.New(
 	"a string must contain neither a brace nor a placeholder; only repeat counts such as {2} are allowed",
 )
 
-var parser = sync.OnceValues(func() (*cel.Env, error) {
+var parserEnv = sync.OnceValues(func() (*cel.Env, error) {
 	options := []cel.EnvOption{cel.ClearMacros()}
 	for name := range matchers {
 		withRequest := func(f cel.MacroExprFactory, _ ast.Expr, args []ast.Expr) (ast.Expr, *cel.Error) {
@@ -56,7 +56,7 @@ func Parse(source string) (*cel.Ast, error) {
 	if strings.Contains(source, `\{`) {
 		return nil, errors.New("a placeholder cannot be escaped")
 	}
-	env, err := parser()
+	env, err := parserEnv()
 	if err != nil {
 		return nil, err
 	}

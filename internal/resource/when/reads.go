@@ -18,9 +18,9 @@ import (
 // has more counts as reading anything.
 const maxComparisons = 50_000
 
-// analyzed keeps the results of [Reads], because each change looks at the conditions of many routes again, and parsing
-// is slow. It holds about 16 MiB, which is enough for 25,000 ordinary conditions.
-var analyzed = sync.OnceValue(func() *otter.Cache[string, policyinfo.Reads] {
+// readsCache keeps the results of [Reads], because each change looks at the conditions of many routes again, and
+// parsing is slow. It holds about 16 MiB, which is enough for 25,000 ordinary conditions.
+var readsCache = sync.OnceValue(func() *otter.Cache[string, policyinfo.Reads] {
 	return otter.Must(&otter.Options[string, policyinfo.Reads]{
 		MaximumWeight: 16 << 20,
 		Weigher: func(source string, r policyinfo.Reads) uint32 {
@@ -39,10 +39,10 @@ func Reads(source string) policyinfo.Reads {
 	if source == "" {
 		return policyinfo.Reads{}
 	}
-	reads, found := analyzed().GetIfPresent(source)
+	reads, found := readsCache().GetIfPresent(source)
 	if !found {
 		reads = analyze(source)
-		analyzed().Set(source, reads)
+		readsCache().Set(source, reads)
 	}
 	return reads
 }
@@ -209,13 +209,13 @@ func valuesOf(e ast.Expr) (values []ast.Expr) {
 }
 
 // stringsOf returns the string literals that an operand can stand for.
-func stringsOf(operand ast.Expr) (all []string) {
+func stringsOf(operand ast.Expr) (literals []string) {
 	for _, e := range valuesOf(operand) {
 		if text, ok := stringOf(e); ok {
-			all = append(all, text)
+			literals = append(literals, text)
 		}
 	}
-	return all
+	return literals
 }
 
 func stringOf(e ast.Expr) (string, bool) {

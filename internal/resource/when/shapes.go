@@ -20,16 +20,17 @@ func shapesOf(patterns []string) []string {
 	for _, pattern := range patterns {
 		if re, err := syntax.Parse(pattern, syntax.Perl); err == nil { // the matcher reports an error
 			whole := s.expand(re)
-			s.done = append(s.done, whole...)
+			s.finished = append(s.finished, whole...)
 		}
 	}
-	return s.done
+	return s.finished
 }
 
 // shaper expands regular expressions.
 type shaper struct {
-	// done has the finished shapes. Where there are too many combinations, each covers only a piece of an expression.
-	done []string
+	// finished has the finished shapes. Where there are too many combinations, each covers only a piece of an
+	// expression.
+	finished []string
 }
 
 // expand returns the shapes of an expression.
@@ -41,7 +42,7 @@ func (s *shaper) expand(re *syntax.Regexp) []string {
 		}
 		return []string{string(re.Rune)}
 	case syntax.OpCharClass:
-		return membersOf(re.Rune)
+		return classMembers(re.Rune)
 	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
 		return []string{"*"}
 	case syntax.OpCapture, syntax.OpConcat:
@@ -77,8 +78,8 @@ func (s *shaper) join(first, second []string) (joined []string) {
 	slices.Sort(second)
 	second = slices.Compact(second)
 	if len(first)*len(second) > max(maxProduct, len(first), len(second)) {
-		finished := s.join(first, []string{"*"})
-		s.done = append(s.done, finished...)
+		pieces := s.join(first, []string{"*"})
+		s.finished = append(s.finished, pieces...)
 		first = []string{"*"}
 	}
 	for _, head := range first {
@@ -92,8 +93,8 @@ func (s *shaper) join(first, second []string) (joined []string) {
 	return joined
 }
 
-// membersOf returns the characters of a small class, and * for a large one. ranges has pairs of first and last.
-func membersOf(ranges []rune) (members []string) {
+// classMembers returns the characters of a small class, and * for a large one. ranges has pairs of first and last.
+func classMembers(ranges []rune) (members []string) {
 	for pair := range slices.Chunk(ranges, 2) {
 		for c := pair[0]; c <= pair[1]; c++ {
 			members = append(members, string(c))
