@@ -42,8 +42,11 @@ func (l *loader) bundle() {
 		if lists, used := importable[m.Key()]; used || m.Imports != nil {
 			file.Module = func(path string) bool {
 				name, isSibling := strings.CutPrefix(trimScriptExtension(path), "./")
-				isOtherModule := func(listed string) bool { return listed != m.Name && trimScriptExtension(listed) == name }
-				return isSibling && slices.ContainsFunc(slices.Concat(slices.Concat(lists...), m.Imports), isOtherModule)
+				isOtherModule := func(listed string) bool {
+					return listed != m.Name && trimScriptExtension(listed) == name
+				}
+				candidates := slices.Concat(slices.Concat(lists...), m.Imports)
+				return isSibling && slices.ContainsFunc(candidates, isOtherModule)
 			}
 		}
 		switch code, bundled, err := file.Bundle(); {
@@ -85,8 +88,7 @@ func trimScriptExtension(name string) string { return scriptExtension.ReplaceAll
 // a bundle are relative to the directory of the payloadFile, without any leading "../".
 func (r Resource) bundledFile(name, message string) string {
 	m, ok := r.Object.(*resource.Module)
-	if !ok || r.File == "" ||
-		!strings.Contains(message, m.Key().String()+": payload: "+name) {
+	if !ok || r.File == "" || !strings.Contains(message, m.Key().String()+": payload: "+name) {
 		return ""
 	}
 	if _, bundle := sourcemap.Split(m.Payload); bundle == nil || !slices.Contains(bundle.Sources, name) {

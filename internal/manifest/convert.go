@@ -68,7 +68,7 @@ func (c *converter) entries(node *yaml.Node) ([]entry, error) {
 			return nil, errorAtNode(key, "duplicate key %s; first defined at line %d", describeKey(name), first.Line)
 		}
 		keyByName[name] = key
-		entries = append(entries, entry{name, key, value})
+		entries = append(entries, entry{name: name, key: key, value: value})
 	}
 	for _, m := range merged {
 		mergedEntries, err := c.entries(m)
@@ -100,11 +100,15 @@ func resolveAlias(node *yaml.Node) *yaml.Node {
 func (c *converter) enter(node **yaml.Node) (leave func()) {
 	aliases := 0
 	if (*node).Kind == yaml.AliasNode {
-		*node, aliases = resolveAlias(*node), 1
+		*node = resolveAlias(*node)
+		aliases = 1
 	}
 	c.depth++
 	c.aliasDepth += aliases
-	return func() { c.depth--; c.aliasDepth -= aliases }
+	return func() {
+		c.depth--
+		c.aliasDepth -= aliases
+	}
 }
 
 // jsonKey is a key as JSON has it: a text, whatever it looks like, as in "200: OK". It is quoted
@@ -188,7 +192,9 @@ func (c *converter) mappingToJSON(node *yaml.Node) ([]byte, error) {
 		if i > 0 {
 			out = append(out, ',')
 		}
-		out = append(append(append(out, e.name...), ':'), data...)
+		out = append(out, e.name...)
+		out = append(out, ':')
+		out = append(out, data...)
 	}
 	return append(out, '}'), nil
 }

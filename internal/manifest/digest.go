@@ -54,8 +54,9 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 		h.Write(item)
 		h.Write(obj.undecoded)
 		for _, match := range placeholderPattern.FindAllStringSubmatch(string(data), -1) {
-			if name := match[2]; match[1] == "file" {
-				_ = json.Unmarshal([]byte(`"`+name+`"`), &name) // data is JSON
+			source, name := match[1], match[2]
+			if source == "file" {
+				_ = json.Unmarshal([]byte(`"`+name+`"`), &name) // undoes the escapes of JSON
 				if !filepath.IsAbs(name) {
 					name = filepath.Join(filepath.Dir(file), name)
 				}

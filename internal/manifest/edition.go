@@ -43,11 +43,13 @@ func (l *loader) readEdition(trees []*yaml.Node) (found edition) {
 			continue
 		}
 		for pair := range slices.Chunk(tree.Content, 2) {
-			if pair[0].Value != editionKey {
+			key, value := pair[0], pair[1]
+			if key.Value != editionKey {
 				continue
 			}
-			name, err := l.convert.fieldToJSON(&resource.Field{Type: "int"}, pair[1])
-			found = edition{string(name), pair[0].Line}
+
+			name, err := l.convert.fieldToJSON(&resource.Field{Type: "int"}, value)
+			found = edition{name: string(name), line: key.Line}
 			if err != nil || editions[found.name] == nil {
 				l.fail(found.line, "edition must be %d; a later one needs a newer DGate", resource.Edition2027)
 			}
@@ -83,9 +85,10 @@ func (l *loader) checkEditions() {
 			continue
 		}
 		// Another project lists it, and would turn the settings off again.
-		if _, missing := required.Complete(*l.resources[i].Object.(*resource.Namespace)); len(missing) > 0 {
+		listed := l.resources[i]
+		if _, missing := required.Complete(*listed.Object.(*resource.Namespace)); len(missing) > 0 {
 			l.failAt(
-				l.resources[i], "%s lacks {%s}, which the edition at %s needs; add that, or list it alike in both projects",
+				listed, "%s lacks {%s}, which the edition at %s needs; add that, or list it alike in both projects",
 				namespace.Key(), strings.Join(missing, ", "), namespace.Place,
 			)
 		}

@@ -61,7 +61,7 @@ func groupErrors(errs []*Error, problem func(*Error) string) []error {
 			also += fmt.Sprintf(" and %d more", g.more)
 		}
 		if also != "" {
-			g.Error = &Error{g.File, g.Line, fmt.Errorf("%w (also at %s)", g.Err, also)}
+			g.Error = &Error{File: g.File, Line: g.Line, Err: fmt.Errorf("%w (also at %s)", g.Err, also)}
 		}
 		grouped[i] = g.Error
 	}

@@ -131,7 +131,8 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 		file := Schema{
 			"type": "string", "description": "Path of the source file, relative to this file. Its imports are bundled.",
 		}
-		properties[f.Name+"File"], properties[f.Name+"_file"] = file, s.hidden(maps.Clone(file))
+		properties[f.Name+"File"] = file
+		properties[f.Name+"_file"] = s.hidden(maps.Clone(file))
 		names = append([]string{f.Name + "File", f.Name + "_file"}, names...)
 	}
 	return names
@@ -198,7 +199,8 @@ func (s *Set) DefineSteps() error {
 			choice["errorMessage"] = "A step must name one of: " + strings.Join(names, ", ") + "."
 		}
 	}
-	step["oneOf"], s.Named["Step"] = choices, step
+	step["oneOf"] = choices
+	s.Named["Step"] = step
 	return err
 }
 

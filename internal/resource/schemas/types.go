@@ -99,9 +99,9 @@ func (s *Set) goStruct(t reflect.Type) Schema {
 	for _, f := range reflect.VisibleFields(t) {
 		name, flags, _ := strings.Cut(f.Tag.Get("json"), ",")
 		parent := f.Index[:len(f.Index)-1]
+		isFlattened := func(index []int) bool { return slices.Equal(index, parent) }
 		switch {
-		case name == "-",
-			!slices.ContainsFunc(flattened, func(index []int) bool { return slices.Equal(index, parent) }):
+		case name == "-", !slices.ContainsFunc(flattened, isFlattened):
 		case f.Anonymous && name == "":
 			flattened = append(flattened, f.Index)
 		case f.IsExported():

@@ -34,7 +34,8 @@ func addressTestOf(e ast.Expr) *policyinfo.AddressTest {
 // Opposite reports whether two conditions divide all clients between them by address, so that one holds for every
 // request. Other conditions do not count, because a step between the two could change what they read.
 func Opposite(first, second string) bool {
-	a, b := Reads(first).Address, Reads(second).Address
+	a := Reads(first).Address
+	b := Reads(second).Address
 	if a == nil || b == nil {
 		return false
 	}
