@@ -13,12 +13,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
+// payloadFile is a module whose code comes from a separate file.
 type payloadFile struct {
 	module *resource.Module
 	path   string
 	code   []byte
 
-	field, file string // where the resource file names it
+	field, file string // the field, the resource file and the line that name it
 	line        int
 }
 
@@ -28,6 +29,7 @@ func (l *loader) bundle() {
 	if len(l.payloadFiles) == 0 {
 		return
 	}
+
 	importable := l.resources.importable()
 	for _, src := range l.payloadFiles {
 		m := src.module
@@ -38,7 +40,8 @@ func (l *loader) bundle() {
 			Watch: l.reader.Watch,
 			Cache: l.reader.Bundles,
 		}
-		// Without a user in these files, the module's routes are elsewhere, and "./name" may be any stored module.
+
+		// If nothing in these files uses the module, its routes are elsewhere, and "./name" may be any stored module.
 		if lists, used := importable[m.Key()]; used || m.Imports != nil {
 			file.Module = func(path string) bool {
 				name, isSibling := strings.CutPrefix(trimScriptExtension(path), "./")
@@ -49,6 +52,7 @@ func (l *loader) bundle() {
 				return isSibling && slices.ContainsFunc(candidates, isOtherModule)
 			}
 		}
+
 		switch code, bundled, err := file.Bundle(); {
 		case err != nil:
 			l.errs = append(l.errs, &Error{
@@ -94,6 +98,8 @@ func (r Resource) bundledFile(name, message string) string {
 	if _, bundle := sourcemap.Split(m.Payload); bundle == nil || !slices.Contains(bundle.Sources, name) {
 		return ""
 	}
+
+	// The name has lost its leading "../", so try each parent directory.
 	dir := filepath.Dir(r.File)
 	for {
 		path := filepath.Join(dir, filepath.FromSlash(name))

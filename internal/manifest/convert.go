@@ -12,23 +12,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Bounds of what aliases make of a file: one may stand for others, or for what it is in itself.
+// These limit the expansion of YAML aliases, which can refer to other aliases, or to a node that contains them.
 const (
 	maxAliased = MaxFile // bytes of JSON
 	maxDepth   = 1000
 )
 
-// converter turns trees into JSON. It keeps what a decoder into Go values would lose, and what a
-// document is stored with: the order of keys, and the digits of numbers. Errors have no file.
+// converter turns YAML nodes into JSON. It keeps what decoding into Go values would lose, and what a stored document
+// preserves: the order of keys, and the digits of numbers. Its errors have a line, but no file.
 type converter struct {
-	aliasedBytes int // how much JSON aliases stand for, in bytes
-	depth        int
-	aliasDepth   int // how many of them the converter is in
+	aliasedBytes int // how much JSON the aliases have expanded to
+	depth        int // the nesting of the current node
+	aliasDepth   int // how many aliases the current node is inside
 }
 
 // entry is a key of a mapping and its value.
 type entry struct {
-	name  string
+	name  string // the key as a quoted JSON string
 	key   *yaml.Node
 	value *yaml.Node
 }
@@ -37,7 +37,7 @@ func errorAtNode(node *yaml.Node, format string, args ...any) error {
 	return &Error{Line: node.Line, Err: fmt.Errorf(format, args...)}
 }
 
-// entries lists what is in a mapping. What it merges comes behind its own keys.
+// entries returns the entries of a mapping. Those that it merges with << follow its own, which take precedence.
 func (c *converter) entries(node *yaml.Node) ([]entry, error) {
 	defer c.enter(&node)()
 	if c.depth > maxDepth {
@@ -46,6 +46,7 @@ func (c *converter) entries(node *yaml.Node) ([]entry, error) {
 	if node.Kind != yaml.MappingNode {
 		return nil, errorAtNode(node, "only mappings can be merged with <<")
 	}
+
 	var entries []entry
 	var merged []*yaml.Node
 	keyByName := make(map[string]*yaml.Node, len(node.Content)/2)
@@ -60,6 +61,7 @@ func (c *converter) entries(node *yaml.Node) ([]entry, error) {
 			}
 			continue
 		}
+
 		name, err := jsonKey(key)
 		if err != nil {
 			return nil, err
@@ -70,6 +72,7 @@ func (c *converter) entries(node *yaml.Node) ([]entry, error) {
 		keyByName[name] = key
 		entries = append(entries, entry{name: name, key: key, value: value})
 	}
+
 	for _, m := range merged {
 		mergedEntries, err := c.entries(m)
 		if err != nil {
@@ -88,7 +91,7 @@ func (c *converter) entries(node *yaml.Node) ([]entry, error) {
 	return entries, nil
 }
 
-// resolveAlias is what an alias stands for, or the node itself.
+// resolveAlias returns the node that an alias refers to, or node itself if it is no alias.
 func resolveAlias(node *yaml.Node) *yaml.Node {
 	for node.Kind == yaml.AliasNode {
 		node = node.Alias
@@ -96,13 +99,15 @@ func resolveAlias(node *yaml.Node) *yaml.Node {
 	return node
 }
 
-// enter goes into a node, through aliases, and returns what leaves it.
+// enter records that the converter descends into a node, and replaces an alias with the node that it refers to. The
+// caller must call leave afterwards.
 func (c *converter) enter(node **yaml.Node) (leave func()) {
 	aliases := 0
 	if (*node).Kind == yaml.AliasNode {
 		*node = resolveAlias(*node)
 		aliases = 1
 	}
+
 	c.depth++
 	c.aliasDepth += aliases
 	return func() {
@@ -111,8 +116,8 @@ func (c *converter) enter(node **yaml.Node) (leave func()) {
 	}
 }
 
-// jsonKey is a key as JSON has it: a text, whatever it looks like, as in "200: OK". It is quoted
-// already if it is one that only JSON can write.
+// jsonKey returns a key as a quoted JSON string, whatever it looks like in YAML, as in "200: OK". A key from a JSON
+// file that only JSON can write is quoted already.
 func jsonKey(key *yaml.Node) (string, error) {
 	key = resolveAlias(key)
 	if key.Kind != yaml.ScalarNode {
@@ -128,7 +133,7 @@ func jsonKey(key *yaml.Node) (string, error) {
 	return string(jsonOf(key.Value)), nil
 }
 
-// describeKey is a key for a message.
+// describeKey returns a key for an error message, or "this" if it is too long.
 func describeKey(name string) string {
 	const maxLength = 100
 	if len(name) > maxLength {
@@ -137,9 +142,11 @@ func describeKey(name string) string {
 	return name
 }
 
+// toJSON converts a node of any kind.
 func (c *converter) toJSON(node *yaml.Node) (json.RawMessage, error) {
 	leave := c.enter(&node)
 	defer leave()
+
 	var out []byte
 	var err error
 	switch {
@@ -154,13 +161,15 @@ func (c *converter) toJSON(node *yaml.Node) (json.RawMessage, error) {
 	default:
 		out, err = scalarJSON(node)
 	}
+
 	if err == nil && node.Kind == yaml.ScalarNode {
 		err = c.countAliased(node, len(out))
 	}
 	return out, err
 }
 
-// countAliased counts what aliases stand for: some bytes, or some keys.
+// countAliased adds n bytes or entries to the size that aliases have expanded to, and fails beyond maxAliased. It
+// counts nothing outside an alias.
 func (c *converter) countAliased(node *yaml.Node, n int) error {
 	if c.aliasDepth == 0 && node.Kind != yaml.AliasNode {
 		return nil
@@ -183,6 +192,7 @@ func (c *converter) mappingToJSON(node *yaml.Node) ([]byte, error) {
 	if err := c.countAliased(node, len(entries)); err != nil {
 		return nil, err
 	}
+
 	out := []byte{'{'}
 	for i, e := range entries {
 		data, err := c.toJSON(e.value)
@@ -199,10 +209,12 @@ func (c *converter) mappingToJSON(node *yaml.Node) ([]byte, error) {
 	return append(out, '}'), nil
 }
 
+// sequenceToJSON converts a sequence, using convert for its items.
 func (c *converter) sequenceToJSON(node *yaml.Node, convert func(*yaml.Node) (json.RawMessage, error)) ([]byte, error) {
 	if err := checkTag(node, "!!seq", "!!omap", "!!pairs"); err != nil {
 		return nil, err
 	}
+
 	out := []byte{'['}
 	for i, item := range node.Content {
 		data, err := convert(item)
@@ -217,7 +229,7 @@ func (c *converter) sequenceToJSON(node *yaml.Node, convert func(*yaml.Node) (js
 	return append(out, ']'), nil
 }
 
-// checkTag refuses tags that would say more than we understand.
+// checkTag rejects an explicit YAML tag unless it is one of the known ones, or the non-specific tag "!".
 func checkTag(node *yaml.Node, known ...string) error {
 	if node.Style&yaml.TaggedStyle == 0 {
 		return nil
@@ -230,8 +242,8 @@ func checkTag(node *yaml.Node, known ...string) error {
 	return errorAtNode(node, "this YAML tag is not supported: remove it; a string that begins with ! needs quotes")
 }
 
-// fieldToJSON converts the value of a field of a resource. One that is a text is taken as it is written,
-// whatever YAML would make of it: a name may be 2024, and a tag 1.10.
+// fieldToJSON converts the value of a field of a resource. A string field is taken as it is written, whatever type YAML
+// would give it: a name may be 2024, and a tag 1.10.
 func (c *converter) fieldToJSON(f *resource.Field, node *yaml.Node) (json.RawMessage, error) {
 	switch value := resolveAlias(node); {
 	case f.Type == "strings" && value.Kind == yaml.SequenceNode:
@@ -241,7 +253,7 @@ func (c *converter) fieldToJSON(f *resource.Field, node *yaml.Node) (json.RawMes
 	case f.Type == "strings", f.Type == "string":
 		return c.textOrVariable(value)
 	case f.Type == "int" && value.Kind == yaml.ScalarNode:
-		if number := zeroFraction.ReplaceAllString(value.Value, ""); isNumber(number) { // "3" and 3.0
+		if number := zeroFraction.ReplaceAllString(value.Value, ""); isNumber(number) { // also "3" and 3.0
 			return json.RawMessage(number), nil
 		}
 	case f.Type == "bool" && value.Kind == yaml.ScalarNode:
@@ -259,7 +271,7 @@ var yamlBooleans = map[string]bool{"true": true, "yes": true, "on": true, "false
 
 var zeroFraction = regexp.MustCompile(`\.0+$`)
 
-// stringToJSON converts a value that is to be a text.
+// stringToJSON converts a value that must be a string.
 func (c *converter) stringToJSON(node *yaml.Node) (json.RawMessage, error) {
 	node = resolveAlias(node)
 	switch {
@@ -271,7 +283,8 @@ func (c *converter) stringToJSON(node *yaml.Node) (json.RawMessage, error) {
 	return c.toJSON(node)
 }
 
-// bracesHint completes an error about a mapping that was meant to be a text.
+// bracesHint returns the end of an error message about a flow mapping that was meant to be a string, or "" for other
+// nodes.
 func bracesHint(node *yaml.Node) string {
 	if node.Kind == yaml.MappingNode && node.Style&yaml.FlowStyle != 0 {
 		return `; one that begins with { needs quotes, as in "{env.NAME}"`

@@ -15,44 +15,52 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Digest identifies what [Load] reads, content of payload files included. It is empty if there is
-// nothing, or something is wrong, which Load will report. It does not depend on the environment,
-// so that a configuration can be adapted elsewhere, and gives away nothing of it. Modification times
-// stand for secrets: those in {file.PATH}, and those written into a resource file.
+// Digest returns a hash of what [Load] reads, including the content of payload files. It is empty if there is nothing
+// to load, or if there is an error, which Load will report. It neither depends on the environment nor reveals it, so a
+// configuration can be adapted on another machine. Secrets are represented by the modification times of their files:
+// those in {file.PATH}, and the resource files that contain one.
 func Digest(patterns []string, bundles *npm.Cache) string {
 	if bundles != nil {
 		bundles.Digests = true
 	}
+
 	files, err := Reader{MaxSize: MaxExport, Bundles: bundles, SeveralProjects: true}.Read(patterns)
 	resources := files.Resources
 	if err != nil || (len(resources) == 0 && len(files.Projects) == 0) {
 		return ""
 	}
+
 	h := sha256.New()
-	for _, project := range slices.Sorted(maps.Keys(files.Projects)) { // one that lists nothing deletes its members
+	// A project that lists nothing still counts, because it deletes its members.
+	for _, project := range slices.Sorted(maps.Keys(files.Projects)) {
 		h.Write([]byte(project + " "))
 	}
 	for _, namespace := range resources.Required() {
 		h.Write([]byte(namespace.Key().String() + " "))
 	}
+
 	for _, obj := range resources {
 		file, _ := splitPlace(obj.Place)
+		// Replace the literal parts of secrets with the modification time.
 		for _, f := range resource.SecretFields(obj.Object) {
 			if placeholderPattern.ReplaceAllString(*f.Value, "") != "" {
 				*f.Value = strings.Join(placeholderPattern.FindAllString(*f.Value, -1), "") + modTime(file)
 			}
 		}
-		if m, ok := obj.Object.(*resource.Module); ok { // faster than encoding it
+
+		if m, ok := obj.Object.(*resource.Module); ok { // hashing the code is faster than encoding it
 			sum := sha256.Sum256(m.Payload)
 			m.Payload = sum[:]
 		}
+
 		data, err := resource.Encode(obj.Object)
 		if err != nil {
 			return ""
 		}
-		item, _ := json.Marshal([]string{obj.Key().Kind, string(data)}) // strings
+		item, _ := json.Marshal([]string{obj.Key().Kind, string(data)}) // strings always encode
 		h.Write(item)
 		h.Write(obj.undecoded)
+
 		for _, match := range placeholderPattern.FindAllStringSubmatch(string(data), -1) {
 			source, name := match[1], match[2]
 			if source == "file" {

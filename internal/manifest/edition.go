@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// editionKey selects the defaults of its own file.
+// editionKey is the top-level key that selects the defaults of its own file.
 const editionKey = "edition"
 
 // editions has the defaults of each edition, by kind. A released edition never changes.
@@ -30,7 +30,7 @@ var editions = map[string]map[string][]member{
 	},
 }
 
-// edition is a use of [editionKey]. The zero value is that of a file without one.
+// edition is the value and the line of [editionKey] in a file. The zero value is that of a file without one.
 type edition struct {
 	name string
 	line int
@@ -79,11 +79,13 @@ func (l *loader) checkEditions() {
 	if l.reader.Env == nil { // the settings may be in variables
 		return
 	}
+
 	for _, namespace := range l.resources.Required() {
 		i := l.resources.indexOf(namespace.Key())
 		if i < 0 {
 			continue
 		}
+
 		// Another project lists it, and would turn the settings off again.
 		listed := l.resources[i]
 		if _, missing := required.Complete(*listed.Object.(*resource.Namespace)); len(missing) > 0 {
@@ -95,6 +97,7 @@ func (l *loader) checkEditions() {
 	}
 }
 
+// warnOfMixedEditions warns about each file without an edition whose project has another file with one.
 func (l *loader) warnOfMixedEditions() {
 	firstWithEdition := map[string]Resource{} // by project
 	for _, r := range slices.Backward(l.resources) {
@@ -102,12 +105,14 @@ func (l *loader) warnOfMixedEditions() {
 			firstWithEdition[r.Metadata().Project] = r
 		}
 	}
+
 	warned := map[string]bool{}
 	for _, r := range l.resources {
 		other, found := firstWithEdition[r.Metadata().Project]
 		if !found || r.edition.name == other.edition.name {
 			continue
 		}
+
 		// Users add their files to the package's project, whose own file has the settings written out.
 		packaged := r.Metadata().Project == resource.PackagedProject && resource.IsAsInstalled(r.Object)
 		if file, _ := splitPlace(r.Place); !packaged && !warned[file] {
@@ -120,6 +125,7 @@ func (l *loader) warnOfMixedEditions() {
 	}
 }
 
+// editionPlace returns "file:line" for the edition of the resource's file.
 func (r Resource) editionPlace() string {
 	file, _ := splitPlace(r.Place)
 	return fmt.Sprintf("%s:%d", file, r.edition.line)
@@ -140,6 +146,7 @@ func (l *loader) markRequirements() {
 			listed[projectNamespace{r.Metadata().Project, key.Name}] = true
 		}
 	}
+
 	for i, r := range l.resources {
 		if namespace := r.Key().Namespace; namespace != "" && r.edition.name != "" {
 			l.resources[i].requiresNamespace = !listed[projectNamespace{r.Metadata().Project, namespace}]
@@ -155,6 +162,7 @@ func (rs Resources) Required() (all required.Namespaces) {
 		if !r.requiresNamespace {
 			continue
 		}
+
 		name := r.Key().Namespace
 		if _, found := indexByName[name]; !found {
 			indexByName[name] = len(all)
@@ -164,6 +172,8 @@ func (rs Resources) Required() (all required.Namespaces) {
 			n.Projects = append(n.Projects, r.Metadata().Project)
 		}
 	}
+
+	// Add the routes that those projects have in each namespace.
 	for _, r := range rs {
 		i, found := indexByName[r.Key().Namespace]
 		if found && r.Key().Kind == "route" && slices.Contains(all[i].Projects, r.Metadata().Project) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Error is a mistake in a resource file.
+// Error is an error in a resource file.
 type Error struct {
 	File string
 	Line int // from 1; 0 for the file as a whole
@@ -20,23 +20,24 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s:%d: %v", e.File, e.Line, e.Err)
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// listIndex is the part of a mistake that tells it from equal ones in the same list.
+// listIndex matches the index that distinguishes otherwise equal errors in the same list.
 var listIndex = regexp.MustCompile(`\[[0-9]+\]`)
 
-// maxLines is how many lines are named that have the same mistake.
+// maxLines is how many further lines an error names that have the same problem.
 const maxLines = 5
 
-// groupErrors makes one error of those in a file that have the same problem, at the first line, that
-// names the others.
+// groupErrors merges the errors of a file that have the same problem into the first of them, which then names the lines
+// of the others.
 func groupErrors(errs []*Error, problem func(*Error) string) []error {
 	type group struct {
 		*Error
-		lines []string
-		more  int
+		lines []string // the lines of the other errors
+		more  int      // how many errors did not fit into lines
 	}
+
 	groups := map[string]*group{}
 	var order []*group
 	for _, e := range errs {
@@ -47,13 +48,14 @@ func groupErrors(errs []*Error, problem func(*Error) string) []error {
 			g = &group{Error: e}
 			groups[key] = g
 			order = append(order, g)
-		case e.Line == g.Line: // in one list
+		case e.Line == g.Line: // another item of the same list
 		case len(g.lines) < maxLines:
 			g.lines = append(g.lines, fmt.Sprint(e.Line))
 		default:
 			g.more++
 		}
 	}
+
 	grouped := make([]error, len(order))
 	for i, g := range order {
 		also := strings.Join(g.lines, ", ")

@@ -1,4 +1,4 @@
-// Package resourcetest makes what tests of resources need. It is imported by tests alone.
+// Package resourcetest creates certificates and keys for tests of resources. Only tests import it.
 package resourcetest
 
 import (
@@ -15,14 +15,15 @@ import (
 	"time"
 )
 
-// Certificate makes a certificate for names and addresses, signed by itself and valid for an hour,
-// and its private key, both in PEM.
+// Certificate returns a self-signed certificate for host names and IP addresses that is valid for an hour, and its
+// private key, both in PEM.
 func Certificate(tb testing.TB, names ...string) (cert, key string) {
 	tb.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		tb.Fatal(err)
 	}
+
 	der, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
 		tb.Fatal(err)
@@ -31,20 +32,20 @@ func Certificate(tb testing.TB, names ...string) (cert, key string) {
 	return Renew(tb, key, names...), key
 }
 
-// Renew makes another certificate for a private key in PEM.
+// Renew returns another certificate for a private key in PEM.
 func Renew(tb testing.TB, key string, names ...string) (cert string) {
 	tb.Helper()
 	return selfSign(tb, key, time.Now().Add(time.Hour), names)
 }
 
-// Expired makes a certificate for a private key in PEM that is valid no longer.
+// Expired returns an expired certificate for a private key in PEM.
 func Expired(tb testing.TB, key string, names ...string) (cert string) {
 	tb.Helper()
 	return selfSign(tb, key, time.Now().Add(-time.Hour), names)
 }
 
-// Until makes another certificate for a private key in PEM that ends at a time, and has begun
-// 90 days before that or now.
+// Until returns a certificate for a private key in PEM that expires at end. It is valid from 90 days before that, or
+// from now if that is earlier.
 func Until(tb testing.TB, key string, end time.Time, names ...string) (cert string) {
 	tb.Helper()
 	return selfSign(tb, key, end, names)
@@ -57,6 +58,7 @@ func selfSign(tb testing.TB, key string, end time.Time, names []string) string {
 	if err != nil {
 		tb.Fatal(err)
 	}
+
 	template := x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()),
 		Subject:      pkix.Name{CommonName: "test"},
@@ -70,6 +72,7 @@ func selfSign(tb testing.TB, key string, end time.Time, names []string) string {
 			template.DNSNames = append(template.DNSNames, name)
 		}
 	}
+
 	signer := private.(crypto.Signer)
 	der, err := x509.CreateCertificate(rand.Reader, &template, &template, signer.Public(), signer)
 	if err != nil {
@@ -85,10 +88,11 @@ func earlier(a, b time.Time) time.Time {
 	return b
 }
 
-// Chain makes a certificate for names that an intermediate authority has signed, in PEM together with
-// that one and its root, and its private key.
+// Chain returns a certificate for names, the intermediate that has signed it, and their root, each in PEM. It also
+// returns the private key of the first.
 func Chain(tb testing.TB, names ...string) (chain []string, key string) {
 	tb.Helper()
+
 	private := make([]*ecdsa.PrivateKey, 3)
 	templates := make([]*x509.Certificate, 3)
 	for i, subject := range []string{"leaf", "intermediate", "root"} {
@@ -103,14 +107,16 @@ func Chain(tb testing.TB, names ...string) (chain []string, key string) {
 		}
 	}
 	templates[0].DNSNames = names
+
 	for i, template := range templates {
-		issuer := min(i+1, 2)
+		issuer := min(i+1, 2) // the root signs itself
 		der, err := x509.CreateCertificate(rand.Reader, template, templates[issuer], private[i].Public(), private[issuer])
 		if err != nil {
 			tb.Fatal(err)
 		}
 		chain = append(chain, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})))
 	}
+
 	der, err := x509.MarshalPKCS8PrivateKey(private[0])
 	if err != nil {
 		tb.Fatal(err)

@@ -21,6 +21,7 @@ func File() ([]byte, error) {
 	if err := s.DefineSteps(); err != nil {
 		return nil, err
 	}
+
 	properties := Schema{"project": described(
 		Schema{"type": "string"},
 		"Name of the project that owns the resources of this file, and of the files that are read with it.", "",
@@ -33,6 +34,7 @@ func File() ([]byte, error) {
 	for _, kind := range resource.All {
 		properties[kind.Plural] = described(nullable(Array(s.Resource(kind))), kind.Help, "")
 	}
+
 	root := nullable(Object(properties))
 	maps.Copy(root, Schema{
 		"$schema": "http://json-schema.org/draft-07/schema#", "title": "DGate resources", "definitions": s.Named,
@@ -41,6 +43,7 @@ func File() ([]byte, error) {
 	return append(data, '\n'), err
 }
 
+// metadata returns the properties that the server adds to a resource in responses.
 func (s *Set) metadata(kind *resource.Kind) Schema {
 	properties := Schema{
 		"project": s.Output(""), "version": s.Output(0),
@@ -75,11 +78,12 @@ func (s *Set) Resource(kind *resource.Kind) Schema {
 		for name := range s.metadata(kind) {
 			properties[name] = s.hidden(Schema{"description": "Set by the server."})
 		}
+
 		var required []string
 		var alternatives []Schema
 		for _, f := range kind.Fields {
 			switch names := s.addField(properties, kind, f); {
-			// the path of a request can have the key
+			// In a request, the key fields may be in the URL instead.
 			case !f.Required, !s.forFiles && slices.Contains(kind.KeyFields(), f.Name):
 			case kind.Name == "namespace": // without a name, it is the namespace of the files
 			case len(names) == 1:
@@ -88,6 +92,7 @@ func (s *Set) Resource(kind *resource.Kind) Schema {
 				alternatives = append(alternatives, Schema{"oneOf": requireEach(names)})
 			}
 		}
+
 		if s.forFiles {
 			properties["literal"] = described(s.value("bool"), "Keep {env.NAME} as text, except in secret values.", "")
 		}
@@ -115,6 +120,7 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 	default:
 		schema = s.withVariables(schema)
 	}
+
 	// For these two, only null declines the default of an edition.
 	if s.forFiles && kind.Name == "namespace" && (f.Name == "errors" || f.Name == "preserveHost") {
 		schema = AnyOf(schema, Schema{"type": "null"})
@@ -123,10 +129,12 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 	if !s.forFiles {
 		return []string{f.Name}
 	}
+
 	names := append([]string{f.Name}, f.Aliases...)
 	for _, alias := range f.Aliases {
 		properties[alias] = s.hidden(described(schema, "See "+f.Name+".", ""))
 	}
+
 	if f.Type == "bytes" {
 		file := Schema{
 			"type": "string", "description": "Path of the source file, relative to this file. Its imports are bundled.",
@@ -185,6 +193,7 @@ func (s *Set) DefineSteps() error {
 			"",
 		),
 	}
+
 	names := []string{"module"}
 	for _, p := range policies {
 		names = append(names, p.Name)
@@ -192,6 +201,7 @@ func (s *Set) DefineSteps() error {
 			return described(s.policy(p), p.Help, "")
 		})
 	}
+
 	step := Object(properties)
 	choices := requireEach(names)
 	if s.forFiles {
@@ -204,10 +214,12 @@ func (s *Set) DefineSteps() error {
 	return err
 }
 
+// policy returns the schema of a policy's options.
 func (s *Set) policy(p policyinfo.Policy) Schema {
 	if p.TakesString {
 		return s.option("string")
 	}
+
 	properties := Schema{}
 	var required []string
 	for _, option := range p.Options {
@@ -227,18 +239,20 @@ func (s *Set) policy(p policyinfo.Policy) Schema {
 				"authenticate": s.ref("AuthenticatePolicy"),
 			}))
 		}
+
 		properties[option.Name] = described(schema, option.Help, option.Default)
 		if option.Required {
 			required = append(required, option.Name)
 		}
 	}
+
 	if required == nil {
 		return nullable(Object(properties)) // as in "- key-auth:"
 	}
 	return Object(properties, required...)
 }
 
-// option translates the type of a [policyinfo.Option].
+// option returns the schema for the type of a [policyinfo.Option], which is written in words, such as "list of string".
 func (s *Set) option(typ string) Schema {
 	if first, second, ok := strings.Cut(typ, ", or "); ok {
 		return AnyOf(s.option(first), s.option(second))
@@ -260,6 +274,7 @@ func (s *Set) withVariables(schema Schema) Schema {
 			schema[keyword] = s.withVariables(inner)
 		}
 	}
+
 	if properties, ok := schema["properties"].(Schema); ok {
 		properties = maps.Clone(properties)
 		for name, property := range properties {
@@ -277,6 +292,7 @@ func (s *Set) orVariable(schema Schema) Schema {
 	if !s.forFiles || len(schema) == 0 {
 		return schema
 	}
+
 	variable := s.Define("Variable", func() Schema {
 		return Schema{
 			"type":          []string{"string", "object"},
@@ -285,6 +301,7 @@ func (s *Set) orVariable(schema Schema) Schema {
 			"minProperties": 1,
 		}
 	})
+
 	// With anyOf, errors would ask for a variable. Editors do not complete values from "else", but from "examples".
 	either := Schema{"if": variable, "else": schema}
 	if help, ok := schema["description"]; ok {
@@ -298,7 +315,7 @@ func (s *Set) orVariable(schema Schema) Schema {
 	return either
 }
 
-// value translates the type of a [resource.Field], or that of a scalar option.
+// value returns the schema for the type of a [resource.Field], or for that of a scalar option.
 func (s *Set) value(typ string) Schema {
 	switch typ {
 	case "string":

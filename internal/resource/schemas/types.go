@@ -24,7 +24,7 @@ type Set struct {
 	Named Schema
 
 	prefix   string
-	forFiles bool // whether resources are read from a resource file
+	forFiles bool // whether the schemas describe resource files, and not the admin API
 }
 
 // NewSet returns an empty set whose references begin with prefix.
@@ -57,6 +57,7 @@ func (s *Set) Input(v any, properties Schema, required ...string) Schema {
 	return Object(s.Struct(v, properties)["properties"].(Schema), required...)
 }
 
+// goType returns the schema of a Go type's JSON. A named struct becomes a named schema, and the result refers to it.
 func (s *Set) goType(t reflect.Type) Schema {
 	switch t {
 	case reflect.TypeFor[time.Time](), reflect.TypeFor[resource.Time]():
@@ -68,6 +69,7 @@ func (s *Set) goType(t reflect.Type) Schema {
 	case reflect.TypeFor[json.RawMessage]():
 		return Schema{}
 	}
+
 	switch kind := t.Kind(); {
 	case kind == reflect.Pointer:
 		return s.goType(t.Elem())
@@ -85,17 +87,21 @@ func (s *Set) goType(t reflect.Type) Schema {
 		return Schema{"type": "object", "additionalProperties": s.goType(t.Elem())}
 	case kind != reflect.Struct:
 		return Schema{}
-	case t.Name() == "", strings.Contains(t.Name(), "["):
+	case t.Name() == "", strings.Contains(t.Name(), "["): // an anonymous or generic struct
 		return s.goStruct(t)
 	}
+
 	pkg := strings.NewReplacer("adminext", "admin", "adminapi", "").Replace(path.Base(t.PkgPath()))
 	return s.Define(Name(pkg+"-"+t.Name()), func() Schema { return s.goStruct(t) })
 }
 
+// goStruct returns the schema of a struct's JSON. A field is required unless it can be omitted, or is promoted from an
+// embedded pointer.
 func (s *Set) goStruct(t reflect.Type) Schema {
 	properties := Schema{}
 	required := []string{}
 	flattened := [][]int{{}} // the indexes of t and of the embedded structs whose fields are promoted in JSON
+
 	for _, f := range reflect.VisibleFields(t) {
 		name, flags, _ := strings.Cut(f.Tag.Get("json"), ",")
 		parent := f.Index[:len(f.Index)-1]
@@ -110,6 +116,7 @@ func (s *Set) goStruct(t reflect.Type) Schema {
 			if !strings.Contains(flags, "omit") && t.FieldByIndex(parent).Type.Kind() != reflect.Pointer {
 				required = append(required, name)
 			}
+
 			kind := f.Type.Kind()
 			mayBeNil := kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map
 			if flags == "" && mayBeNil {
@@ -148,6 +155,7 @@ func Name(words string) string {
 	return b.String()
 }
 
+// nullable returns a schema that also allows null. It may modify its argument.
 func nullable(schema Schema) Schema {
 	if schema["$ref"] != nil {
 		return AnyOf(schema, Schema{"type": "null"})
@@ -158,7 +166,7 @@ func nullable(schema Schema) Schema {
 	return schema
 }
 
-// described returns a copy of a schema with help and a default value, both optional, ahead of its description.
+// described returns a copy of a schema whose description starts with help and the default value. Both may be empty.
 func described(schema Schema, help, defaultValue string) Schema {
 	schema = maps.Clone(schema)
 	if defaultValue != "" {

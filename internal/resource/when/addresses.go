@@ -16,10 +16,13 @@ func addressTestOf(e ast.Expr) *policyinfo.AddressTest {
 		e = e.AsCall().Args()[0]
 		test.Negated = !test.Negated
 	}
+
 	test.Matcher = e.AsCall().FunctionName()
 	if matchers[test.Matcher] != policyinfo.Client || e.AsCall().IsMemberFunction() {
 		return nil
 	}
+
+	// Args()[0] is the request, and Args()[1] the list of the matcher's arguments.
 	for _, arg := range e.AsCall().Args()[1].AsList().Elements() {
 		text, constant := stringOf(arg)
 		if !constant {

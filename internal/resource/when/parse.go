@@ -1,4 +1,4 @@
-// Package when parses the conditions of routes and steps, and tells what they read. It is the only package that looks
+// Package when parses the conditions of routes and steps, and reports what they read. It is the only package that looks
 // at their text. It does not evaluate them, because that needs Caddy: see handlers/internal/condition.
 package when
 
@@ -21,7 +21,7 @@ const (
 	PlaceholderFunc = "ph"
 )
 
-// matchers has what each of the request matchers reads.
+// matchers maps each request matcher to the parts of the request that it reads.
 var matchers = map[string]policyinfo.Parts{
 	"method":        policyinfo.Method,
 	"host":          policyinfo.Host,
@@ -40,6 +40,8 @@ var ErrBrace = errors.New(
 	"a string must contain neither a brace nor a placeholder; only repeat counts such as {2} are allowed",
 )
 
+// parserEnv returns the CEL environment for parsing. Its only macros rewrite the calls of matchers, as described at
+// [RequestVar].
 var parserEnv = sync.OnceValues(func() (*cel.Env, error) {
 	options := []cel.EnvOption{cel.ClearMacros()}
 	for name := range matchers {
@@ -56,10 +58,12 @@ func Parse(source string) (*cel.Ast, error) {
 	if strings.Contains(source, `\{`) {
 		return nil, errors.New("a placeholder cannot be escaped")
 	}
+
 	env, err := parserEnv()
 	if err != nil {
 		return nil, err
 	}
+
 	tree, issues := env.Parse(policyinfo.Placeholder.ReplaceAllStringFunc(source, func(written string) string {
 		return fmt.Sprintf("%s(%s, %q)", PlaceholderFunc, RequestVar, policyinfo.FullName(written))
 	}))
@@ -89,7 +93,8 @@ func syntaxError(env *cel.Env, source string) error {
 	if issues.Err() == nil {
 		return ErrBrace // the quotes of an expanded placeholder have ended a string
 	}
+
 	first := issues.Errors()[0]
-	problem, _, _ := strings.Cut(first.Message, " expecting {") // a list of all tokens
+	problem, _, _ := strings.Cut(first.Message, " expecting {") // cuts off a list of all tokens
 	return fmt.Errorf("%s, at character %d", plainSyntax.Replace(problem), first.Location.Column()+1)
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// maxComparisons bounds the pairs of inputs and strings, which two lists in one condition multiply. A condition that
-// has more counts as reading anything.
+// maxComparisons limits the pairs of inputs and strings, whose number multiplies if a condition compares two lists. A
+// condition that has more counts as reading anything.
 const maxComparisons = 50_000
 
 // readsCache keeps the results of [Reads], because each change looks at the conditions of many routes again, and
@@ -24,6 +24,7 @@ var readsCache = sync.OnceValue(func() *otter.Cache[string, policyinfo.Reads] {
 	return otter.Must(&otter.Options[string, policyinfo.Reads]{
 		MaximumWeight: 16 << 20,
 		Weigher: func(source string, r policyinfo.Reads) uint32 {
+			// An estimate of the entry's memory.
 			bytes := 400 + 2*len(source)
 			for _, c := range r.Comparisons {
 				bytes += 48 + len(c.Value)
@@ -50,13 +51,16 @@ func Reads(source string) policyinfo.Reads {
 // analysis collects what the nodes of a syntax tree read.
 type analysis struct{ policyinfo.Reads }
 
+// analyze parses a condition, and returns what it reads.
 func analyze(source string) policyinfo.Reads {
 	tree, err := Parse(source)
 	if err != nil {
 		return policyinfo.Reads{Parts: policyinfo.Unknown}
 	}
+
 	var a analysis
 	ast.PostOrderVisit(tree.NativeRep().Expr(), ast.NewExprVisitor(a.visit))
+
 	slices.SortFunc(a.Comparisons, func(x, y policyinfo.Comparison) int {
 		order := cmp.Or(cmp.Compare(x.Input, y.Input), cmp.Compare(x.Value, y.Value))
 		if order != 0 || x.Whole == y.Whole {
@@ -68,10 +72,12 @@ func analyze(source string) policyinfo.Reads {
 		return -1
 	})
 	a.Comparisons = slices.Compact(a.Comparisons)
+
 	a.Address = addressTestOf(tree.NativeRep().Expr())
 	return a.Reads
 }
 
+// visit records what one node of the syntax tree reads.
 func (a *analysis) visit(e ast.Expr) {
 	switch e.Kind() {
 	case ast.LiteralKind:
@@ -87,11 +93,13 @@ func (a *analysis) visit(e ast.Expr) {
 	}
 }
 
+// visitCall records what a placeholder, a matcher, an operator or a function reads, and which strings it compares.
 func (a *analysis) visitCall(e ast.Expr) {
 	if name, ok := PlaceholderOf(e); ok {
 		a.AddPlaceholder(name)
 		return
 	}
+
 	function := e.AsCall().FunctionName()
 	args := e.AsCall().Args()
 	if e.AsCall().IsMemberFunction() { // a.matches(b) is matches(a, b)
@@ -100,6 +108,7 @@ func (a *analysis) visitCall(e ast.Expr) {
 		a.visitMatcher(function, args[1].AsList().Elements())
 		return
 	}
+
 	switch function {
 	case operators.Equals, operators.NotEquals:
 		a.compare(args[0], stringsOf(args[1]), true)
@@ -120,16 +129,19 @@ func (a *analysis) visitCall(e ast.Expr) {
 		}
 	case operators.LogicalAnd, operators.LogicalOr, operators.LogicalNot, operators.Negate, operators.Conditional,
 		"size", "int", "double":
+		// These read nothing but their operands, which are visited separately.
 	default:
 		a.Parts |= policyinfo.Unknown
 	}
 }
 
+// visitMatcher records what a call of a request matcher reads.
 func (a *analysis) visitMatcher(name string, args []ast.Expr) {
 	a.Parts |= matchers[name]
 	if len(args) == 0 {
 		return // Compile rejects it
 	}
+
 	last := args[len(args)-1]
 	switch name {
 	case "path", "host":
@@ -141,7 +153,7 @@ func (a *analysis) visitMatcher(name string, args []ast.Expr) {
 		a.addComparisons(name, matchers[name], shapesOf(stringsOf(last)), false)
 	case "header_regexp":
 		a.SetsCaptures = true
-		a.addName(a.AddHeader, args[max(len(args)-2, 0)])
+		a.addName(a.AddHeader, args[max(len(args)-2, 0)]) // the header precedes the expression
 	case "header":
 		a.addKeys(a.AddHeader, last)
 	case "query":
@@ -157,6 +169,7 @@ func (a *analysis) addKeys(add func(name string), arg ast.Expr) {
 	}
 }
 
+// addName passes e to add if it is a string literal, and otherwise records that a name is computed.
 func (a *analysis) addName(add func(name string), e ast.Expr) {
 	if name, ok := stringOf(e); ok {
 		add(name)
@@ -174,6 +187,7 @@ func (a *analysis) compare(operand ast.Expr, values []string, whole bool) {
 	}
 }
 
+// addComparisons records that an input is compared with each of the values.
 func (a *analysis) addComparisons(input string, parts policyinfo.Parts, values []string, whole bool) {
 	if len(a.Comparisons)+len(values) > maxComparisons {
 		a.Parts |= policyinfo.Unknown
@@ -202,6 +216,7 @@ func valuesOf(e ast.Expr) (values []ast.Expr) {
 	default:
 		return []ast.Expr{e}
 	}
+
 	for _, item := range inner {
 		values = append(values, valuesOf(item)...)
 	}

@@ -18,7 +18,7 @@ const (
 func shapesOf(patterns []string) []string {
 	var s shaper
 	for _, pattern := range patterns {
-		if re, err := syntax.Parse(pattern, syntax.Perl); err == nil { // the matcher reports an error
+		if re, err := syntax.Parse(pattern, syntax.Perl); err == nil { // the matcher itself reports an invalid one
 			whole := s.expand(re)
 			s.finished = append(s.finished, whole...)
 		}
@@ -28,7 +28,7 @@ func shapesOf(patterns []string) []string {
 
 // shaper expands regular expressions.
 type shaper struct {
-	// finished has the finished shapes. Where there are too many combinations, each covers only a piece of an
+	// finished has the shapes that are complete. Where there are too many combinations, each covers only a part of an
 	// expression.
 	finished []string
 }
@@ -62,7 +62,7 @@ func (s *shaper) expand(re *syntax.Regexp) []string {
 	case syntax.OpStar, syntax.OpPlus, syntax.OpRepeat:
 		once := s.expand(re.Sub[0])
 		if len(once) > 1 && !slices.ContainsFunc(once, func(shape string) bool { return len(shape) > 1 }) {
-			return []string{"*"} // as for [a-f]+, whose letters are no words
+			return []string{"*"} // as in [a-f]+, single letters are not worth listing
 		}
 		shapes := s.join(once, []string{"*"})
 		if re.Op == syntax.OpStar || (re.Op == syntax.OpRepeat && re.Min == 0) {
@@ -73,7 +73,8 @@ func (s *shaper) expand(re *syntax.Regexp) []string {
 	return []string{""} // an anchor, such as ^
 }
 
-// join returns each of the first shapes followed by each of the second.
+// join returns each of the first shapes followed by each of the second. If that would be too many, it finishes the
+// first shapes with *, and continues with * in their place.
 func (s *shaper) join(first, second []string) (joined []string) {
 	slices.Sort(second)
 	second = slices.Compact(second)
@@ -82,6 +83,7 @@ func (s *shaper) join(first, second []string) (joined []string) {
 		s.finished = append(s.finished, pieces...)
 		first = []string{"*"}
 	}
+
 	for _, head := range first {
 		for _, tail := range second {
 			if strings.HasSuffix(head, "*") {
@@ -93,7 +95,8 @@ func (s *shaper) join(first, second []string) (joined []string) {
 	return joined
 }
 
-// classMembers returns the characters of a small class, and * for a large one. ranges has pairs of first and last.
+// classMembers returns the characters of a small character class, and * for a large one. ranges has pairs of a first
+// and a last character.
 func classMembers(ranges []rune) (members []string) {
 	for pair := range slices.Chunk(ranges, 2) {
 		for c := pair[0]; c <= pair[1]; c++ {
