@@ -113,7 +113,7 @@ func (r *Reporter) respondLocally(t topic, q *Query) *nodeResponse {
 	case topicConsumers:
 		res.Consumers = r.Recorder.consumers.busiest(q)
 	case topicKeys:
-		res.KeysUsed = r.Recorder.keys.find(q.KeyIDs)
+		res.KeysUsed = r.Recorder.keys.lastUses(q.KeyIDs)
 	case topicRanking, topicInstances:
 		res.Ranking = r.Recorder.ranking(q, time.Now())
 	case topicFailures:

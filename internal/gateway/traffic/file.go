@@ -49,7 +49,7 @@ func (r *Recorder) encode(to io.Writer) error {
 
 	var frames []frame
 	r.mu.Lock()
-	header.Sampled = r.sampled
+	header.Sampled = r.sampledAt
 	for i, h := range [...]*history{r.totals, r.details} {
 		header.Series[i] = slices.Clone(h.series)
 		header.Frames[i] = len(h.frames)
@@ -119,7 +119,7 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 	defer r.mu.Unlock()
 	r.totals = histories[0]
 	r.details = histories[1]
-	r.sampled = header.Sampled
+	r.sampledAt = header.Sampled
 	return nil
 }
 

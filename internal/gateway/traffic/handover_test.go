@@ -49,7 +49,7 @@ func TestHandOverChangesNoReport(t *testing.T) {
 			}
 			if diff := cmp.Diff(want, []any{
 				nodes["a"].Ranking(t.Context(), q).Rows, nodes["a"].Failures(t.Context(), q).Events,
-				nodes["a"].Series(t.Context(), q).Total, stays.keys.find([]uint64{1, 2}),
+				nodes["a"].Series(t.Context(), q).Total, stays.keys.lastUses([]uint64{1, 2}),
 			}); diff != "" {
 				t.Error(diff)
 			}

@@ -61,7 +61,7 @@ func (r *Recorder) KeyUsed(id uint64, at int64) {
 // addKeys records the uses that are later than the known ones.
 func (r *Recorder) addKeys(keys []keyTime) {
 	for _, key := range keys {
-		if key.Used > r.keys.find([]uint64{key.ID})[0] {
+		if key.Used > r.keys.lastUses([]uint64{key.ID})[0] {
 			r.KeyUsed(key.ID, key.Used)
 		}
 	}
@@ -82,7 +82,7 @@ func (l *keyLog) list() []keyTime {
 	return l.entries()
 }
 
-func (l *keyLog) find(ids []uint64) []int64 {
+func (l *keyLog) lastUses(ids []uint64) []int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	used := make([]int64, len(ids))
@@ -116,15 +116,15 @@ func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
 		return KeyUses{}, err
 	}
 	p := r.newQuery()
-	for some := range slices.Chunk(keys, keysPerMessage) {
-		ids := make([]uint64, len(some))
-		for i := range some {
-			ids[i] = some[i].ID
+	for batch := range slices.Chunk(keys, keysPerMessage) {
+		ids := make([]uint64, len(batch))
+		for i := range batch {
+			ids[i] = batch[i].ID
 		}
 		for _, n := range p.askNodes(ctx, topicKeys, Query{KeyIDs: ids}) {
 			for i, at := range n.KeysUsed {
-				if i < len(some) && at != 0 && unix(at).After(some[i].LastUsed) {
-					some[i].LastUsed = unix(at)
+				if i < len(batch) && at != 0 && unix(at).After(batch[i].LastUsed) {
+					batch[i].LastUsed = unix(at)
 				}
 			}
 		}

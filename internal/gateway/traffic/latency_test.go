@@ -26,7 +26,7 @@ func TestPercentilesAreWithinTenPercent(t *testing.T) {
 
 		slices.Sort(all)
 		var c Counts
-		m.take(&c)
+		m.drainTo(&c)
 		for _, q := range []float64{.5, .95, .99} {
 			if got, want := c.quantile(q), all[int(math.Ceil(q*float64(len(all))))-1]; (got - want).Abs() > want/10 {
 				t.Fatalf("quantile %v: %s, want %s", q, got, want)

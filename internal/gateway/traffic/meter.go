@@ -21,8 +21,8 @@ func (m *Meter) add(status, bucket int, n uint32) {
 	m.statuses[statusColumn(status)].Add(n)
 }
 
-// take moves the counts to c.
-func (m *Meter) take(c *Counts) {
+// drainTo moves the counts to c.
+func (m *Meter) drainTo(c *Counts) {
 	move := func(from []atomic.Uint32, to []uint64) {
 		for i := range from {
 			if from[i].Load() != 0 {
@@ -51,7 +51,7 @@ func (r *Recorder) enqueue(key Key, m *Meter) {
 	if m.queued.Load() || m.queued.Swap(true) {
 		return
 	}
-	r.queueing.Lock()
-	defer r.queueing.Unlock()
-	r.queue = append(r.queue, changed{key, m})
+	r.queueMu.Lock()
+	defer r.queueMu.Unlock()
+	r.queue = append(r.queue, changedMeter{key, m})
 }

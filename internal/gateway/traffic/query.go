@@ -70,14 +70,14 @@ func (q *Query) seconds() (from, to int64) {
 // scan calls count with each record of the selected series in frames. It must call addTo, or nothing.
 func (h *history) scan(frames []frame, selected func(Key) bool, count func(*frame, *recordReader)) {
 	wanted := make([]bool, len(h.series))
-	last := -1
+	lastID := -1
 	for id, s := range h.series {
 		if s.Last != 0 && selected(s.Key) {
-			wanted[id], last = true, id
+			wanted[id], lastID = true, id
 		}
 	}
 	for i := range frames {
-		for r := (&recordReader{rest: frames[i].Data}); r.next() && int(r.id) <= last; {
+		for r := (&recordReader{rest: frames[i].Data}); r.next() && int(r.id) <= lastID; {
 			if wanted[r.id] {
 				count(&frames[i], r)
 			}
@@ -117,12 +117,12 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 		name = q.Service
 	}
 	from, to := q.seconds()
-	least := max(int64((q.Step+time.Second-1)/time.Second), (to-from-1)/maxPoints)
+	minStep := max(int64((q.Step+time.Second-1)/time.Second), (to-from-1)/maxPoints)
 	first, end := h.span(from, to)
 	for _, f := range h.frames[first:end] {
-		least = max(least, f.Width)
+		minStep = max(minStep, f.Width)
 	}
-	i, _ := slices.BinarySearch(widths[:len(widths)-1], least)
+	i, _ := slices.BinarySearch(widths[:len(widths)-1], minStep)
 	step := widths[i]
 	from, to = floor(from, step), ceil(to, step)
 	t := timeline{from, step, make([]Counts, max(to-from, 0)/step)}
@@ -163,16 +163,16 @@ func compareRanks(a, b *score, x, y *Key) int {
 	return cmp.Or(cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.Name, y.Name), cmp.Compare(x.Address, y.Address))
 }
 
-// row returns the key of the row that a series adds to.
-func (q *Query) row(k Key) Key {
+// rowKey returns the key of the row that a series adds to.
+func (q *Query) rowKey(k Key) Key {
 	if !q.ByAddress {
 		k.Address = ""
 	}
 	return k
 }
 
-// ranks reports whether a series is part of the ranking.
-func (q *Query) ranks(k Key) bool {
+// isRanked reports whether a series is part of the ranking.
+func (q *Query) isRanked(k Key) bool {
 	if k.Kind != q.Kind || !q.Sees(k.Namespace) {
 		return false
 	}
@@ -194,7 +194,7 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	}
 	keys := q.Only
 	if keys == nil {
-		keys = h.ranked(frames, q)
+		keys = h.topKeys(frames, q)
 	}
 	out.Rows = make([]rankedRow, min(len(keys), MaxRows))
 	out.Truncated = len(keys) > MaxRows
@@ -202,20 +202,20 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	for i := range out.Rows {
 		out.Rows[i].Key, byKey[keys[i]] = keys[i], &out.Rows[i].Counts
 	}
-	rows := make([]*Counts, len(h.series))
+	countsByID := make([]*Counts, len(h.series))
 	for id, s := range h.series {
-		rows[id] = byKey[q.row(s.Key)]
+		countsByID[id] = byKey[q.rowKey(s.Key)]
 	}
-	h.scan(frames, func(k Key) bool { return rows[h.ids[k]] != nil }, func(_ *frame, record *recordReader) {
-		record.addTo(rows[record.id])
+	h.scan(frames, func(k Key) bool { return countsByID[h.ids[k]] != nil }, func(_ *frame, record *recordReader) {
+		record.addTo(countsByID[record.id])
 	})
 	return out
 }
 
-// ranked returns the rows that have requests in frames, best first, and at most one more than MaxRows.
-func (h *history) ranked(frames []frame, q *Query) []Key {
+// topKeys returns the rows that have requests in frames, best first, and at most one more than MaxRows.
+func (h *history) topKeys(frames []frame, q *Query) []Key {
 	scores := make([]score, len(h.series))
-	h.scan(frames, q.ranks, func(_ *frame, record *recordReader) {
+	h.scan(frames, q.isRanked, func(_ *frame, record *recordReader) {
 		var c Counts
 		record.addTo(&c)
 		for i, n := range q.score(&c) {
@@ -224,7 +224,7 @@ func (h *history) ranked(frames []frame, q *Query) []Key {
 	})
 	rows := map[Key]*score{}
 	for id := range scores {
-		key := q.row(h.series[id].Key)
+		key := q.rowKey(h.series[id].Key)
 		if total := rows[key]; total != nil {
 			for i, n := range scores[id] {
 				total[i] += n

@@ -25,23 +25,23 @@ type Recorder struct {
 	// Events are saved and merged together with the statistics.
 	Events event.Log
 
-	queueing sync.Mutex
-	queue    []changed
+	queueMu sync.Mutex
+	queue   []changedMeter
 
 	failures  failureLog
 	keys      keyLog
 	consumers consumerLog
 
-	mu      sync.Mutex
-	totals  *history // of namespaces, apart so that many routes do not cost them resolution
-	details *history // of routes and services
-	sampled int64    // when
-	holding int      // for how many more ticks nothing expires, because the clock has jumped
-	version uint64   // increases with each change of the histories
+	mu            sync.Mutex
+	totals        *history // of namespaces, apart so that many routes do not cost them resolution
+	details       *history // of routes and services
+	sampledAt     int64    // when
+	noExpiryTicks int      // for how many more ticks nothing expires, because the clock has jumped
+	version       uint64   // increases with each change of the histories
 }
 
-// changed is a meter that has counted something since its last sample.
-type changed struct {
+// changedMeter is a meter that has counted something since its last sample.
+type changedMeter struct {
 	key   Key
 	meter *Meter
 }
@@ -59,19 +59,19 @@ func (r *Recorder) Failed(e *tail.Event) { r.failures.add(e) }
 
 // sample moves what the meters have counted into the histories. The caller holds mu.
 func (r *Recorder) sample(now int64) {
-	at, elapsed := r.sampled, now-r.sampled // the timer fires just after the end of a frame
+	at, elapsed := r.sampledAt, now-r.sampledAt // the timer fires just after the end of a frame
 	if elapsed < 0 || elapsed > 2*tick {
 		at = now
 	}
-	if r.sampled != 0 && max(elapsed, -elapsed) > hour {
-		r.holding = hour / tick
+	if r.sampledAt != 0 && max(elapsed, -elapsed) > hour {
+		r.noExpiryTicks = hour / tick
 	}
-	r.sampled = now
+	r.sampledAt = now
 
-	r.queueing.Lock()
+	r.queueMu.Lock()
 	queue := r.queue
-	r.queue = make([]changed, 0, len(queue))
-	r.queueing.Unlock()
+	r.queue = make([]changedMeter, 0, len(queue))
+	r.queueMu.Unlock()
 	if len(queue) > 0 {
 		r.version++
 		r.recordTotals(r.recordDetails(queue, at), at)
@@ -81,7 +81,7 @@ func (r *Recorder) sample(now int64) {
 }
 
 // recordDetails samples meters, and returns the sums of the routes by namespace.
-func (r *Recorder) recordDetails(queue []changed, at int64) map[string]*Counts {
+func (r *Recorder) recordDetails(queue []changedMeter, at int64) map[string]*Counts {
 	order := make([]uint64, len(queue)) // ID and index
 	for i := range queue {
 		order[i] = uint64(r.details.idFor(queue[i].key, at))<<32 | uint64(i)
@@ -90,16 +90,16 @@ func (r *Recorder) recordDetails(queue []changed, at int64) map[string]*Counts {
 	namespaces := map[string]*Counts{}
 	c := new(Counts)
 	for _, position := range order {
-		q := &queue[uint32(position)]
-		q.meter.queued.Store(false) // first, so that a request that is counted meanwhile queues it again
+		item := &queue[uint32(position)]
+		item.meter.queued.Store(false) // first, so that a request that is counted meanwhile queues it again
 		*c = Counts{}
-		q.meter.take(c)
+		item.meter.drainTo(c)
 		r.details.out.write(uint32(position>>32), c)
-		if q.key.Kind == Route {
-			total := namespaces[q.key.Namespace]
+		if item.key.Kind == Route {
+			total := namespaces[item.key.Namespace]
 			if total == nil {
 				total = new(Counts)
-				namespaces[q.key.Namespace] = total
+				namespaces[item.key.Namespace] = total
 			}
 			total.add(c)
 		}
@@ -130,8 +130,8 @@ func (r *Recorder) Tick(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sample(now.Unix())
-	if r.holding > 0 {
-		r.holding--
+	if r.noExpiryTicks > 0 {
+		r.noExpiryTicks--
 		return
 	}
 	r.totals.expire(now.Unix())

@@ -10,8 +10,8 @@ import (
 // hidden replaces what a reason must not show.
 const hidden = "…"
 
-// minSecret is the length from which a value of the request is looked for in a reason. Shorter ones match by chance.
-const minSecret = 4
+// minSecretLen is the length from which a value of the request is looked for in a reason. Shorter ones match by chance.
+const minSecretLen = 4
 
 // maxScanned bounds the part of a reason that is redacted. The rest is dropped.
 const maxScanned = 2 << 10
@@ -99,7 +99,7 @@ func hideField(match string) string {
 }
 
 func hide(reason, value string) string {
-	if len(value) < minSecret {
+	if len(value) < minSecretLen {
 		return reason
 	}
 	return strings.ReplaceAll(reason, value, hidden)

@@ -16,4 +16,4 @@ func (r *Recorder) Series() (keys []Key) {
 }
 
 // WasUsed reports whether this node remembers a call of [Recorder.KeyUsed] with the ID.
-func (r *Recorder) WasUsed(id uint64) bool { return r.keys.find([]uint64{id})[0] != 0 }
+func (r *Recorder) WasUsed(id uint64) bool { return r.keys.lastUses([]uint64{id})[0] != 0 }

@@ -7,21 +7,21 @@ import (
 	"strings"
 )
 
-// set is the contents of a character class.
-type set struct {
-	members []string // characters, ranges and properties, in class syntax
-	others  []string // expressions that match one character but cannot be written inside [...]
-	words   []string // strings from \q{…} that are empty or longer than one character
-	negated bool
-	ranged  bool // whether the set is a single range, such as a-z
+// charSet is the contents of a character class.
+type charSet struct {
+	members   []string // characters, ranges and properties, in class syntax
+	others    []string // expressions that match one character but cannot be written inside [...]
+	sequences []string // strings from \q{…} that are empty or longer than one character
+	negated   bool
+	isRange   bool // whether the set is a single range, such as a-z
 }
 
 const anyCharacter = `[\s\S]`
 
 // String returns the set as an expression.
-func (s *set) String() string {
+func (s *charSet) String() string {
 	members := strings.Join(s.members, "")
-	if len(s.others)+len(s.words) == 0 {
+	if len(s.others)+len(s.sequences) == 0 {
 		switch {
 		case members == "" && s.negated:
 			return anyCharacter
@@ -32,9 +32,9 @@ func (s *set) String() string {
 		}
 		return "[" + members + "]"
 	}
-	words := slices.Clone(s.words) // sorted below, so that the longest string is tried first
-	slices.SortStableFunc(words, func(a, b string) int { return len(b) - len(a) })
-	all := slices.Concat(words, s.others)
+	sequences := slices.Clone(s.sequences) // sorted below, so that the longest string is tried first
+	slices.SortStableFunc(sequences, func(a, b string) int { return len(b) - len(a) })
+	all := slices.Concat(sequences, s.others)
 	if members != "" {
 		all = append(all, "["+members+"]")
 	}
@@ -49,18 +49,18 @@ func (s *set) String() string {
 }
 
 // add adds the members of t to s.
-func (s *set) add(t *set) {
-	if t.negated {
-		s.others = append(s.others, t.String())
+func (s *charSet) add(other *charSet) {
+	if other.negated {
+		s.others = append(s.others, other.String())
 		return
 	}
-	s.members = append(s.members, t.members...)
-	s.others = append(s.others, t.others...)
-	s.words = append(s.words, t.words...)
+	s.members = append(s.members, other.members...)
+	s.others = append(s.others, other.others...)
+	s.sequences = append(s.sequences, other.sequences...)
 }
 
 func (t *translator) class() error {
-	if !t.sets {
+	if !t.unicodeSets {
 		return t.plainClass()
 	}
 	s, err := t.setClass()
@@ -81,9 +81,9 @@ func (t *translator) plainClass() error {
 		t.out.WriteString(t.surrogateClass(t.src[start:t.pos]))
 		return nil
 	}
-	t.take(1)
+	t.copyBytes(1)
 	if t.peek("^") {
-		t.take(1)
+		t.copyBytes(1)
 	}
 	previous := ""
 	for t.pos < len(t.src) && !t.peek("]") {
@@ -98,34 +98,34 @@ func (t *translator) plainClass() error {
 		t.out.WriteString(c)
 		previous = c
 	}
-	t.take(1)
+	t.copyBytes(1)
 	return nil
 }
 
 var errUnterminated = errors.New("unterminated character class")
 
 // setClass parses a character class in a pattern that has the v flag.
-func (t *translator) setClass() (*set, error) {
+func (t *translator) setClass() (*charSet, error) {
 	t.pos++
 	negated := t.peek("^")
 	if negated {
 		t.pos++
 	}
-	s, err := t.operands()
+	s, err := t.parseOperands()
 	if err != nil {
 		return nil, err
 	}
-	if negated && len(s.words) > 0 {
+	if negated && len(s.sequences) > 0 {
 		return nil, errors.New("a negated character class may not contain strings")
 	}
 	s.negated = negated
 	return s, nil
 }
 
-// operands parses the contents of a character class, including the closing bracket.
-func (t *translator) operands() (*set, error) {
-	s := &set{}
-	before := "" // the set operator seen so far: "--", "&&" or ""
+// parseOperands parses the contents of a character class, including the closing bracket.
+func (t *translator) parseOperands() (*charSet, error) {
+	s := &charSet{}
+	seenOperator := "" // the set operator seen so far: "--", "&&" or ""
 	for n := 0; ; n++ {
 		switch {
 		case t.pos >= len(t.src):
@@ -135,37 +135,37 @@ func (t *translator) operands() (*set, error) {
 			return s, nil
 		case t.peek("--"), t.peek("&&"):
 			operator := t.src[t.pos : t.pos+2]
-			followsUnion := before == "" && n > 1                // as in [ab--c]
-			mixesOperators := before != "" && before != operator // as in [a--b&&c]
+			followsUnion := seenOperator == "" && n > 1                      // as in [ab--c]
+			mixesOperators := seenOperator != "" && seenOperator != operator // as in [a--b&&c]
 			if n == 0 || followsUnion || mixesOperators {
 				return nil, errOperands(operator)
 			}
-			before = operator
+			seenOperator = operator
 			t.pos += 2
-			right, err := t.operand()
+			right, err := t.parseOperand()
 			if err != nil {
 				return nil, err
 			}
-			if right.ranged {
+			if right.isRange {
 				return nil, errOperands(operator)
 			}
-			if len(s.words)+len(right.words) > 0 {
+			if len(s.sequences)+len(right.sequences) > 0 {
 				return nil, fmt.Errorf("%s is only supported between single characters, not strings", operator)
 			}
-			look := "(?!"
+			lookahead := "(?!"
 			if operator == "&&" {
-				look = "(?="
+				lookahead = "(?="
 			}
-			s = &set{others: []string{"(?:" + look + right.String() + ")" + s.String() + ")"}}
-		case before != "":
-			return nil, errOperands(before)
+			s = &charSet{others: []string{"(?:" + lookahead + right.String() + ")" + s.String() + ")"}}
+		case seenOperator != "":
+			return nil, errOperands(seenOperator)
 		default:
-			more, err := t.operand()
+			operand, err := t.parseOperand()
 			if err != nil {
 				return nil, err
 			}
-			s.add(more)
-			if more.ranged {
+			s.add(operand)
+			if operand.isRange {
 				// A range is not a valid left operand of -- or &&. Count it twice, so that the n > 1 check above
 				// rejects an operator after it.
 				n++
@@ -178,35 +178,35 @@ func errOperands(operator string) error {
 	return fmt.Errorf("%s takes one character, class or property on each side: write [[…]%[1]s[…]]", operator)
 }
 
-// operand parses one item of a character class: a nested class, a Unicode property, a \q{…} escape, a character or a
-// range.
-func (t *translator) operand() (*set, error) {
+// parseOperand parses one item of a character class: a nested class, a Unicode property, a \q{…} escape, a character or
+// a range.
+func (t *translator) parseOperand() (*charSet, error) {
 	switch {
 	case t.pos >= len(t.src):
 		return nil, errUnterminated
 	case t.peek("["):
 		return t.setClass()
 	case t.peek(`\q{`):
-		return t.quoted()
+		return t.parseStrings()
 	}
-	c, err := t.member()
+	c, err := t.parseMember()
 	if err != nil {
-		return &set{members: []string{c}}, err
+		return &charSet{members: []string{c}}, err
 	}
 	if startsRange := t.peek("-") && !t.peek("--") && !isClassEscape(c); !startsRange {
-		return &set{members: []string{c}}, nil
+		return &charSet{members: []string{c}}, nil
 	}
 	t.pos++
 	if t.pos >= len(t.src) || t.peek("]") {
 		return nil, errors.New(`with the flag v, - is written \- in a character class`)
 	}
-	last, err := t.member()
-	return &set{members: []string{c + "-" + last}, ranged: true}, err
+	last, err := t.parseMember()
+	return &charSet{members: []string{c + "-" + last}, isRange: true}, err
 }
 
-// member parses one character or escape in a character class under the v flag. It returns a form that is valid at any
-// position in a class.
-func (t *translator) member() (string, error) {
+// parseMember parses one character or escape in a character class under the v flag. It returns a form that is valid at
+// any position in a class.
+func (t *translator) parseMember() (string, error) {
 	c, err := t.character(true)
 	if c == "^" || c == "-" {
 		c = `\` + c
@@ -214,16 +214,16 @@ func (t *translator) member() (string, error) {
 	return c, err
 }
 
-// quoted reads a \q{…} escape, which lists strings separated by |.
-func (t *translator) quoted() (*set, error) {
+// parseStrings reads a \q{…} escape, which lists strings separated by |.
+func (t *translator) parseStrings() (*charSet, error) {
 	t.pos += len(`\q{`)
-	s := &set{}
+	s := &charSet{}
 	var word []string
 	for {
 		if t.pos >= len(t.src) {
 			return nil, errUnterminated
 		}
-		c, err := t.member()
+		c, err := t.parseMember()
 		switch {
 		case err != nil:
 			return nil, err
@@ -233,7 +233,7 @@ func (t *translator) quoted() (*set, error) {
 		case len(word) == 1:
 			s.members = append(s.members, word[0])
 		default:
-			s.words = append(s.words, literal(word))
+			s.sequences = append(s.sequences, literal(word))
 		}
 		if c == "}" {
 			return s, nil

@@ -55,8 +55,8 @@ func (t *translator) next() string {
 	rest := t.src[t.pos:]
 	_, n := utf8.DecodeRuneInString(rest)
 	if rest[0] == '\\' && len(rest) > 1 {
-		_, next := utf8.DecodeRuneInString(rest[1:])
-		n += next
+		_, escapedLen := utf8.DecodeRuneInString(rest[1:])
+		n += escapedLen
 		if t.unicode && strings.IndexByte("upP", rest[1]) >= 0 && strings.HasPrefix(rest[2:], "{") {
 			if end := strings.IndexByte(rest, '}'); end > 0 {
 				n = end + 1

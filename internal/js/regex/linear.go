@@ -43,7 +43,7 @@ func linearSource(w Written) string {
 	if w.Has('i') {
 		out.WriteString("(?i)")
 	}
-	choice := []bool{false} // for each open group, whether it has a quantifier or alternatives
+	hasChoice := []bool{false} // for each open group, whether it has a quantifier or alternatives
 	ambiguous := false
 	inClass := false
 	for rest := w.Source; rest != ""; {
@@ -72,16 +72,16 @@ func linearSource(w Written) string {
 				return ""
 			}
 		case c == '(':
-			choice = append(choice, false)
+			hasChoice = append(hasChoice, false)
 			piece = "(?:"
 			n = groupOpening(rest)
 			if n == 0 {
 				return ""
 			}
-		case c == ')' && len(choice) > 1:
-			inner := choice[len(choice)-1]
-			choice = choice[:len(choice)-1]
-			choice[len(choice)-1] = choice[len(choice)-1] || inner
+		case c == ')' && len(hasChoice) > 1:
+			inner := hasChoice[len(hasChoice)-1]
+			hasChoice = hasChoice[:len(hasChoice)-1]
+			hasChoice[len(hasChoice)-1] = hasChoice[len(hasChoice)-1] || inner
 			isRepeated := len(rest) > 1 && strings.IndexByte("*+{", rest[1]) >= 0
 			ambiguous = ambiguous || (inner && isRepeated)
 		case c == '.' && w.Has('s'):
@@ -93,7 +93,7 @@ func linearSource(w Written) string {
 		case c == '{' && leadingZero.MatchString(rest):
 			return ""
 		case strings.IndexByte("*+?|", c) >= 0, c == '{' && strings.Contains(rest[:quantifierLength(rest)], ","):
-			choice[len(choice)-1] = true
+			hasChoice[len(hasChoice)-1] = true
 		}
 		out.WriteString(piece)
 		rest = rest[n:]

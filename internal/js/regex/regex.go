@@ -20,7 +20,7 @@ func (w Written) Has(flag byte) bool { return strings.IndexByte(w.Flags, flag) >
 // Escaped returns the source, escaped for use in a literal.
 func (w Written) Escaped() string {
 	var b strings.Builder
-	class := false
+	inClass := false
 	for i := 0; i < len(w.Source); i++ {
 		switch c := w.Source[i]; c {
 		case '\\':
@@ -31,11 +31,11 @@ func (w Written) Escaped() string {
 			}
 			continue
 		case '[':
-			class = true
+			inClass = true
 		case ']':
-			class = false
+			inClass = false
 		case '/':
-			if !class {
+			if !inClass {
 				b.WriteByte('\\')
 			}
 		case '\n':
@@ -61,7 +61,7 @@ func Translate(w Written) (source, flags string, err error) {
 		return "", "", fmt.Errorf("invalid flags %q", w.Flags)
 	}
 	repaired, _ := repair(w)
-	t := translator{src: repaired, unicode: w.Has('u') || w.Has('v'), sets: w.Has('v')}
+	t := translator{src: repaired, unicode: w.Has('u') || w.Has('v'), unicodeSets: w.Has('v')}
 	if !t.unicode && tellsSurrogatesApart(w.Source) {
 		t.tags = map[string]int{}
 	}
@@ -95,33 +95,33 @@ func Special(w Written) bool {
 	return err != nil || source != w.Source
 }
 
-// suffix separates a duplicate group name from the number that makes it unique.
-const suffix = "$$"
+// duplicateSeparator separates a duplicate group name from the number that makes it unique.
+const duplicateSeparator = "$$"
 
 // GroupName returns the original name of a translated group.
 func GroupName(name string) string {
-	name, _, _ = strings.Cut(name, suffix)
+	name, _, _ = strings.Cut(name, duplicateSeparator)
 	return name
 }
 
 // translator rewrites one pattern.
 type translator struct {
-	src     string
-	pos     int
-	out     strings.Builder
-	unicode bool // flag u or v
-	sets    bool // flag v
-	looked  bool // whether a lookaround or a backreference has been seen; see extension
+	src           string
+	pos           int
+	out           strings.Builder
+	unicode       bool // flag u or v
+	unicodeSets   bool // flag v
+	sawLookaround bool // whether a lookaround or a backreference has been seen; see extension
 
-	names  map[string]int // number of groups with each name
-	shared bool           // some groups share a name
-	tags   map[string]int // numbers the surrogate classes for translator.tag; nil if surrogates need no rewriting
+	names             map[string]int // number of groups with each name
+	hasDuplicateNames bool           // some groups share a name
+	tags              map[string]int // numbers the surrogate classes for translator.tag; nil if surrogates need no rewriting
 }
 
 func (t *translator) peek(s string) bool { return strings.HasPrefix(t.src[t.pos:], s) }
 
-// take copies the next n bytes unchanged.
-func (t *translator) take(n int) {
+// copyBytes copies the next n bytes unchanged.
+func (t *translator) copyBytes(n int) {
 	n = min(n, len(t.src)-t.pos)
 	t.out.WriteString(t.src[t.pos : t.pos+n])
 	t.pos += n
@@ -133,10 +133,10 @@ func (t *translator) pattern() error {
 	seen := map[string]int{}
 	for t.pos < len(t.src) {
 		switch {
-		case t.extension():
-			t.take(len("(?"))
-		case t.surrogates():
-		case t.peek(`\k<`) && t.shared:
+		case t.atExtension():
+			t.copyBytes(len("(?"))
+		case t.translateSurrogates():
+		case t.peek(`\k<`) && t.hasDuplicateNames:
 			t.reference()
 		case t.peek(`\`):
 			if err := t.escape(); err != nil {
@@ -146,8 +146,8 @@ func (t *translator) pattern() error {
 			if err := t.class(); err != nil {
 				return err
 			}
-		case t.shared && opensNamedGroup(t.src[t.pos:]):
-			name := t.name(len("(?<"))
+		case t.hasDuplicateNames && opensNamedGroup(t.src[t.pos:]):
+			name := t.readName(len("(?<"))
 			t.out.WriteString("(?<" + numbered(name, seen[name]) + ">")
 			seen[name]++
 		case t.peek("(?") && !t.peek("(?:") && !t.peek("(?=") && !t.peek("(?!") && !t.peek("(?<"):
@@ -155,14 +155,14 @@ func (t *translator) pattern() error {
 			if end < 0 || !validModifiers(t.src[t.pos+2:t.pos+end]) {
 				return fmt.Errorf("invalid group at %q: modifiers are written (?i:…)", shorten(t.src[t.pos:]))
 			}
-			t.take(end + 1)
+			t.copyBytes(end + 1)
 		case t.peek("{") && quantifierLength(t.src[t.pos:]) > 0:
-			t.take(quantifierLength(t.src[t.pos:]))
+			t.copyBytes(quantifierLength(t.src[t.pos:]))
 		case t.unicode && (t.peek("{") || t.peek("}") || t.peek("]")):
 			t.out.WriteByte('\\')
-			t.take(1)
+			t.copyBytes(1)
 		default:
-			t.take(1)
+			t.copyBytes(1)
 		}
 	}
 	return nil
@@ -182,32 +182,32 @@ func validModifiers(s string) bool {
 // countNames sets t.names and t.shared, and returns the number of capturing groups.
 func (t *translator) countNames() (groups int) {
 	t.names = map[string]int{}
-	class := false
+	inClass := false
 	for i := 0; i < len(t.src); i++ {
 		switch rest := t.src[i:]; {
 		case rest[0] == '\\':
 			i++
 		case rest[0] == '[':
-			class = true
+			inClass = true
 		case rest[0] == ']':
-			class = false
-		case !class && opensNamedGroup(rest):
+			inClass = false
+		case !inClass && opensNamedGroup(rest):
 			name, _, _ := strings.Cut(rest[len("(?<"):], ">")
 			i += len(name)
 			t.names[name]++
-			t.shared = t.shared || t.names[name] > 1
+			t.hasDuplicateNames = t.hasDuplicateNames || t.names[name] > 1
 			groups++
-		case !class && rest[0] == '(' && !strings.HasPrefix(rest, "(?"):
+		case !inClass && rest[0] == '(' && !strings.HasPrefix(rest, "(?"):
 			groups++
 		}
 	}
 	return groups
 }
 
-// name skips the given number of bytes, and then reads a group name and its closing ">".
-func (t *translator) name(behind int) string {
-	name, _, _ := strings.Cut(t.src[t.pos+behind:], ">")
-	t.pos = min(t.pos+behind+len(name)+1, len(t.src))
+// readName skips the given number of bytes, and then reads a group name and its closing ">".
+func (t *translator) readName(skip int) string {
+	name, _, _ := strings.Cut(t.src[t.pos+skip:], ">")
+	t.pos = min(t.pos+skip+len(name)+1, len(t.src))
 	return name
 }
 
@@ -215,13 +215,13 @@ func numbered(name string, n int) string {
 	if n == 0 {
 		return name
 	}
-	return fmt.Sprint(name, suffix, n)
+	return fmt.Sprint(name, duplicateSeparator, n)
 }
 
 // reference translates a named backreference into a sequence of references, one for each group of that name. This works
 // because a reference to an unmatched group matches the empty string.
 func (t *translator) reference() {
-	name := t.name(len(`\k<`))
+	name := t.readName(len(`\k<`))
 	t.out.WriteString("(?:")
 	for i := range max(t.names[name], 1) {
 		t.out.WriteString(`\k<` + numbered(name, i) + ">")
@@ -232,7 +232,7 @@ func (t *translator) reference() {
 // escape translates an escape outside of a class.
 func (t *translator) escape() error {
 	if !t.unicode {
-		t.take(2)
+		t.copyBytes(2)
 		return nil
 	}
 	c, err := t.character(false)

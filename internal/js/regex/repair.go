@@ -34,18 +34,18 @@ func Warning(w Written) string {
 // repair rewrites invalid syntax so that the pattern keeps the meaning that it had in earlier releases. problem
 // describes the first construct that is invalid in JavaScript or has changed its meaning, or is "" if there is none.
 func repair(w Written) (source, problem string) {
-	source, problem = rewrite(w, false)
-	if problem != "" && strings.Contains(source, ":]") && len(source) <= maxTried {
+	source, problem = rewriteInvalid(w, false)
+	if problem != "" && strings.Contains(source, ":]") && len(source) <= maxTestedLen {
 		if _, err := NewMatcher(source, ""); err != nil {
-			return rewrite(w, true)
+			return rewriteInvalid(w, true)
 		}
 	}
 	return source, problem
 }
 
-// maxTried is the length of the longest pattern that [repair] compiles as a test. If the compilation fails, repair
+// maxTestedLen is the length of the longest pattern that [repair] compiles as a test. If the compilation fails, repair
 // tries again with text such as [:digit:] read as a POSIX class.
-const maxTried = 1000
+const maxTestedLen = 1000
 
 // goClass converts a character class in Go's syntax, such as [[:digit:]], to ranges of UTF-16 code units.
 func goClass(class string) string {
@@ -61,7 +61,7 @@ func goClass(class string) string {
 // hyphens lists the characters with the Unicode property Hyphen.
 const hyphens = `\x2d\xad\u058a\u1806\u2010\u2011\u2e17\u30fb\ufe63\uff0d\uff65`
 
-func rewrite(w Written, posix bool) (source, problem string) {
+func rewriteInvalid(w Written, posix bool) (source, problem string) {
 	t := translator{src: w.Source, unicode: w.Has('u') || w.Has('v')}
 	groups := t.countNames()
 	pieces := make([]string, 0, len(t.src))
@@ -69,19 +69,19 @@ func rewrite(w Written, posix bool) (source, problem string) {
 	// entry is the index of its "(" in pieces, so that it can be wrapped in (?:…) if one follows. Otherwise the entry
 	// is -1.
 	var open []int
-	classes := 0
+	classDepth := 0
 	for t.pos < len(t.src) {
 		rest := t.src[t.pos:]
 		assertion := -1
-		if classes == 0 && t.extension() {
+		if classDepth == 0 && t.atExtension() {
 			problem = cmp.Or(
 				problem, "the group "+rest[:3]+"…) is not valid JavaScript; rewrite the pattern without it",
 			)
 		}
 		c := t.next()
 		switch {
-		case c == "[" && (classes == 0 || w.Has('v')):
-			classes++
+		case c == "[" && (classDepth == 0 || w.Has('v')):
+			classDepth++
 		case c == "[" && posix && posixClass.MatchString(rest):
 			class := posixClass.FindString(rest)
 			problem = cmp.Or(problem, "the POSIX class "+class+" is not valid JavaScript; list the characters instead")
@@ -89,7 +89,7 @@ func rewrite(w Written, posix bool) (source, problem string) {
 		case c == `\p{Hyphen}`:
 			problem = cmp.Or(problem, `\p{Hyphen} is not valid JavaScript; write \p{Dash}`)
 			c = hyphens
-			if classes == 0 {
+			if classDepth == 0 {
 				c = "[" + c + "]"
 			}
 		case len(c) == 2 && c[0] == '\\' && strings.IndexByte("aeAGzZ", c[1]) >= 0:
@@ -101,18 +101,18 @@ func rewrite(w Written, posix bool) (source, problem string) {
 		case c == "[" && problem == "" && posixClass.MatchString(rest):
 			problem = "JavaScript has no POSIX classes, so " + posixClass.FindString(rest) +
 				" matches its own letters; list the characters instead"
-		case classes > 0 && c == "]":
-			classes--
-		case classes == 0 && (c == "^" || c == "$" || c == `\b` || c == `\B`):
+		case classDepth > 0 && c == "]":
+			classDepth--
+		case classDepth == 0 && (c == "^" || c == "$" || c == `\b` || c == `\B`):
 			assertion = len(pieces)
 		case t.unicode && len(c) == 2 && c[0] == '\\':
-			if meant, n := invalidEscape(rest, classes > 0, groups, len(t.names) > 0); n > 0 {
+			if meant, n := invalidEscape(rest, classDepth > 0, groups, len(t.names) > 0); n > 0 {
 				problem = cmp.Or(
 					problem, rest[:n]+" is not valid JavaScript with the flag u, and is read as "+meant+"; write that",
 				)
 				c, t.pos = meant, t.pos-len(c)+n
 			}
-		case classes > 0:
+		case classDepth > 0:
 		case c == "(":
 			open = append(open, -1)
 			lookbehind := t.peek("?<=") || t.peek("?<!")
@@ -141,17 +141,17 @@ func rewrite(w Written, posix bool) (source, problem string) {
 	return strings.Join(pieces, ""), problem
 }
 
-// extension reports whether supported nonstandard syntax begins at the current position: a comment, an atomic group or
-// a conditional. As in earlier releases, these are accepted only if a lookaround or \1 occurs earlier. To track that,
-// extension must be called at every position outside a character class.
-func (t *translator) extension() bool {
-	t.looked = t.looked || t.peek("(?=") || t.peek("(?!") || t.peek("(?<=") || t.peek("(?<!") || t.peek(`\1`)
-	return t.looked && (t.peek("(?#") || t.peek("(?>") || t.peek("(?("))
+// atExtension reports whether supported nonstandard syntax begins at the current position: a comment, an atomic group
+// or a conditional. As in earlier releases, these are accepted only if a lookaround or \1 occurs earlier. To track
+// that, extension must be called at every position outside a character class.
+func (t *translator) atExtension() bool {
+	t.sawLookaround = t.sawLookaround || t.peek("(?=") || t.peek("(?!") || t.peek("(?<=") || t.peek("(?<!") || t.peek(`\1`)
+	return t.sawLookaround && (t.peek("(?#") || t.peek("(?>") || t.peek("(?("))
 }
 
 // invalidEscape checks whether the escape at the start of s is invalid with the u flag. If so, it returns the escape's
 // meaning without that flag, and its length. Otherwise n is 0.
-func invalidEscape(s string, inClass bool, groups int, named bool) (meant string, n int) {
+func invalidEscape(s string, inClass bool, groups int, hasNamedGroups bool) (meant string, n int) {
 	digits := s[1 : len(s)-len(strings.TrimLeft(s[1:], "0123456789"))]
 	number, _ := strconv.Atoi(digits) // on overflow, number is larger than any group number
 	isBackreference := digits != "" && digits[0] != '0' && number <= groups
@@ -161,7 +161,7 @@ func invalidEscape(s string, inClass bool, groups int, named bool) (meant string
 		n = len(octalEscape.FindString(s))
 		code, _ := strconv.ParseUint(s[1:n], 8, 8) // octalEscape has validated the digits
 		return fmt.Sprintf(`\x%02x`, code), n
-	case digits != "", c == 'B' && inClass, c == 'k' && (inClass || !named),
+	case digits != "", c == 'B' && inClass, c == 'k' && (inClass || !hasNamedGroups),
 		strings.IndexByte("xukc", c) >= 0 && !wholeEscape.MatchString(s):
 		return fmt.Sprintf(`\x%02x`, c), 2
 	}

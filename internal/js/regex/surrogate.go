@@ -52,9 +52,9 @@ func (t *translator) surrogateClass(class string) string {
 		class + ")"
 }
 
-// surrogates translates an escaped surrogate or a surrogate pair at the current position. It returns false if there is
-// neither.
-func (t *translator) surrogates() bool {
+// translateSurrogates translates an escaped surrogate or a surrogate pair at the current position. It returns false if
+// there is neither.
+func (t *translator) translateSurrogates() bool {
 	if t.tags == nil {
 		return false
 	}
