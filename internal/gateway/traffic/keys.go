@@ -129,5 +129,5 @@ func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
 			}
 		}
 	}
-	return KeyUses{append([]KeyUse{}, keys...), p.missing}, nil
+	return KeyUses{Keys: append([]KeyUse{}, keys...), Missing: p.missing}, nil
 }

@@ -73,7 +73,8 @@ func (h *history) scan(frames []frame, selected func(Key) bool, count func(*fram
 	lastID := -1
 	for id, s := range h.series {
 		if s.Last != 0 && selected(s.Key) {
-			wanted[id], lastID = true, id
+			wanted[id] = true
+			lastID = id
 		}
 	}
 	for i := range frames {
@@ -124,14 +125,18 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	}
 	i, _ := slices.BinarySearch(widths[:len(widths)-1], minStep)
 	step := widths[i]
-	from, to = floor(from, step), ceil(to, step)
-	t := timeline{from, step, make([]Counts, max(to-from, 0)/step)}
-	first, end = h.span(from, to)
-	h.scan(h.frames[first:end], func(k Key) bool {
+	from = floor(from, step)
+	to = ceil(to, step)
+	out := timeline{Start: from, Step: step, Points: make([]Counts, max(to-from, 0)/step)}
+
+	selected := func(k Key) bool {
 		return k.Kind == kind && matchesFilter(name, cmp.Or(k.Name, noRoute)) && q.Sees(k.Namespace)
-	},
-		func(f *frame, record *recordReader) { record.addTo(&t.Points[(f.Start-from)/step]) })
-	return t
+	}
+	first, end = h.span(from, to)
+	h.scan(h.frames[first:end], selected, func(f *frame, record *recordReader) {
+		record.addTo(&out.Points[(f.Start-from)/step])
+	})
+	return out
 }
 
 // rankingOf has the first series of one node.
@@ -190,7 +195,8 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	first, end := h.span(out.From, out.To)
 	frames := h.frames[first:end]
 	if len(frames) > 0 {
-		out.From, out.To = min(out.From, frames[0].Start), max(out.To, frames[len(frames)-1].end())
+		out.From = min(out.From, frames[0].Start)
+		out.To = max(out.To, frames[len(frames)-1].end())
 	}
 	keys := q.Only
 	if keys == nil {
@@ -200,7 +206,8 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	out.Truncated = len(keys) > MaxRows
 	byKey := make(map[Key]*Counts, len(out.Rows))
 	for i := range out.Rows {
-		out.Rows[i].Key, byKey[keys[i]] = keys[i], &out.Rows[i].Counts
+		out.Rows[i].Key = keys[i]
+		byKey[keys[i]] = &out.Rows[i].Counts
 	}
 	countsByID := make([]*Counts, len(h.series))
 	for id, s := range h.series {
@@ -240,7 +247,9 @@ func (h *history) topKeys(frames []frame, q *Query) []Key {
 // selects reports whether a failed request matches the query. Like the counts, it goes by the end of the request.
 func (q *Query) selects(e *tail.Event) bool {
 	inPeriod := !e.End().Before(q.From) && (q.To.IsZero() || e.End().Before(q.To))
-	inScope := q.Sees(e.Namespace) && matchesFilter(q.Route, cmp.Or(e.Route, noRoute)) && matchesFilter(q.Service, e.Service)
+	inScope := q.Sees(e.Namespace) &&
+		matchesFilter(q.Route, cmp.Or(e.Route, noRoute)) &&
+		matchesFilter(q.Service, e.Service)
 	byClient := matchesFilter(q.Consumer, e.Consumer) || matchesFilter(q.Consumer, e.User)
 	inStatusRange := e.Status >= q.MinStatus && (q.MaxStatus == 0 || e.Status <= q.MaxStatus)
 	return inPeriod && inScope && byClient && inStatusRange

@@ -59,7 +59,9 @@ func (r *Recorder) Failed(e *tail.Event) { r.failures.add(e) }
 
 // sample moves what the meters have counted into the histories. The caller holds mu.
 func (r *Recorder) sample(now int64) {
-	at, elapsed := r.sampledAt, now-r.sampledAt // the timer fires just after the end of a frame
+	// The timer fires just after the end of a frame, so the counts normally belong to the time of the last sample.
+	at := r.sampledAt
+	elapsed := now - r.sampledAt
 	if elapsed < 0 || elapsed > 2*tick {
 		at = now
 	}
@@ -147,7 +149,7 @@ func (r *Recorder) Start(path string, logger func() *zap.Logger) func(context.Co
 	return func(ctx context.Context) {
 		for ctx.Err() == nil {
 			select {
-			case <-time.After(time.Until(time.Unix(floor(time.Now().Unix(), tick)+tick, 0))):
+			case <-time.After(time.Until(time.Unix(floor(time.Now().Unix(), tick)+tick, 0))): // the next multiple of tick
 			case <-ctx.Done():
 			}
 			r.Tick(time.Now())

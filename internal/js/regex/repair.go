@@ -85,7 +85,8 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 		case c == "[" && posix && posixClass.MatchString(rest):
 			class := posixClass.FindString(rest)
 			problem = cmp.Or(problem, "the POSIX class "+class+" is not valid JavaScript; list the characters instead")
-			c, t.pos = goClass("["+class+"]"), t.pos-len(c)+len(class)
+			t.pos += len(class) - len(c)
+			c = goClass("[" + class + "]")
 		case c == `\p{Hyphen}`:
 			problem = cmp.Or(problem, `\p{Hyphen} is not valid JavaScript; write \p{Dash}`)
 			c = hyphens
@@ -110,7 +111,8 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 				problem = cmp.Or(
 					problem, rest[:n]+" is not valid JavaScript with the flag u, and is read as "+meant+"; write that",
 				)
-				c, t.pos = meant, t.pos-len(c)+n
+				t.pos += n - len(c)
+				c = meant
 			}
 		case classDepth > 0:
 		case c == "(":
