@@ -31,6 +31,7 @@ type keyLog struct {
 	changes atomic.Uint64
 }
 
+// keyTime is the last use of an API key, in Unix seconds.
 type keyTime struct {
 	ID   uint64
 	Used int64
@@ -41,6 +42,7 @@ func (r *Recorder) KeyUsed(id uint64, at int64) {
 	if r == nil {
 		return
 	}
+
 	l := &r.keys
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -49,6 +51,7 @@ func (r *Recorder) KeyUsed(id uint64, at int64) {
 	}
 	l.used[id] = at
 	l.changes.Add(1)
+
 	if len(l.used) > maxKeys {
 		all := l.entries()
 		slices.SortFunc(all, func(a, b keyTime) int { return cmp.Compare(a.Used, b.Used) })
@@ -82,6 +85,7 @@ func (l *keyLog) list() []keyTime {
 	return l.entries()
 }
 
+// lastUses returns the time of the last use of each key, or 0.
 func (l *keyLog) lastUses(ids []uint64) []int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,12 +119,14 @@ func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
 	if err != nil {
 		return KeyUses{}, err
 	}
+
 	p := r.newQuery()
 	for batch := range slices.Chunk(keys, keysPerMessage) {
 		ids := make([]uint64, len(batch))
 		for i := range batch {
 			ids[i] = batch[i].ID
 		}
+
 		for _, n := range p.askNodes(ctx, topicKeys, Query{KeyIDs: ids}) {
 			for i, at := range n.KeysUsed {
 				if i < len(batch) && at != 0 && unix(at).After(batch[i].LastUsed) {

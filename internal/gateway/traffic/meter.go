@@ -21,7 +21,7 @@ func (m *Meter) add(status, bucket int, n uint32) {
 	m.statuses[statusColumn(status)].Add(n)
 }
 
-// drainTo moves the counts to c.
+// drainTo adds the counts to c, and resets them.
 func (m *Meter) drainTo(c *Counts) {
 	move := func(from []atomic.Uint32, to []uint64) {
 		for i := range from {
@@ -30,6 +30,7 @@ func (m *Meter) drainTo(c *Counts) {
 			}
 		}
 	}
+
 	move(m.statuses[:], c[:])
 	for i := range m.latency {
 		if decade := m.latency[i].Load(); decade != nil {

@@ -26,11 +26,11 @@ const (
 type Query struct {
 	// Namespaces are those that the caller has asked for and may see.
 	Namespaces []string
-	// From and To are the range, without To.
+	// From and To are the time range, which excludes To.
 	From, To time.Time
 	// Route and Service are names. A time series has at most one of them.
 	Route, Service string
-	// Step is the least step of a time series.
+	// Step is the smallest step that a time series may have.
 	Step time.Duration
 	// Limit is the maximum length of a list.
 	Limit int
@@ -62,12 +62,13 @@ func (q *Query) Sees(namespace string) bool {
 	return len(q.Namespaces) == 0 || slices.Contains(q.Namespaces, namespace)
 }
 
-// seconds returns the range, which includes the second in which it ends.
+// seconds returns the range in Unix seconds. The end is rounded up.
 func (q *Query) seconds() (from, to int64) {
 	return q.From.Unix(), q.To.Add(time.Second - 1).Unix()
 }
 
-// scan calls count with each record of the selected series in frames. It must call addTo, or nothing.
+// scan calls count with each record of the selected series in frames. count may call the reader's addTo, but must not
+// move it otherwise.
 func (h *history) scan(frames []frame, selected func(Key) bool, count func(*frame, *recordReader)) {
 	wanted := make([]bool, len(h.series))
 	lastID := -1
@@ -77,6 +78,7 @@ func (h *history) scan(frames []frame, selected func(Key) bool, count func(*fram
 			lastID = id
 		}
 	}
+
 	for i := range frames {
 		for r := (&recordReader{rest: frames[i].Data}); r.next() && int(r.id) <= lastID; {
 			if wanted[r.id] {
@@ -100,11 +102,13 @@ type timelineOf[C any] struct {
 	Points      []C
 }
 
-// timeline has the step of the widest frame in the range, if that is more than the query's.
+// timeline returns this node's time series for a query. Its step is that of the widest frame in the range, if that is
+// more than the query's.
 func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sample(now.Unix())
+
 	h := r.totals
 	kind := Namespace
 	name := ""
@@ -117,12 +121,15 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 		kind = Service
 		name = q.Service
 	}
+
+	// The step is the first frame width that is large enough for the query, for maxPoints and for the stored frames.
 	from, to := q.seconds()
 	minStep := max(int64((q.Step+time.Second-1)/time.Second), (to-from-1)/maxPoints)
 	first, end := h.span(from, to)
 	for _, f := range h.frames[first:end] {
 		minStep = max(minStep, f.Width)
 	}
+
 	i, _ := slices.BinarySearch(widths[:len(widths)-1], minStep)
 	step := widths[i]
 	from = floor(from, step)
@@ -139,7 +146,7 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	return out
 }
 
-// rankingOf has the first series of one node.
+// rankingOf has the highest ranking series of one node.
 type rankingOf[C any] struct {
 	From, To  int64 // the range, extended to whole frames
 	Rows      []rowOf[C]
@@ -151,7 +158,7 @@ type rowOf[C any] struct {
 	Counts C
 }
 
-// score is what series are ranked by, in this order.
+// score holds the counts by which series are ranked, the most significant first.
 type score [3]uint64
 
 func (q *Query) score(c *Counts) score {
@@ -161,6 +168,7 @@ func (q *Query) score(c *Counts) score {
 	return score{c[status5xx], c.clientErrors(), c.requests()}
 }
 
+// compareRanks orders by descending score, and then by key. x is the key of a, and y that of b.
 func compareRanks(a, b *score, x, y *Key) int {
 	if order := slices.Compare(b[:], a[:]); order != 0 {
 		return order
@@ -184,11 +192,13 @@ func (q *Query) isRanked(k Key) bool {
 	return !q.ByAddress || (k.Address != "" && matchesFilter(q.Service, k.Name))
 }
 
-// ranking returns up to MaxRows series. It reads the frames twice, which spares a histogram for each of the others.
+// ranking returns up to MaxRows series. It reads the frames twice, first for the scores and then for the rows, so that
+// it needs no histogram for the series that are left out.
 func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sample(now.Unix())
+
 	h := r.details
 	var out ranking
 	out.From, out.To = q.seconds()
@@ -198,10 +208,12 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 		out.From = min(out.From, frames[0].Start)
 		out.To = max(out.To, frames[len(frames)-1].end())
 	}
+
 	keys := q.Only
 	if keys == nil {
 		keys = h.topKeys(frames, q)
 	}
+
 	out.Rows = make([]rankedRow, min(len(keys), MaxRows))
 	out.Truncated = len(keys) > MaxRows
 	byKey := make(map[Key]*Counts, len(out.Rows))
@@ -209,6 +221,7 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 		out.Rows[i].Key = keys[i]
 		byKey[keys[i]] = &out.Rows[i].Counts
 	}
+
 	countsByID := make([]*Counts, len(h.series))
 	for id, s := range h.series {
 		countsByID[id] = byKey[q.rowKey(s.Key)]
@@ -219,7 +232,7 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	return out
 }
 
-// topKeys returns the rows that have requests in frames, best first, and at most one more than MaxRows.
+// topKeys returns the keys of the rows that have requests in frames, best first, and at most one more than MaxRows.
 func (h *history) topKeys(frames []frame, q *Query) []Key {
 	scores := make([]score, len(h.series))
 	h.scan(frames, q.isRanked, func(_ *frame, record *recordReader) {
@@ -229,6 +242,7 @@ func (h *history) topKeys(frames []frame, q *Query) []Key {
 			scores[record.id][i] += n
 		}
 	})
+
 	rows := map[Key]*score{}
 	for id := range scores {
 		key := q.rowKey(h.series[id].Key)
@@ -240,6 +254,7 @@ func (h *history) topKeys(frames []frame, q *Query) []Key {
 			rows[key] = &scores[id]
 		}
 	}
+
 	keys := slices.SortedFunc(maps.Keys(rows), func(a, b Key) int { return compareRanks(rows[a], rows[b], &a, &b) })
 	return keys[:min(len(keys), MaxRows+1)]
 }

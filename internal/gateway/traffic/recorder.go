@@ -33,9 +33,9 @@ type Recorder struct {
 	consumers consumerLog
 
 	mu            sync.Mutex
-	totals        *history // of namespaces, apart so that many routes do not cost them resolution
+	totals        *history // of namespaces; separate, so that many routes do not cost them resolution
 	details       *history // of routes and services
-	sampledAt     int64    // when
+	sampledAt     int64    // in Unix seconds
 	noExpiryTicks int      // for how many more ticks nothing expires, because the clock has jumped
 	version       uint64   // increases with each change of the histories
 }
@@ -65,7 +65,8 @@ func (r *Recorder) sample(now int64) {
 	if elapsed < 0 || elapsed > 2*tick {
 		at = now
 	}
-	if r.sampledAt != 0 && max(elapsed, -elapsed) > hour {
+
+	if r.sampledAt != 0 && max(elapsed, -elapsed) > hour { // the clock has jumped
 		r.noExpiryTicks = hour / tick
 	}
 	r.sampledAt = now
@@ -74,6 +75,7 @@ func (r *Recorder) sample(now int64) {
 	queue := r.queue
 	r.queue = make([]changedMeter, 0, len(queue))
 	r.queueMu.Unlock()
+
 	if len(queue) > 0 {
 		r.version++
 		r.recordTotals(r.recordDetails(queue, at), at)
@@ -84,11 +86,13 @@ func (r *Recorder) sample(now int64) {
 
 // recordDetails samples meters, and returns the sums of the routes by namespace.
 func (r *Recorder) recordDetails(queue []changedMeter, at int64) map[string]*Counts {
-	order := make([]uint64, len(queue)) // ID and index
+	// Records must be written in the order of their IDs, so each sort key has the ID above the index in queue.
+	order := make([]uint64, len(queue))
 	for i := range queue {
 		order[i] = uint64(r.details.idFor(queue[i].key, at))<<32 | uint64(i)
 	}
 	slices.Sort(order)
+
 	namespaces := map[string]*Counts{}
 	c := new(Counts)
 	for _, position := range order {
@@ -97,6 +101,7 @@ func (r *Recorder) recordDetails(queue []changedMeter, at int64) map[string]*Cou
 		*c = Counts{}
 		item.meter.drainTo(c)
 		r.details.out.write(uint32(position>>32), c)
+
 		if item.key.Kind == Route {
 			total := namespaces[item.key.Namespace]
 			if total == nil {
@@ -106,20 +111,24 @@ func (r *Recorder) recordDetails(queue []changedMeter, at int64) map[string]*Cou
 			total.add(c)
 		}
 	}
+
 	r.details.commit(at)
 	return namespaces
 }
 
+// recordTotals adds a frame with the sums of the namespaces.
 func (r *Recorder) recordTotals(namespaces map[string]*Counts, at int64) {
 	type record struct {
 		id     uint32
 		counts *Counts
 	}
+
 	records := make([]record, 0, len(namespaces))
 	for name, c := range namespaces {
 		records = append(records, record{r.totals.idFor(Key{Kind: Namespace, Namespace: name}, at), c})
 	}
 	slices.SortFunc(records, func(a, b record) int { return cmp.Compare(a.id, b.id) })
+
 	for _, rec := range records {
 		r.totals.out.write(rec.id, rec.counts)
 	}
@@ -132,6 +141,7 @@ func (r *Recorder) Tick(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sample(now.Unix())
+
 	if r.noExpiryTicks > 0 {
 		r.noExpiryTicks--
 		return
@@ -146,6 +156,7 @@ func (r *Recorder) Start(path string, logger func() *zap.Logger) func(context.Co
 	file := &fileSaver{recorder: r, path: path, logger: logger}
 	file.load()
 	r.Tick(time.Now()) // the first frame begins
+
 	return func(ctx context.Context) {
 		for ctx.Err() == nil {
 			select {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// hidden replaces what a reason must not show.
+// hidden replaces the parts of a reason that must not be shown.
 const hidden = "…"
 
 // minSecretLen is the length from which a value of the request is looked for in a reason. Shorter ones match by chance.
@@ -34,9 +34,11 @@ func Redact(reason, query string, header http.Header) string {
 	if len(reason) > maxScanned {
 		reason = reason[:strings.LastIndexByte(reason[:maxScanned], ' ')+1] + hidden
 	}
+
 	if isViolation(reason) {
 		reason = field.ReplaceAllStringFunc(reason, hideField)
 	}
+
 	if strings.IndexByte(reason, '"') >= 0 || strings.IndexByte(reason, '\'') >= 0 {
 		reason = quoted.ReplaceAllStringFunc(reason, func(s string) string {
 			if strings.HasPrefix(s, `"http://`) || strings.HasPrefix(s, `"https://`) {
@@ -48,15 +50,18 @@ func Redact(reason, query string, header http.Header) string {
 			return s[:1] + hidden + s[:1]
 		})
 	}
+
 	if strings.IndexByte(reason, '?') >= 0 {
 		reason = urlQuery.ReplaceAllLiteralString(reason, "?"+hidden)
 	}
 	if strings.IndexByte(reason, '@') >= 0 {
 		reason = userInfo.ReplaceAllLiteralString(reason, "://")
 	}
+
 	if reason == "" {
 		return reason
 	}
+	// Values from the request may also appear without quotes.
 	for pair := range strings.SplitSeq(query, "&") {
 		value := pair[strings.IndexByte(pair, '=')+1:]
 		reason = hide(reason, value)
@@ -65,8 +70,9 @@ func Redact(reason, query string, header http.Header) string {
 			reason = hide(reason, decoded)
 		}
 	}
+
 	for _, value := range header["Authorization"] {
-		reason = hide(reason, value[strings.IndexByte(value, ' ')+1:])
+		reason = hide(reason, value[strings.IndexByte(value, ' ')+1:]) // the part after the scheme, such as Bearer
 	}
 	return reason
 }
@@ -89,6 +95,7 @@ func hideField(match string) string {
 	parents := groups[2]
 	name := groups[3]
 	required := groups[4]
+
 	switch {
 	case match == "headers.content-type", required != "" && parents == "":
 		return match
@@ -98,6 +105,7 @@ func hideField(match string) string {
 	return part + "." + hidden
 }
 
+// hide replaces each occurrence of a value in a reason, unless the value is too short.
 func hide(reason, value string) string {
 	if len(value) < minSecretLen {
 		return reason

@@ -21,26 +21,29 @@ const anyCharacter = `[\s\S]`
 // String returns the set as an expression.
 func (s *charSet) String() string {
 	members := strings.Join(s.members, "")
+
 	if len(s.others)+len(s.sequences) == 0 {
 		switch {
 		case members == "" && s.negated:
 			return anyCharacter
 		case members == "":
-			return `[^\s\S]`
+			return `[^\s\S]` // matches nothing
 		case s.negated:
 			return "[^" + members + "]"
 		}
 		return "[" + members + "]"
 	}
+
 	sequences := slices.Clone(s.sequences) // sorted below, so that the longest string is tried first
 	slices.SortStableFunc(sequences, func(a, b string) int { return len(b) - len(a) })
 	all := slices.Concat(sequences, s.others)
 	if members != "" {
 		all = append(all, "["+members+"]")
 	}
-	if i := slices.Index(all, ""); i >= 0 {
+	if i := slices.Index(all, ""); i >= 0 { // the empty string must be tried last
 		all = append(slices.DeleteFunc(all, func(w string) bool { return w == "" }), "")
 	}
+
 	union := "(?:" + strings.Join(all, "|") + ")"
 	if s.negated {
 		return "(?:(?!" + union + ")" + anyCharacter + ")"
@@ -48,21 +51,24 @@ func (s *charSet) String() string {
 	return union
 }
 
-// add adds the members of t to s.
+// add adds the members of other to s.
 func (s *charSet) add(other *charSet) {
 	if other.negated {
 		s.others = append(s.others, other.String())
 		return
 	}
+
 	s.members = append(s.members, other.members...)
 	s.others = append(s.others, other.others...)
 	s.sequences = append(s.sequences, other.sequences...)
 }
 
+// class translates the character class at the current position.
 func (t *translator) class() error {
 	if !t.unicodeSets {
 		return t.plainClass()
 	}
+
 	s, err := t.setClass()
 	if err == nil {
 		t.out.WriteString(s.String())
@@ -81,10 +87,12 @@ func (t *translator) plainClass() error {
 		t.out.WriteString(t.surrogateClass(t.src[start:t.pos]))
 		return nil
 	}
+
 	t.copyBytes(1)
 	if t.peek("^") {
 		t.copyBytes(1)
 	}
+
 	previous := ""
 	for t.pos < len(t.src) && !t.peek("]") {
 		c, err := t.character(true)
@@ -98,6 +106,7 @@ func (t *translator) plainClass() error {
 		t.out.WriteString(c)
 		previous = c
 	}
+
 	t.copyBytes(1)
 	return nil
 }
@@ -111,10 +120,12 @@ func (t *translator) setClass() (*charSet, error) {
 	if negated {
 		t.pos++
 	}
+
 	s, err := t.parseOperands()
 	if err != nil {
 		return nil, err
 	}
+
 	if negated && len(s.sequences) > 0 {
 		return nil, errors.New("a negated character class may not contain strings")
 	}
@@ -125,8 +136,8 @@ func (t *translator) setClass() (*charSet, error) {
 // parseOperands parses the contents of a character class, including the closing bracket.
 func (t *translator) parseOperands() (*charSet, error) {
 	s := &charSet{}
-	seenOperator := "" // the set operator seen so far: "--", "&&" or ""
-	for n := 0; ; n++ {
+	seenOperator := ""  // the set operator seen so far: "--", "&&" or ""
+	for n := 0; ; n++ { // n counts the operands and operators so far
 		switch {
 		case t.pos >= len(t.src):
 			return nil, errUnterminated
@@ -140,6 +151,7 @@ func (t *translator) parseOperands() (*charSet, error) {
 			if n == 0 || followsUnion || mixesOperators {
 				return nil, errOperands(operator)
 			}
+
 			seenOperator = operator
 			t.pos += 2
 			right, err := t.parseOperand()
@@ -149,9 +161,12 @@ func (t *translator) parseOperands() (*charSet, error) {
 			if right.isRange {
 				return nil, errOperands(operator)
 			}
+
 			if len(s.sequences)+len(right.sequences) > 0 {
 				return nil, fmt.Errorf("%s is only supported between single characters, not strings", operator)
 			}
+
+			// A lookahead for the right operand subtracts it from the left one, or intersects the two.
 			lookahead := "(?!"
 			if operator == "&&" {
 				lookahead = "(?="
@@ -189,6 +204,7 @@ func (t *translator) parseOperand() (*charSet, error) {
 	case t.peek(`\q{`):
 		return t.parseStrings()
 	}
+
 	c, err := t.parseMember()
 	if err != nil {
 		return &charSet{members: []string{c}}, err
@@ -196,6 +212,7 @@ func (t *translator) parseOperand() (*charSet, error) {
 	if startsRange := t.peek("-") && !t.peek("--") && !isClassEscape(c); !startsRange {
 		return &charSet{members: []string{c}}, nil
 	}
+
 	t.pos++
 	if t.pos >= len(t.src) || t.peek("]") {
 		return nil, errors.New(`with the flag v, - is written \- in a character class`)
@@ -223,6 +240,7 @@ func (t *translator) parseStrings() (*charSet, error) {
 		if t.pos >= len(t.src) {
 			return nil, errUnterminated
 		}
+
 		c, err := t.parseMember()
 		switch {
 		case err != nil:
@@ -235,6 +253,7 @@ func (t *translator) parseStrings() (*charSet, error) {
 		default:
 			s.sequences = append(s.sequences, literal(word))
 		}
+
 		if c == "}" {
 			return s, nil
 		}

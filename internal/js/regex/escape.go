@@ -19,9 +19,10 @@ func strictEscape(c string, inClass bool) string {
 	if len(c) < 2 || c[0] != '\\' {
 		return c
 	}
+
 	r, _ := utf8.DecodeRuneInString(c[1:])
 	switch {
-	case r >= utf8.RuneSelf, unicode.IsLetter(r) && !strings.ContainsRune("bBcdDfknpPrsStuvwWx", r):
+	case r >= utf8.RuneSelf, unicode.IsLetter(r) && !strings.ContainsRune("bBcdDfknpPrsStuvwWx", r): // the backslash is unnecessary
 		return c[1:]
 	case unicode.IsLetter(r), unicode.IsDigit(r), strings.ContainsRune(syntaxCharacters, r), r == '-' && inClass:
 		return c
@@ -41,6 +42,7 @@ func quantifierLength(s string) int {
 	if len(rest) == len(s)-1 {
 		return 0
 	}
+
 	if upper, ok := strings.CutPrefix(rest, ","); ok {
 		rest = strings.TrimLeft(upper, digits)
 	}
@@ -65,6 +67,7 @@ func (t *translator) next() string {
 			}
 		}
 	}
+
 	t.pos += n
 	return rest[:n]
 }
@@ -76,6 +79,7 @@ func (t *translator) character(inClass bool) (string, error) {
 	if !isClassEscape(c) || len(c) == 2 {
 		return strictEscape(c, inClass), nil
 	}
+
 	switch name := strings.TrimSuffix(c[3:], "}"); {
 	case unicode.Scripts[name] != nil:
 		return "", fmt.Errorf(`\p{%s} is not supported; write \p{Script=%[1]s}`, name)

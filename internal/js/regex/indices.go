@@ -25,6 +25,7 @@ func NewMatcher(source, flags string) (*Matcher, error) {
 			options |= option
 		}
 	}
+
 	re, err := regexp2.Compile(source, options)
 	return &Matcher{re}, err
 }
@@ -36,6 +37,7 @@ func (m *Matcher) Groups(text []rune, at int) ([]Group, error) {
 	if match == nil || err != nil {
 		return nil, err
 	}
+
 	var groups []Group
 	for _, g := range match.Groups() {
 		found := Group{Name: g.Name, Begin: -1, End: -1}

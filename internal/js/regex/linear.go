@@ -39,13 +39,16 @@ func linearSource(w Written) string {
 	if w.Has('v') || !repeatsGroup {
 		return ""
 	}
+
 	var out strings.Builder
 	if w.Has('i') {
 		out.WriteString("(?i)")
 	}
+
 	hasChoice := []bool{false} // for each open group, whether it has a quantifier or alternatives
-	ambiguous := false
+	ambiguous := false         // a repeated group has a quantifier or alternatives
 	inClass := false
+
 	for rest := w.Source; rest != ""; {
 		c := rest[0]
 		n := 1
@@ -95,9 +98,11 @@ func linearSource(w Written) string {
 		case strings.IndexByte("*+?|", c) >= 0, c == '{' && strings.Contains(rest[:quantifierLength(rest)], ","):
 			hasChoice[len(hasChoice)-1] = true
 		}
+
 		out.WriteString(piece)
 		rest = rest[n:]
 	}
+
 	if !ambiguous {
 		return ""
 	}
@@ -151,6 +156,7 @@ func linearCharacter(s string, inClass, ignoreCase bool) (piece string, n int) {
 			return "", 0
 		}
 	}
+
 	needsSurrogates := r > 0xffff || !utf8.ValidRune(r)
 	needsUnicodeFolding := ignoreCase && r >= utf8.RuneSelf
 	if needsSurrogates || needsUnicodeFolding {
@@ -159,4 +165,4 @@ func linearCharacter(s string, inClass, ignoreCase bool) (piece string, n int) {
 	return fmt.Sprintf(`\x{%x}`, r), n
 }
 
-func isAlphanumeric(c byte) bool { return ('0' <= c && c <= '9') || ('a' <= c|0x20 && c|0x20 <= 'z') }
+func isAlphanumeric(c byte) bool { return ('0' <= c && c <= '9') || ('a' <= c|0x20 && c|0x20 <= 'z') } // c|0x20 is the lower case of a letter

@@ -60,6 +60,7 @@ func Translate(w Written) (source, flags string, err error) {
 	if strings.Count(w.Flags, "d") > 1 {
 		return "", "", fmt.Errorf("invalid flags %q", w.Flags)
 	}
+
 	repaired, _ := repair(w)
 	t := translator{src: repaired, unicode: w.Has('u') || w.Has('v'), unicodeSets: w.Has('v')}
 	if !t.unicode && tellsSurrogatesApart(w.Source) {
@@ -68,6 +69,7 @@ func Translate(w Written) (source, flags string, err error) {
 	if err := t.pattern(); err != nil {
 		return "", "", err
 	}
+
 	flags = strings.ReplaceAll(strings.ReplaceAll(w.Flags, "d", ""), "v", "u")
 	if t.out.String() == w.Source && flags == w.Flags && linearSource(w) == "" {
 		return w.Source, w.Flags, nil
@@ -81,6 +83,7 @@ func Original(source string) (w Written, ok bool) {
 	if at < 0 {
 		return w, false
 	}
+
 	text, err := hex.DecodeString(strings.TrimSuffix(source[at+len(markerBegin):], markerEnd))
 	if err != nil {
 		return w, false
@@ -111,10 +114,10 @@ type translator struct {
 	out           strings.Builder
 	unicode       bool // flag u or v
 	unicodeSets   bool // flag v
-	sawLookaround bool // whether a lookaround or a backreference has been seen; see extension
+	sawLookaround bool // or a backreference; see atExtension
 
 	names             map[string]int // number of groups with each name
-	hasDuplicateNames bool           // some groups share a name
+	hasDuplicateNames bool
 	tags              map[string]int // numbers the surrogate classes for translator.tag; nil if surrogates need no rewriting
 }
 
@@ -150,7 +153,7 @@ func (t *translator) pattern() error {
 			name := t.readName(len("(?<"))
 			t.out.WriteString("(?<" + numbered(name, seen[name]) + ">")
 			seen[name]++
-		case t.peek("(?") && !t.peek("(?:") && !t.peek("(?=") && !t.peek("(?!") && !t.peek("(?<"):
+		case t.peek("(?") && !t.peek("(?:") && !t.peek("(?=") && !t.peek("(?!") && !t.peek("(?<"): // a modifier group
 			end := strings.IndexByte(t.src[t.pos:], ':')
 			if end < 0 || !validModifiers(t.src[t.pos+2:t.pos+end]) {
 				return fmt.Errorf("invalid group at %q: modifiers are written (?i:…)", shorten(t.src[t.pos:]))
@@ -182,6 +185,7 @@ func validModifiers(s string) bool {
 // countNames sets t.names and t.shared, and returns the number of capturing groups.
 func (t *translator) countNames() (groups int) {
 	t.names = map[string]int{}
+
 	inClass := false
 	for i := 0; i < len(t.src); i++ {
 		switch rest := t.src[i:]; {
@@ -211,6 +215,7 @@ func (t *translator) readName(skip int) string {
 	return name
 }
 
+// numbered returns the unique name of the n-th group with a name, counting from 0.
 func numbered(name string, n int) string {
 	if n == 0 {
 		return name

@@ -35,6 +35,7 @@ func Warning(w Written) string {
 // describes the first construct that is invalid in JavaScript or has changed its meaning, or is "" if there is none.
 func repair(w Written) (source, problem string) {
 	source, problem = rewriteInvalid(w, false)
+
 	if problem != "" && strings.Contains(source, ":]") && len(source) <= maxTestedLen {
 		if _, err := NewMatcher(source, ""); err != nil {
 			return rewriteInvalid(w, true)
@@ -61,23 +62,27 @@ func goClass(class string) string {
 // hyphens lists the characters with the Unicode property Hyphen.
 const hyphens = `\x2d\xad\u058a\u1806\u2010\u2011\u2e17\u30fb\ufe63\uff0d\uff65`
 
+// rewriteInvalid makes one pass of [repair]. With posix, it reads text such as [:digit:] as a POSIX class.
 func rewriteInvalid(w Written, posix bool) (source, problem string) {
 	t := translator{src: w.Source, unicode: w.Has('u') || w.Has('v')}
 	groups := t.countNames()
+
 	pieces := make([]string, 0, len(t.src))
 	// open has one entry per open group. If the group is a lookaround on which JavaScript forbids a quantifier, the
 	// entry is the index of its "(" in pieces, so that it can be wrapped in (?:…) if one follows. Otherwise the entry
 	// is -1.
 	var open []int
 	classDepth := 0
+
 	for t.pos < len(t.src) {
 		rest := t.src[t.pos:]
-		assertion := -1
+		assertion := -1 // the index in pieces of an assertion that ends here
 		if classDepth == 0 && t.atExtension() {
 			problem = cmp.Or(
 				problem, "the group "+rest[:3]+"…) is not valid JavaScript; rewrite the pattern without it",
 			)
 		}
+
 		c := t.next()
 		switch {
 		case c == "[" && (classDepth == 0 || w.Has('v')):
@@ -126,6 +131,7 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 			assertion = open[len(open)-1]
 			open = open[:len(open)-1]
 		}
+
 		pieces = append(pieces, c)
 		if assertion >= 0 && t.atQuantifier() {
 			problem = cmp.Or(
@@ -137,6 +143,7 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 			pieces = append(pieces, ")")
 		}
 	}
+
 	if problem == "" {
 		return w.Source, ""
 	}
@@ -145,7 +152,7 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 
 // atExtension reports whether supported nonstandard syntax begins at the current position: a comment, an atomic group
 // or a conditional. As in earlier releases, these are accepted only if a lookaround or \1 occurs earlier. To track
-// that, extension must be called at every position outside a character class.
+// that, it must be called at every position outside a character class.
 func (t *translator) atExtension() bool {
 	t.sawLookaround = t.sawLookaround || t.peek("(?=") || t.peek("(?!") || t.peek("(?<=") || t.peek("(?<!") || t.peek(`\1`)
 	return t.sawLookaround && (t.peek("(?#") || t.peek("(?>") || t.peek("(?("))
@@ -157,6 +164,7 @@ func invalidEscape(s string, inClass bool, groups int, hasNamedGroups bool) (mea
 	digits := s[1 : len(s)-len(strings.TrimLeft(s[1:], "0123456789"))]
 	number, _ := strconv.Atoi(digits) // on overflow, number is larger than any group number
 	isBackreference := digits != "" && digits[0] != '0' && number <= groups
+
 	switch c := s[1]; {
 	case digits == "0", isBackreference && !inClass:
 	case octalEscape.MatchString(s):

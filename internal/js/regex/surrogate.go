@@ -44,6 +44,7 @@ func (t *translator) surrogateClass(class string) string {
 	if t.tags == nil || !surrogate.MatchString(class) {
 		return class
 	}
+
 	open := "["
 	if strings.HasPrefix(class, "[^") {
 		open = "[^"
@@ -58,6 +59,7 @@ func (t *translator) translateSurrogates() bool {
 	if t.tags == nil {
 		return false
 	}
+
 	rest := t.src[t.pos:]
 	at := surrogate.FindStringIndex(rest[:min(len(rest), len(`\ud800`))])
 	if at == nil {
@@ -67,11 +69,13 @@ func (t *translator) translateSurrogates() bool {
 	if at[0] != 0 && !needlesslyEscaped {
 		return false
 	}
+
 	units := []string{rest[at[0]:at[1]]}
 	if units[0][0] != '\\' {
 		high, low := utf16.EncodeRune([]rune(units[0])[0])
 		units = []string{fmt.Sprintf(`\u%x`, high), fmt.Sprintf(`\u%x`, low)}
 	}
+
 	for _, unit := range units {
 		t.out.WriteString("(?:(?!" + notSurrogate + ")[" + t.tag(unit) + unit + "])")
 	}
