@@ -49,8 +49,8 @@ func Value(vm VM, v goja.Value) string { return ValueToDepth(vm, v, maxDepth) }
 
 // ValueToDepth is like [Value] with the given depth, capped at 100.
 func ValueToDepth(vm VM, v goja.Value, depth int) string {
-	in := inspector{vm: vm, depth: min(max(depth, 0), 100)}
-	in.value(v, 0)
+	in := inspector{vm: vm, depthLimit: min(max(depth, 0), 100)}
+	in.writeValue(v, 0)
 	return Truncate(in.String(), MaxLine)
 }
 
@@ -66,12 +66,12 @@ var inspectedType = reflect.TypeFor[Inspected]()
 
 type inspector struct {
 	strings.Builder
-	vm    VM
-	depth int
-	stack []*goja.Object // objects that are being written
+	vm         VM
+	depthLimit int
+	stack      []*goja.Object // objects that are being written
 }
 
-func (in *inspector) value(v goja.Value, depth int) {
+func (in *inspector) writeValue(v goja.Value, depth int) {
 	if in.Len() > MaxLine {
 		return
 	}
@@ -79,7 +79,7 @@ func (in *inspector) value(v goja.Value, depth int) {
 	case nil:
 		in.WriteString("undefined")
 	case *goja.Object:
-		if ex := in.vm.Runtime().Try(func() { in.object(v, depth) }); ex != nil {
+		if ex := in.vm.Runtime().Try(func() { in.writeObject(v, depth) }); ex != nil {
 			in.WriteString("[" + v.ClassName() + "]")
 		}
 	case goja.String:
@@ -103,9 +103,9 @@ func quote(s string) string {
 	return "'" + s + "'"
 }
 
-func (in *inspector) object(o *goja.Object, depth int) {
-	for _, p := range in.stack {
-		if p.SameAs(o) {
+func (in *inspector) writeObject(o *goja.Object, depth int) {
+	for _, ancestor := range in.stack {
+		if ancestor.SameAs(o) {
 			in.WriteString("[Circular]")
 			return
 		}
@@ -113,59 +113,59 @@ func (in *inspector) object(o *goja.Object, depth int) {
 	in.stack = append(in.stack, o)
 	defer func() { in.stack = in.stack[:len(in.stack)-1] }()
 	if _, ok := goja.AssertFunction(o); ok {
-		in.function(o)
+		in.writeFunction(o)
 		return
 	}
 	if data, ok := in.vm.InstanceData(o).(Inspected); ok {
 		in.WriteString(className(o) + " ")
-		in.value(data.Inspect(), depth)
+		in.writeValue(data.Inspect(), depth)
 		return
 	}
-	t := o.ExportType()
-	if t != nil && t.Implements(inspectedType) {
+	exportType := o.ExportType()
+	if exportType != nil && exportType.Implements(inspectedType) {
 		in.WriteString(className(o) + " ")
-		in.value(o.Export().(Inspected).Inspect(), depth)
+		in.writeValue(o.Export().(Inspected).Inspect(), depth)
 		return
 	}
-	switch t {
+	switch exportType {
 	case jsval.PromiseType:
-		in.promise(jsval.PromiseOf(o), depth)
+		in.writePromise(jsval.PromiseOf(o), depth)
 		return
 	case jsval.ArrayBufferType:
 		fmt.Fprintf(in, "ArrayBuffer { byteLength: %d }", jsval.Integer(o.Get("byteLength")))
 		return
 	case jsval.MapType:
-		in.collection(o, "Map", depth)
+		in.writeCollection(o, "Map", depth)
 		return
 	case jsval.SetType:
 		if o.ClassName() != "Array" {
-			in.collection(o, "Set", depth)
+			in.writeCollection(o, "Set", depth)
 			return
 		}
 	}
 	switch class := jsjson.ClassName(o); class {
 	case "Error":
-		in.error(o, depth)
+		in.writeError(o, depth)
 	case "Array":
-		in.list("[", "]", depth, jsval.Integer(o.Get("length")), func(i int64) {
-			in.value(o.Get(strconv.FormatInt(i, 10)), depth+1)
+		in.writeList("[", "]", depth, jsval.Integer(o.Get("length")), func(i int64) {
+			in.writeValue(o.Get(strconv.FormatInt(i, 10)), depth+1)
 		})
 	case "Date":
-		in.WriteString(in.call(o, "toISOString"))
+		in.WriteString(in.callToString(o, "toISOString"))
 	case "RegExp":
-		in.WriteString(in.call(o, "toString"))
+		in.WriteString(in.callToString(o, "toString"))
 	case "String", "Number", "Boolean", "Symbol":
 		in.WriteString("[" + class + ": " + o.String() + "]")
 	default:
 		if n := o.Get("byteLength"); n != nil && o.Get("BYTES_PER_ELEMENT") != nil {
-			in.typedArray(o, depth)
+			in.writeTypedArray(o, depth)
 			return
 		}
-		in.plain(o, depth)
+		in.writePlainObject(o, depth)
 	}
 }
 
-func (in *inspector) function(o *goja.Object) {
+func (in *inspector) writeFunction(o *goja.Object) {
 	kind := "Function"
 	if strings.HasPrefix(o.String(), "class") {
 		kind = "class"
@@ -177,34 +177,34 @@ func (in *inspector) function(o *goja.Object) {
 	in.WriteString("[" + kind + " (anonymous)]")
 }
 
-// error writes an Error object, including its stack trace and cause.
-func (in *inspector) error(o *goja.Object, depth int) {
+// writeError writes an Error object, including its stack trace and cause.
+func (in *inspector) writeError(o *goja.Object, depth int) {
 	stack := o.Get("stack")
-	if s, ok := stack.(goja.String); ok && depth < in.depth && s.Length() > 0 {
+	if s, ok := stack.(goja.String); ok && depth < in.depthLimit && s.Length() > 0 {
 		in.WriteString(strings.TrimRight(in.vm.CleanStack(s.String()), "\n"))
 	} else {
 		in.WriteString("[" + o.String() + "]")
 	}
-	if keys := extra(o); len(keys) > 0 && depth < in.depth {
+	if keys := extraKeys(o); len(keys) > 0 && depth < in.depthLimit {
 		in.WriteByte(' ')
-		in.properties(o, keys, depth)
+		in.writeProperties(o, keys, depth)
 	}
 	for _, name := range [...]string{"cause", "errors"} { // "errors" is a property of AggregateError
-		if v := o.Get(name); v != nil && !goja.IsUndefined(v) && depth < in.depth {
+		if v := o.Get(name); v != nil && !goja.IsUndefined(v) && depth < in.depthLimit {
 			in.WriteString("\n[" + name + "]: ")
-			in.value(v, depth+1)
+			in.writeValue(v, depth+1)
 		}
 	}
 }
 
-// extra returns the keys of an error's nonstandard own properties.
-func extra(o *goja.Object) []string {
+// extraKeys returns the keys of an error's nonstandard own properties.
+func extraKeys(o *goja.Object) []string {
 	return slices.DeleteFunc(o.Keys(), func(key string) bool {
 		return slices.Contains([]string{"stack", "message", "name", "cause", "errors"}, key)
 	})
 }
 
-func (in *inspector) call(o *goja.Object, method string) string {
+func (in *inspector) callToString(o *goja.Object, method string) string {
 	fn, ok := goja.AssertFunction(o.Get(method))
 	if !ok {
 		return "[" + o.ClassName() + "]"
@@ -216,13 +216,13 @@ func (in *inspector) call(o *goja.Object, method string) string {
 	return v.String()
 }
 
-// list writes n items between brackets.
-func (in *inspector) list(open, end string, depth int, n int64, item func(int64)) {
+// writeList writes n items between brackets.
+func (in *inspector) writeList(open, end string, depth int, n int64, writeItem func(int64)) {
 	if n <= 0 {
 		in.WriteString(open + end)
 		return
 	}
-	if depth >= in.depth {
+	if depth >= in.depthLimit {
 		in.WriteString(open + "…" + end)
 		return
 	}
@@ -235,7 +235,7 @@ func (in *inspector) list(open, end string, depth int, n int64, item func(int64)
 			fmt.Fprintf(in, "… %d more", n-i)
 			break
 		}
-		item(i)
+		writeItem(i)
 	}
 	in.WriteString(" " + end)
 }
@@ -250,32 +250,32 @@ func className(o *goja.Object) string {
 	return ""
 }
 
-func (in *inspector) plain(o *goja.Object, depth int) {
+func (in *inspector) writePlainObject(o *goja.Object, depth int) {
 	if name := className(o); name != "" {
 		in.WriteString(name + " ")
 	}
-	in.properties(o, o.Keys(), depth)
+	in.writeProperties(o, o.Keys(), depth)
 }
 
-func (in *inspector) properties(o *goja.Object, keys []string, depth int) {
-	in.list("{", "}", depth, int64(len(keys)), func(i int64) {
+func (in *inspector) writeProperties(o *goja.Object, keys []string, depth int) {
+	in.writeList("{", "}", depth, int64(len(keys)), func(i int64) {
 		if isIdentifier(keys[i]) {
 			in.WriteString(keys[i] + ": ")
 		} else {
 			in.WriteString(quote(Truncate(keys[i], maxText)) + ": ")
 		}
-		in.property(o, keys[i], depth)
+		in.writeProperty(o, keys[i], depth)
 	})
 }
 
-// property writes one property; reading it may run a getter, which may throw.
-func (in *inspector) property(o *goja.Object, key string, depth int) {
+// writeProperty writes one property; reading it may run a getter, which may throw.
+func (in *inspector) writeProperty(o *goja.Object, key string, depth int) {
 	var v goja.Value
 	if ex := in.vm.Runtime().Try(func() { v = o.Get(key) }); ex != nil {
 		in.WriteString("[throws]")
 		return
 	}
-	in.value(v, depth+1)
+	in.writeValue(v, depth+1)
 }
 
 func isIdentifier(s string) bool {
@@ -290,7 +290,7 @@ func isIdentifier(s string) bool {
 	return s != ""
 }
 
-func (in *inspector) collection(o *goja.Object, class string, depth int) {
+func (in *inspector) writeCollection(o *goja.Object, class string, depth int) {
 	n := jsval.Integer(o.Get("size"))
 	in.WriteString(class + "(" + strconv.FormatInt(n, 10) + ") ")
 	var items []goja.Value
@@ -298,37 +298,37 @@ func (in *inspector) collection(o *goja.Object, class string, depth int) {
 		items = append(items, v)
 		return len(items) < maxItems
 	})
-	in.list("{", "}", depth, n, func(i int64) {
+	in.writeList("{", "}", depth, n, func(i int64) {
 		if i >= int64(len(items)) {
 			return
 		}
 		pair, ok := items[i].(*goja.Object)
 		if class == "Set" || !ok {
-			in.value(items[i], depth+1)
+			in.writeValue(items[i], depth+1)
 			return
 		}
-		in.value(pair.Get("0"), depth+1)
+		in.writeValue(pair.Get("0"), depth+1)
 		in.WriteString(" => ")
-		in.value(pair.Get("1"), depth+1)
+		in.writeValue(pair.Get("1"), depth+1)
 	})
 }
 
-func (in *inspector) promise(p *goja.Promise, depth int) {
+func (in *inspector) writePromise(p *goja.Promise, depth int) {
 	switch p.State() {
 	case goja.PromiseStatePending:
 		in.WriteString("Promise { <pending> }")
 	case goja.PromiseStateRejected:
 		in.WriteString("Promise { <rejected> ")
-		in.value(p.Result(), depth+1)
+		in.writeValue(p.Result(), depth+1)
 		in.WriteString(" }")
 	default:
 		in.WriteString("Promise { ")
-		in.value(p.Result(), depth+1)
+		in.writeValue(p.Result(), depth+1)
 		in.WriteString(" }")
 	}
 }
 
-func (in *inspector) typedArray(o *goja.Object, depth int) {
+func (in *inspector) writeTypedArray(o *goja.Object, depth int) {
 	name := className(o)
 	if data, ok := in.vm.Bytes(o); ok && name == "Buffer" {
 		in.WriteString("<Buffer")
@@ -343,5 +343,5 @@ func (in *inspector) typedArray(o *goja.Object, depth int) {
 	}
 	n := jsval.Integer(o.Get("length"))
 	in.WriteString(name + "(" + strconv.FormatInt(n, 10) + ") ")
-	in.list("[", "]", depth, n, func(i int64) { in.value(o.Get(strconv.FormatInt(i, 10)), depth+1) })
+	in.writeList("[", "]", depth, n, func(i int64) { in.writeValue(o.Get(strconv.FormatInt(i, 10)), depth+1) })
 }
