@@ -16,11 +16,13 @@ import (
 func Format(vm VM, args []goja.Value, limit int) string {
 	var b strings.Builder
 	if len(args) > 0 {
-		if s, ok := args[0].(goja.String); ok && len(args) == 1 {
+		s, isString := args[0].(goja.String)
+		switch {
+		case isString && len(args) == 1:
 			return Truncate(s.String(), limit)
-		} else if ok {
+		case isString:
 			args = formatVerbs(vm, &b, s.String(), args[1:])
-		} else {
+		default:
 			b.WriteString(Value(vm, args[0]))
 			args = args[1:]
 		}
@@ -70,10 +72,13 @@ func formatVerb(vm VM, verb byte, v goja.Value) string {
 		if !ok {
 			return v.String()
 		}
-		var own string // the result of a custom toString method
-		if jsjson.ClassName(obj) == "Object" && vm.Runtime().Try(func() { own = obj.String() }) == nil &&
-			!strings.HasPrefix(own, "[object ") {
-			return own
+		// A plain object with its own toString method is printed with that. Other objects are inspected.
+		if jsjson.ClassName(obj) == "Object" {
+			var text string
+			ex := vm.Runtime().Try(func() { text = obj.String() })
+			if ex == nil && !strings.HasPrefix(text, "[object ") {
+				return text
+			}
 		}
 	case 'd', 'i', 'f':
 		if _, ok := v.(*goja.Object); ok {
