@@ -27,10 +27,12 @@ func Format(vm VM, args []goja.Value, limit int) string {
 			args = args[1:]
 		}
 	}
+
 	for _, v := range args {
 		if b.Len() > limit {
 			break
 		}
+
 		b.WriteByte(' ')
 		if s, ok := v.(goja.String); ok {
 			b.WriteString(s.String())
@@ -48,13 +50,15 @@ func formatVerbs(vm VM, b *strings.Builder, format string, args []goja.Value) []
 			b.WriteByte(format[i])
 			continue
 		}
+
 		i++
 		verb := format[i]
 		if verb == '%' {
 			b.WriteByte('%')
 			continue
 		}
-		if len(args) == 0 || !strings.ContainsRune("sdifjoOc", rune(verb)) {
+
+		if len(args) == 0 || !strings.ContainsRune("sdifjoOc", rune(verb)) { // printed as it is
 			b.WriteByte('%')
 			b.WriteByte(verb)
 			continue
@@ -65,6 +69,7 @@ func formatVerbs(vm VM, b *strings.Builder, format string, args []goja.Value) []
 	return args
 }
 
+// formatVerb formats one value for a specifier such as %s.
 func formatVerb(vm VM, verb byte, v goja.Value) string {
 	switch verb {
 	case 's':
@@ -72,6 +77,7 @@ func formatVerb(vm VM, verb byte, v goja.Value) string {
 		if !ok {
 			return v.String()
 		}
+
 		// A plain object with its own toString method is printed with that. Other objects are inspected.
 		if jsjson.ClassName(obj) == "Object" {
 			var text string
@@ -87,6 +93,7 @@ func formatVerb(vm VM, verb byte, v goja.Value) string {
 		if _, ok := v.(*goja.Symbol); ok {
 			return "NaN"
 		}
+
 		switch {
 		case verb == 'f':
 			return jsval.Native(vm.Builtin("parseFloat")).Call(v).String()

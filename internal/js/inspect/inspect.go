@@ -64,6 +64,7 @@ func Truncate(s string, n int) string {
 
 var inspectedType = reflect.TypeFor[Inspected]()
 
+// inspector builds the text of one value. The depth argument of its methods is the current nesting level.
 type inspector struct {
 	strings.Builder
 	vm         VM
@@ -71,10 +72,12 @@ type inspector struct {
 	stack      []*goja.Object // objects that are being written
 }
 
+// writeValue writes any value. An object that throws while it is inspected is shown by its class name.
 func (in *inspector) writeValue(v goja.Value, depth int) {
 	if in.Len() > MaxLine {
 		return
 	}
+
 	switch v := v.(type) {
 	case nil:
 		in.WriteString("undefined")
@@ -103,6 +106,7 @@ func quote(s string) string {
 	return "'" + s + "'"
 }
 
+// writeObject writes an object in the form that suits its type. It may throw.
 func (in *inspector) writeObject(o *goja.Object, depth int) {
 	for _, ancestor := range in.stack {
 		if ancestor.SameAs(o) {
@@ -110,23 +114,28 @@ func (in *inspector) writeObject(o *goja.Object, depth int) {
 			return
 		}
 	}
+
 	in.stack = append(in.stack, o)
 	defer func() { in.stack = in.stack[:len(in.stack)-1] }()
+
 	if _, ok := goja.AssertFunction(o); ok {
 		in.writeFunction(o)
 		return
 	}
+
 	if data, ok := in.vm.InstanceData(o).(Inspected); ok {
 		in.WriteString(className(o) + " ")
 		in.writeValue(data.Inspect(), depth)
 		return
 	}
+
 	exportType := o.ExportType()
 	if exportType != nil && exportType.Implements(inspectedType) {
 		in.WriteString(className(o) + " ")
 		in.writeValue(o.Export().(Inspected).Inspect(), depth)
 		return
 	}
+
 	switch exportType {
 	case jsval.PromiseType:
 		in.writePromise(jsval.PromiseOf(o), depth)
@@ -138,11 +147,12 @@ func (in *inspector) writeObject(o *goja.Object, depth int) {
 		in.writeCollection(o, "Map", depth)
 		return
 	case jsval.SetType:
-		if o.ClassName() != "Array" {
+		if o.ClassName() != "Array" { // an array exports as the same Go type
 			in.writeCollection(o, "Set", depth)
 			return
 		}
 	}
+
 	switch class := jsjson.ClassName(o); class {
 	case "Error":
 		in.writeError(o, depth)
@@ -170,6 +180,7 @@ func (in *inspector) writeFunction(o *goja.Object) {
 	if strings.HasPrefix(o.String(), "class") {
 		kind = "class"
 	}
+
 	if name := o.Get("name"); name != nil && name.String() != "" {
 		in.WriteString("[" + kind + ": " + Truncate(name.String(), maxText) + "]")
 		return
@@ -185,10 +196,12 @@ func (in *inspector) writeError(o *goja.Object, depth int) {
 	} else {
 		in.WriteString("[" + o.String() + "]")
 	}
+
 	if keys := extraKeys(o); len(keys) > 0 && depth < in.depthLimit {
 		in.WriteByte(' ')
 		in.writeProperties(o, keys, depth)
 	}
+
 	for _, name := range [...]string{"cause", "errors"} { // "errors" is a property of AggregateError
 		if v := o.Get(name); v != nil && !goja.IsUndefined(v) && depth < in.depthLimit {
 			in.WriteString("\n[" + name + "]: ")
@@ -204,11 +217,13 @@ func extraKeys(o *goja.Object) []string {
 	})
 }
 
+// callToString returns the result of a method of o as text, or a placeholder if the method is missing or throws.
 func (in *inspector) callToString(o *goja.Object, method string) string {
 	fn, ok := goja.AssertFunction(o.Get(method))
 	if !ok {
 		return "[" + o.ClassName() + "]"
 	}
+
 	v, err := fn(o)
 	if err != nil {
 		return "[Invalid " + o.ClassName() + "]"
@@ -216,7 +231,7 @@ func (in *inspector) callToString(o *goja.Object, method string) string {
 	return v.String()
 }
 
-// writeList writes n items between brackets.
+// writeList writes n items between the brackets open and end, within the limits on depth and length.
 func (in *inspector) writeList(open, end string, depth int, n int64, writeItem func(int64)) {
 	if n <= 0 {
 		in.WriteString(open + end)
@@ -226,6 +241,7 @@ func (in *inspector) writeList(open, end string, depth int, n int64, writeItem f
 		in.WriteString(open + "…" + end)
 		return
 	}
+
 	in.WriteString(open + " ")
 	for i := range n {
 		if i > 0 {
@@ -280,7 +296,7 @@ func (in *inspector) writeProperty(o *goja.Object, key string, depth int) {
 
 func isIdentifier(s string) bool {
 	for i, r := range s {
-		isLetter := 'a' <= r|0x20 && r|0x20 <= 'z'
+		isLetter := 'a' <= r|0x20 && r|0x20 <= 'z' // r|0x20 is the lower case of an ASCII letter
 		mayStart := isLetter || r == '_' || r == '$'
 		laterDigit := i > 0 && '0' <= r && r <= '9'
 		if !mayStart && !laterDigit {
@@ -290,14 +306,17 @@ func isIdentifier(s string) bool {
 	return s != ""
 }
 
+// writeCollection writes a Map or a Set, as class says.
 func (in *inspector) writeCollection(o *goja.Object, class string, depth int) {
 	n := jsval.Integer(o.Get("size"))
 	in.WriteString(class + "(" + strconv.FormatInt(n, 10) + ") ")
+
 	var items []goja.Value
 	in.vm.Runtime().ForOf(o, func(v goja.Value) bool {
 		items = append(items, v)
 		return len(items) < maxItems
 	})
+
 	in.writeList("{", "}", depth, n, func(i int64) {
 		if i >= int64(len(items)) {
 			return
@@ -341,6 +360,7 @@ func (in *inspector) writeTypedArray(o *goja.Object, depth int) {
 		in.WriteString(">")
 		return
 	}
+
 	n := jsval.Integer(o.Get("length"))
 	in.WriteString(name + "(" + strconv.FormatInt(n, 10) + ") ")
 	in.writeList("[", "]", depth, n, func(i int64) { in.writeValue(o.Get(strconv.FormatInt(i, 10)), depth+1) })
