@@ -58,7 +58,9 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 
 			host, _, _ := net.SplitHostPort(listen) // keep the host as the user wrote it, such as localhost
 			_, port, _ := net.SplitHostPort(listener.Addr().String())
-			fmt.Fprintf(s.Stdout, "http://%s%s/dgate/\n", net.JoinHostPort(cmp.Or(host, "localhost"), port), secretPrefix)
+			fmt.Fprintf(
+				s.Stdout, "http://%s%s/dgate/\n", net.JoinHostPort(cmp.Or(host, "localhost"), port), secretPrefix,
+			)
 			fmt.Fprintln(s.Stderr, "open this address in your browser; press Ctrl+C to stop")
 			if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 				return err

@@ -32,7 +32,9 @@ func (s *commands) historyCommand() *cobra.Command {
 Each line is a transaction; pass its index to revert to undo it.`,
 		Example: "  " + s.Name + " history\n  " + s.Name + " history route users\n  " +
 			s.Name + " history show 1240",
-		Args:              session.ArgCount(0, 2, "input error: history takes a kind and a name, as in history route users"),
+		Args: session.ArgCount(
+			0, 2, "input error: history takes a kind and a name, as in history route users",
+		),
 		ValidArgsFunction: s.completeKindAndName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{
@@ -47,7 +49,9 @@ Each line is a transaction; pass its index to revert to undo it.`,
 				return err
 			}
 
-			show := session.Decoded(func(transactions []resource.Transaction) error { return s.printHistory(transactions, limit) })
+			show := session.Decoded(func(transactions []resource.Transaction) error {
+				return s.printHistory(transactions, limit)
+			})
 			if s.ForPrograms(cmd) {
 				show = s.PrintData
 			}

@@ -37,7 +37,9 @@ func (s *commands) runScheduleCommand() *cobra.Command {
 		Long:              "Run a module's scheduled hook now, on the node at --admin. If the job is running\non any node, waits for that run first. Fails if the new run fails.",
 		Example:           "  " + s.Name + " schedule run clean",
 		ValidArgsFunction: s.completeNames("module"),
-		Args:              session.ArgCount(1, 1, "schedule run takes the name of one module, as in schedule run clean"),
+		Args: session.ArgCount(
+			1, 1, "schedule run takes the name of one module, as in schedule run clean",
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := map[string]string{"module": args[0]}
 			if s.Flags.Namespace != "" {

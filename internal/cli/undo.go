@@ -87,7 +87,8 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 			return s.Connected(cmd, func(client *adminclient.Client) error {
 				return u.run(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					effects, err := client.Revert(cmd.Context(), index, credentials, dryRun)
-					if err == nil && credentials != "keep" && slices.ContainsFunc(effects.Warnings, isSkippedCredentialWarning) {
+					if err == nil && credentials != "keep" &&
+						slices.ContainsFunc(effects.Warnings, isSkippedCredentialWarning) {
 						return nil, errors.New(
 							"this server cannot restore credentials: use --credentials keep, and rollback for each",
 						)

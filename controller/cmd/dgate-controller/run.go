@@ -67,8 +67,12 @@ func run(flags *pflag.FlagSet, args []string) error {
 
 func parseOptions(flags *pflag.FlagSet, args []string) (opts reconcile.Options, err error) {
 	flags.StringVar(&opts.ControllerName, "controller-name", "", "controller of the GatewayClasses and IngressClasses")
-	adminService := flags.String("admin-service", "", "namespace/name of the Service whose port admin leads to the nodes")
-	flags.IntVar(&opts.SparePorts, "ports", 16, "how many ports the nodes have from 10000 (HTTP), and from 11000 (HTTPS)")
+	adminService := flags.String(
+		"admin-service", "", "namespace/name of the Service whose port admin leads to the nodes",
+	)
+	flags.IntVar(
+		&opts.SparePorts, "ports", 16, "how many ports the nodes have from 10000 (HTTP), and from 11000 (HTTPS)",
+	)
 	serviceType := flags.String("service-type", "LoadBalancer", "type of the Gateways' Services")
 	service := flags.String("service", "{}", "annotations and fields of the spec of the Gateways' Services, as JSON")
 

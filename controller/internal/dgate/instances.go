@@ -46,7 +46,10 @@ type instanceList struct {
 
 // NewInstances returns an updater that gets the endpoints of a Service from a function.
 func NewInstances(client *Client, slicesOf func(service object.Ref) []*discoveryv1.EndpointSlice) *Instances {
-	return &Instances{client: client, slicesOf: slicesOf, lists: map[listKey]*instanceList{}, byService: map[object.Ref][]*instanceList{}}
+	return &Instances{
+		client: client, slicesOf: slicesOf,
+		lists: map[listKey]*instanceList{}, byService: map[object.Ref][]*instanceList{},
+	}
 }
 
 // Update writes the lists of a Service whose endpoints have changed. It may be called concurrently.
@@ -134,7 +137,8 @@ func (in *Instances) read(ctx context.Context) error {
 		listKey
 		Addresses []string
 	}
-	if _, err := in.client.call(ctx, http.MethodGet, "api/v1/instances?consistency=strong", nil, &storedLists); err != nil {
+	const path = "api/v1/instances?consistency=strong"
+	if _, err := in.client.call(ctx, http.MethodGet, path, nil, &storedLists); err != nil {
 		return err
 	}
 

@@ -192,7 +192,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 	}
 
 	p.index = res.index
-	// Replacing a filler removes its guard on purpose, so that is worth no warning.
+	// DGate takes the step of a filler for a guard, so its warning about replacing one is dropped.
 	wasFiller := func(key translate.Key) bool { return p.members[key] != nil && p.members[key].filler }
 	wasClosed := wasFiller(translate.Key{Kind: "namespace", Name: p.namespace})
 	res.Findings = slices.DeleteFunc(res.Findings, func(f finding) bool {

@@ -63,7 +63,9 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 		case "Secret": // Helm's records are often most of a cluster's Secrets by size
 			selector = fields.OneTermNotEqualSelector("type", "helm.sh/release.v1")
 		case "EndpointSlice":
-			indexers[byServiceIndex] = func(o any) ([]string, error) { return []string{serviceOf(o.(object.Object)).Key()}, nil }
+			indexers[byServiceIndex] = func(o any) ([]string, error) {
+				return []string{serviceOf(o.(object.Object)).Key()}, nil
+			}
 		}
 
 		source := cache.NewListWatchFromClient(client, kind.Resource, corev1.NamespaceAll, selector)

@@ -52,7 +52,9 @@ type statusBuilder struct {
 // statusOf returns the status that an object has, and the one that it should have. Both are nil if the controller must
 // leave it alone.
 func (r *report) statusOf(controller string, ref object.Ref, o object.Object) (current, next any) {
-	b := statusBuilder{report: r, Status: r.statuses[ref], controller: gatewayv1.GatewayController(controller), ref: ref}
+	b := statusBuilder{
+		report: r, Status: r.statuses[ref], controller: gatewayv1.GatewayController(controller), ref: ref,
+	}
 	isOurs := b.Status != nil
 	if !isOurs {
 		b.Status = &translate.Status{} // removes our entries from a route that has left our Gateways

@@ -59,7 +59,8 @@ func (c Command) Run(paths ...string) (err error) {
 // problems instead.
 func render(objects object.Map, class string, out, warnings io.Writer) error {
 	result := translate.Translate(translate.Input{
-		Objects: objects, Controller: addImplicitObjects(objects, class), SparePorts: translate.MaxSparePorts, Offline: true,
+		Objects: objects, Controller: addImplicitObjects(objects, class),
+		SparePorts: translate.MaxSparePorts, Offline: true,
 	})
 	if len(result.Gateways) == 0 {
 		return fmt.Errorf("the manifests have no Gateway of the class %s: add it, or pass --class", class)
@@ -97,7 +98,9 @@ func render(objects object.Map, class string, out, warnings io.Writer) error {
 // mode for ingress-nginx, and adds the chart's Gateway unless one has that name.
 func assumeMove(objects object.Map, class, namespace string) {
 	if !slices.ContainsFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() == class }) {
-		fromAll := &gatewayv1.AllowedRoutes{Namespaces: &gatewayv1.RouteNamespaces{From: new(gatewayv1.NamespacesFromAll)}}
+		fromAll := &gatewayv1.AllowedRoutes{
+			Namespaces: &gatewayv1.RouteNamespaces{From: new(gatewayv1.NamespacesFromAll)},
+		}
 		automatic := &gatewayv1.ListenerTLSConfig{
 			Options: map[gatewayv1.AnnotationKey]gatewayv1.AnnotationValue{object.Group + "/certificates": "automatic"},
 		}

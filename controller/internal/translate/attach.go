@@ -64,7 +64,9 @@ func (g *gateway) addRoute(r *route) {
 	g.certifyIngress(r, listeners)
 	for _, a := range attachments {
 		conditions := g.routeConditions(r, a, summary)
-		status.Parents = append(status.Parents, ParentStatus{Gateway: g.Ref, Reference: a.parent, Conditions: conditions})
+		status.Parents = append(status.Parents, ParentStatus{
+			Gateway: g.Ref, Reference: a.parent, Conditions: conditions,
+		})
 	}
 }
 
@@ -121,7 +123,8 @@ func (g *gateway) scopesOf(r *route, s site, listeners []*listener) (scopes []sc
 			if !l.automatic || r.ref.Kind == "Ingress" || host == "" {
 				continue
 			}
-			if missing := g.certify(r.ref, hostOnPort{host, l.port}, nil); missing != nil && l.TLS.CertificateRefs == nil {
+			missing := g.certify(r.ref, hostOnPort{host, l.port}, nil)
+			if missing != nil && l.TLS.CertificateRefs == nil {
 				g.statusOf(r.ref.Kind, r.object).warn("%s", missing.message)
 			}
 		}

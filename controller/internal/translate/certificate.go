@@ -36,7 +36,9 @@ type certificateSource struct{ owner, secret object.Ref }
 
 // readKeyPair reads a certificate and its key from a Secret. reason is used for the problem if the Secret is invalid.
 // Offline, it returns nil without a problem.
-func (t *translation) readKeyPair(from object.Ref, to gatewayv1.SecretObjectReference, reason string) (*keyPair, *problem) {
+func (t *translation) readKeyPair(
+	from object.Ref, to gatewayv1.SecretObjectReference, reason string,
+) (*keyPair, *problem) {
 	ref := object.Ref{
 		Kind:      stringOr(to.Kind, "Secret"),
 		Namespace: stringOr(to.Namespace, from.Namespace),

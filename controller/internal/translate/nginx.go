@@ -77,7 +77,9 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 			host.tls = host.tls || len(tlsHosts(entry, s)) > 0
 		}
 		for i := range s.rules {
-			p := &nginxPath{HTTPIngressPath: *s.rules[i].path, ingress: n, host: host, redirect: n.values.redirectStep()}
+			p := &nginxPath{
+				HTTPIngressPath: *s.rules[i].path, ingress: n, host: host, redirect: n.values.redirectStep(),
+			}
 			p.Path = cmp.Or(p.Path, "/")
 			s.rules[i].nginx = p
 			host.paths = append(host.paths, p)
@@ -129,7 +131,8 @@ func (n *nginxIngress) adapt() {
 		if !hasWWW {
 			otherHost = "www." + host.name
 		}
-		if n.values.flag("from-to-www-redirect", false) && isExactHost(host.name) && n.gateway.nginxHosts[otherHost] == nil {
+		if n.values.flag("from-to-www-redirect", false) && isExactHost(host.name) &&
+			n.gateway.nginxHosts[otherHost] == nil {
 			step := fields{"redirect": fields{"host": host.name, "status": http.StatusPermanentRedirect}}
 			r := n.redirectRule("from-to-www-redirect", &nginxHost{}, gatewayv1.PathMatchPathPrefix, step)
 			r.lastResort = true

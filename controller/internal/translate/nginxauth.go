@@ -36,8 +36,9 @@ func (p *nginxPath) authSteps(a *action) []fields {
 	server, missing := p.authServer(a.route, target)
 	a.fail(missing.at(place))
 	return a.authSteps(authCall{
-		Nginx: true, Path: target.RequestURI(), Method: cmp.Or(values["auth-method"], "GET"), SignIn: values.signInURL(),
-		ReturnTo: values["auth-request-redirect"], Copy: splitList(values["auth-response-headers"]),
+		Nginx: true, Path: target.RequestURI(), Method: cmp.Or(values["auth-method"], "GET"),
+		SignIn: values.signInURL(), ReturnTo: values["auth-request-redirect"],
+		Copy: splitList(values["auth-response-headers"]),
 	}, server)
 }
 

@@ -77,7 +77,8 @@ func parentOf(namespace string, parent gatewayv1.ParentReference) object.Ref {
 		return object.Ref{}
 	}
 	return object.Ref{
-		Kind: stringOr(parent.Kind, "Gateway"), Namespace: stringOr(parent.Namespace, namespace), Name: string(parent.Name),
+		Kind: stringOr(parent.Kind, "Gateway"), Namespace: stringOr(parent.Namespace, namespace),
+		Name: string(parent.Name),
 	}
 }
 

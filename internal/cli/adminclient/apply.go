@@ -157,7 +157,9 @@ func (c *Client) Candidates(ctx context.Context) (all []candidate.Report, _ erro
 
 // Abort ends the candidate with an ID, and returns its last report.
 func (c *Client) Abort(ctx context.Context, id string) (*candidate.Report, error) {
-	return c.fetchReport(ctx, Call{Method: http.MethodDelete, Path: []string{"candidate"}, Query: url.Values{"id": {id}}})
+	return c.fetchReport(ctx, Call{
+		Method: http.MethodDelete, Path: []string{"candidate"}, Query: url.Values{"id": {id}},
+	})
 }
 
 func (c *Client) fetchReport(ctx context.Context, call Call) (*candidate.Report, error) {

@@ -270,7 +270,8 @@ func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bo
 	meter := s.newByteCounter(title)
 	defer meter.Clear()
 	response, err := client.Upload(cmd.Context(), call, io.TeeReader(plain, meter))
-	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && keepInstances && rejected.Status == http.StatusNotFound {
+	rejected, ok := errors.AsType[*adminclient.Error](err)
+	if ok && keepInstances && rejected.Status == http.StatusNotFound {
 		return errors.New("the server is too old for --keep-instances; omit it, and update the lists afterwards")
 	}
 	if err != nil {

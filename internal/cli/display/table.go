@@ -65,7 +65,9 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 		if (f.Quiet && f.Type != "json") || slices.Contains(keys, f.Name) {
 			continue
 		}
-		if slices.ContainsFunc(rows, func(row map[string]json.RawMessage) bool { return deservesColumn(f, row[f.Name]) }) {
+		if slices.ContainsFunc(rows, func(row map[string]json.RawMessage) bool {
+			return deservesColumn(f, row[f.Name])
+		}) {
 			columns = append(columns, f)
 		}
 	}

@@ -128,7 +128,9 @@ func (im *importer) documentsWithParents(objs []resource.Object, accepted *plan.
 			im.skip(d.Key(), "its collection was skipped")
 			continue
 		}
-		documents = append(documents, documentWithParents{Document: d, parents: []resource.Object{namespace, collection}})
+		documents = append(documents, documentWithParents{
+			Document: d, parents: []resource.Object{namespace, collection},
+		})
 	}
 	return documents
 }

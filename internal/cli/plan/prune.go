@@ -147,7 +147,8 @@ func unlistedMembers(
 
 // unlistedInScope is --prune without a project. It deletes by kind and namespace, in reverse dependency order.
 func unlistedInScope(
-	ctx context.Context, client *adminclient.Client, kinds map[string]bool, listed map[resource.Key]bool, inScope scopes,
+	ctx context.Context, client *adminclient.Client, kinds map[string]bool,
+	listed map[resource.Key]bool, inScope scopes,
 ) (ops []adminclient.Operation, found lint.Findings, err error) {
 	if len(inScope) == 0 {
 		return nil, lint.Findings{lint.NothingPruned.New(

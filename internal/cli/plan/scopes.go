@@ -27,7 +27,9 @@ func (sc scopes) add(namespace, collection string) {
 
 // listUnowned lists the resources of a kind in these scopes that belong to no project. It returns none for a global
 // kind.
-func (sc scopes) listUnowned(ctx context.Context, client *adminclient.Client, kind *resource.Kind) ([]resource.Key, error) {
+func (sc scopes) listUnowned(
+	ctx context.Context, client *adminclient.Client, kind *resource.Kind,
+) ([]resource.Key, error) {
 	var keys []resource.Key
 	collect := func(object json.RawMessage) error {
 		if ProjectOf(object) != "" {

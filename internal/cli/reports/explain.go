@@ -29,7 +29,9 @@ No request is sent and no script runs. Conditions are evaluated against the
 original request, without changes made by earlier steps.`,
 		Example:           "  " + s.Name + " explain GET shop.example.com/cart/7 -H 'Accept: text/html'",
 		ValidArgsFunction: cobra.NoFileCompletions,
-		Args:              session.ArgCount(2, 2, "explain takes a method and a URL, as in explain GET http://localhost/hello"),
+		Args: session.ArgCount(
+			2, 2, "explain takes a method and a URL, as in explain GET http://localhost/hello",
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Method = args[0]
 			request.URL = args[1]

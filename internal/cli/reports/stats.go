@@ -71,10 +71,16 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 			"events", "List reloads, and background tasks that failed or recovered", session.Decoded(s.printEvents),
 			"since", "until", "limit",
 		),
-		s.statsQuery("runs", "List the last runs of scheduled modules", session.Decoded(s.printRuns), "module", "limit"),
-		s.statsQuery("upstreams", "List the upstreams that are unhealthy on any node", session.Decoded(s.printUpstreams)),
+		s.statsQuery(
+			"runs", "List the last runs of scheduled modules", session.Decoded(s.printRuns), "module", "limit",
+		),
+		s.statsQuery(
+			"upstreams", "List the upstreams that are unhealthy on any node", session.Decoded(s.printUpstreams),
+		),
 		s.statsQuery("certificates", "List the certificates that expire soon", session.Decoded(s.printCertificates)),
-		s.statsQuery("quotas", "List the consumers that have used 80% of a quota", session.Decoded(s.printQuotas), "limit"),
+		s.statsQuery(
+			"quotas", "List the consumers that have used 80% of a quota", session.Decoded(s.printQuotas), "limit",
+		),
 		session.HelpCommand(stats),
 	)
 	return stats
@@ -82,7 +88,9 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 
 // statsQuery returns the command for a path below /stats, or with an empty name for the time series. params are the
 // query parameters that it offers as flags.
-func (s *commands) statsQuery(name, short string, printTable func(json.RawMessage) error, params ...string) *cobra.Command {
+func (s *commands) statsQuery(
+	name, short string, printTable func(json.RawMessage) error, params ...string,
+) *cobra.Command {
 	path := strings.Fields("stats " + name)
 	cmd := &cobra.Command{
 		Use: name, Short: short, Example: "  " + s.Name + " " + strings.Join(path, " "),

@@ -97,7 +97,8 @@ func (s *commands) printFailures(failures traffic.Failures) error {
 		}
 
 		row := []any{
-			display.LocalTime(e.Time), e.Status, shortDuration(e.Took), display.Shorten(e.Method + " " + e.Host + e.Path),
+			display.LocalTime(e.Time), e.Status, shortDuration(e.Took),
+			display.Shorten(e.Method + " " + e.Host + e.Path),
 			e.Namespace, e.Route, cmp.Or(e.Consumer, e.User), e.Client, reason,
 		}
 		if withNode {

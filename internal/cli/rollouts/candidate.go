@@ -59,7 +59,9 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 		)
 	}
 
-	promote := s.RequestCommand("promote", "Apply the candidate to all clients", http.MethodPost, "candidate", "promote")
+	promote := s.RequestCommand(
+		"promote", "Apply the candidate to all clients", http.MethodPost, "candidate", "promote",
+	)
 	s.StrictFlag(promote)
 	promote.RunE = func(cmd *cobra.Command, _ []string) error {
 		show := session.Decoded(func(result struct{ Index uint64 }) error {

@@ -5,6 +5,8 @@
 //
 // deploy.go has deploy, and deployrollout.go takes it through the rehearsal and the canary. deployfindings.go,
 // deployrehearsal.go and deploydropped.go find reasons to stop, which deployaccept.go compares with --accept.
+// deploycanary.go runs the canary, deployupstreams.go finds the changes that only a canary can test, and
+// deployquiet.go deals with routes that have few requests. deployhosts.go keeps hosts out of the values of --accept.
 package rollouts
 
 import (

@@ -59,7 +59,8 @@ func (d *deployment) describeUnaccepted() string {
 
 	for _, r := range d.stopReasons {
 		// The text about quiet routes also explains the values of other reasons.
-		repeats := r.text != quietText && slices.ContainsFunc(pending, func(o stopReason) bool { return o.value == r.value })
+		repeats := r.text != quietText &&
+			slices.ContainsFunc(pending, func(o stopReason) bool { return o.value == r.value })
 		if r.precaution && !d.isAccepted(r) && !repeats {
 			pending = append(pending, r)
 		}

@@ -92,7 +92,9 @@ func (d *deployment) dropPrecautionsAfterBadCalls(canary *candidate.Report) {
 		}
 
 		value := d.untestedReason(keyOfChange(c), c.Action).value
-		d.stopReasons = slices.DeleteFunc(d.stopReasons, func(r stopReason) bool { return r.precaution && r.value == value })
+		d.stopReasons = slices.DeleteFunc(d.stopReasons, func(r stopReason) bool {
+			return r.precaution && r.value == value
+		})
 	}
 }
 

@@ -143,7 +143,9 @@ func (d *deployment) checkCoverage(r *candidate.Report) {
 // shadowingReason is the reason to stop for a change that takes over the requests of a route with too little traffic to
 // test that.
 func (d *deployment) shadowingReason(key resource.Key) stopReason {
-	return stopReason{text: key.String() + " takes requests from a rarely used route", value: "untested:" + d.subject(key)}
+	return stopReason{
+		text: key.String() + " takes requests from a rarely used route", value: "untested:" + d.subject(key),
+	}
 }
 
 func (d *deployment) addUntested(key resource.Key, action string) {

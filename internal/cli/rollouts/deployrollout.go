@@ -26,7 +26,9 @@ func (d *deployment) rollOut() error {
 	ctx, stop := signal.NotifyContext(d.cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	w, err := d.startWhenFree(ctx, "", url.Values{"rehearse": {d.rehearse.String()}, "rules": {strconv.Itoa(candidate.Rules2)}})
+	w, err := d.startWhenFree(ctx, "", url.Values{
+		"rehearse": {d.rehearse.String()}, "rules": {strconv.Itoa(candidate.Rules2)},
+	})
 	if err != nil {
 		return err
 	}

@@ -234,7 +234,9 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 }
 
 // startCandidate starts a rehearsal or a canary of the plan.
-func startCandidate(ctx context.Context, p *plan.Plan, client *adminclient.Client, query url.Values) (*candidate.Report, error) {
+func startCandidate(
+	ctx context.Context, p *plan.Plan, client *adminclient.Client, query url.Values,
+) (*candidate.Report, error) {
 	if len(p.Parts) > 1 {
 		return nil, errors.New("too many changes for one candidate: make fewer at a time")
 	}

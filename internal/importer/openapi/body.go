@@ -110,7 +110,8 @@ func (c *checks) extractBody() {
 	}
 
 	body := string(encode(c.schemas["body"]))
-	jsonSuffixDiffers := c.content["application/*+json"] != nil && string(encode(c.content["application/*+json"])) != body
+	jsonSuffixDiffers := c.content["application/*+json"] != nil &&
+		string(encode(c.content["application/*+json"])) != body
 	for media, schema := range c.content {
 		switch {
 		case string(encode(schema)) != body:

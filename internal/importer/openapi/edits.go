@@ -129,8 +129,9 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 	changed := recorded != digestOf(imported)
 	unedited := recorded == digestOf(guardsOf(route.Use))
 
+	// Guards go after any leading cors and ip steps.
 	position := 0
-	for position < len(steps) && (steps[position]["cors"] != nil || steps[position]["ip"] != nil) { // these steps precede guards
+	for position < len(steps) && (steps[position]["cors"] != nil || steps[position]["ip"] != nil) {
 		position++
 	}
 

@@ -137,7 +137,8 @@ func (r *reader) readHead(root node) (*openapi3.T, error) {
 		r.warn(lint.OpenAPIServer, "host", "is ignored: it must have no scheme and no path")
 		delete(outline, "host")
 	}
-	if listed := stringsIn(root.member("schemes")); slices.Contains(listed, "http") && !slices.Contains(listed, "https") {
+	listed := stringsIn(root.member("schemes"))
+	if slices.Contains(listed, "http") && !slices.Contains(listed, "https") {
 		outline["schemes"] = []string{"http"}
 	}
 

@@ -199,7 +199,8 @@ func (r *reader) readPath(path string, n node) {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(item.object())) {
-		if !slices.Contains(methods, name) && !slices.Contains(otherPathFields, name) && !strings.HasPrefix(name, "x-") {
+		isKnown := slices.Contains(methods, name) || slices.Contains(otherPathFields, name)
+		if !isKnown && !strings.HasPrefix(name, "x-") {
 			r.reject(item.member(name).place, "is not a method"+resource.Hint(name, "the methods are", methods))
 		}
 	}

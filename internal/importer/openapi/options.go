@@ -38,7 +38,9 @@ var collectionFormats = map[string]string{"ssv": "spaceDelimited", "pipes": "pip
 
 // validateOptions returns the options of the validate step for an operation, or nil if there is nothing to check.
 // inPath has the path parameters of the route, and credentials the fields that authentication removes.
-func (r *reader) validateOptions(place string, op *openapi3.Operation, inPath, credentials map[string]bool) json.RawMessage {
+func (r *reader) validateOptions(
+	place string, op *openapi3.Operation, inPath, credentials map[string]bool,
+) json.RawMessage {
 	c := &checks{schemas: object{}, content: object{}, styles: object{}, others: object{}}
 	for _, ref := range op.Parameters {
 		p := ref.Value

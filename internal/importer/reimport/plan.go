@@ -92,7 +92,8 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		}
 	}
 
-	// Decide about each stored resource that is not imported. Kinds has users first, so p.used is complete in time.
+	// Decide about each stored resource that is not imported. In the order of Kinds, a resource comes before those
+	// that it uses, so they are marked as used in time.
 	for _, obj := range p.stored {
 		switch key := obj.Key(); {
 		case p.imported[key] != nil:

@@ -70,7 +70,9 @@ func (s Server) Read(ctx context.Context, namespace string) (*Found, error) {
 		return nil, fmt.Errorf("the server has no namespace %s", namespace)
 	}
 
-	slices.SortStableFunc(r.found.Objects, func(a, b resource.Object) int { return dependencyRank(a) - dependencyRank(b) })
+	slices.SortStableFunc(r.found.Objects, func(a, b resource.Object) int {
+		return dependencyRank(a) - dependencyRank(b)
+	})
 	return r.found, nil
 }
 
@@ -241,7 +243,9 @@ func swappedPaging(skip int) (limit, offset int) { return skip, pageSize + 1 }
 func normalPaging(skip int) (limit, offset int) { return pageSize, skip }
 
 // listDocuments fetches all pages of a collection. On an error, it also returns the documents that it has read.
-func (s Server) listDocuments(ctx context.Context, collection resource.Key, page paging) (all []json.RawMessage, err error) {
+func (s Server) listDocuments(
+	ctx context.Context, collection resource.Key, page paging,
+) (all []json.RawMessage, err error) {
 	for {
 		limit, offset := page(len(all))
 		var body struct{ Documents []json.RawMessage }
