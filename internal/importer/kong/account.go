@@ -19,8 +19,8 @@ type field struct {
 	record  bool
 }
 
-// schemas indexes the table fields by entity and path.
-var schemas = sync.OnceValue(func() map[string]map[string]field {
+// fieldsByKind indexes the table fields by entity and path.
+var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
 	all := map[string]map[string]field{}
 	for kind, rows := range fields {
 		all[kind] = map[string]field{}
@@ -42,12 +42,12 @@ var schemas = sync.OnceValue(func() map[string]map[string]field {
 	return all
 })
 
-// account reports each value of an entity that the table fields does not cover. The caller closes the routes that
+// checkFields reports each value of an entity that the table fields does not cover. The caller closes the routes that
 // depend on the entity with o.blocks.
-func (o *object) account(kind string) { o.accountRecord(kind, o, "") }
+func (o *object) checkFields(kind string) { o.checkRecordFields(kind, o, "") }
 
-func (o *object) accountRecord(kind string, record *object, prefix string) {
-	schema := schemas()[kind]
+func (o *object) checkRecordFields(kind string, record *object, prefix string) {
+	schema := fieldsByKind()[kind]
 	for _, key := range record.keys {
 		path := prefix + key.Value
 		value := record.values[key.Value]
@@ -56,7 +56,7 @@ func (o *object) accountRecord(kind string, record *object, prefix string) {
 		switch {
 		case isEmpty(value):
 		case !known || strings.Contains(key.Value, "."):
-			if hint := nearest(path, slices.Sorted(maps.Keys(schema))); hint != "" && prefix == "" &&
+			if hint := didYouMean(path, slices.Sorted(maps.Keys(schema))); hint != "" && prefix == "" &&
 				!strings.HasPrefix(kind, "plugin ") {
 				o.c.fail(key.Line, "%s: unknown field %.64q%s", o.what, path, hint)
 			}
@@ -64,7 +64,7 @@ func (o *object) accountRecord(kind string, record *object, prefix string) {
 				Blocked, key.Line, "%s: %.64s is an unknown field and may restrict requests or responses", o.what, path,
 			))
 		case f.record:
-			o.accountRecord(kind, record.child(key.Value), path+".")
+			o.checkRecordFields(kind, record.child(key.Value), path+".")
 		case f.class < omitted || slices.Contains(f.covered, o.c.canonical(value)):
 		case f.class == omitted:
 			o.c.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.what, path, advice)
@@ -78,7 +78,7 @@ func (o *object) accountRecord(kind string, record *object, prefix string) {
 	}
 }
 
-func nearest(name string, known []string) string {
+func didYouMean(name string, known []string) string {
 	if near := resource.Nearest(name, known); near != "" {
 		return "; did you mean " + near + "?"
 	}

@@ -23,10 +23,10 @@ type identity struct {
 
 func (id identity) isOneOf(consumers []*consumer) string {
 	names := make([]string, len(consumers))
-	for i, u := range consumers {
-		names[i] = u.name
+	for i, cons := range consumers {
+		names[i] = cons.name
 		if id.placeholder == headerPlaceholder {
-			names[i] = u.sent
+			names[i] = cons.headerValue
 		}
 	}
 	if len(names) == 1 {
@@ -41,15 +41,15 @@ type acl struct {
 	sendGroups  bool
 }
 
-func (a acl) admits(u *consumer) bool {
-	in := func(groups []string) bool {
-		return slices.ContainsFunc(u.groups, func(group string) bool { return slices.Contains(groups, group) })
+func (a acl) admits(cons *consumer) bool {
+	isInAny := func(groups []string) bool {
+		return slices.ContainsFunc(cons.groups, func(group string) bool { return slices.Contains(groups, group) })
 	}
-	return !in(a.deny) && (a.allow == nil || in(a.allow))
+	return !isInAny(a.deny) && (a.allow == nil || isInAny(a.allow))
 }
 
 func (ch *chain) readACL() (a acl) {
-	p := ch.general["acl"]
+	p := ch.generalPlugins["acl"]
 	if p == nil {
 		return a
 	}
@@ -68,29 +68,30 @@ func (ch *chain) readACL() (a acl) {
 	return a
 }
 
-// method is a converted authentication plugin.
-type method struct {
+// authMethod is a converted authentication plugin.
+type authMethod struct {
 	verify   []step // alternatives; without any, it admits nobody
 	after    []step // run after a successful verification
 	identify []step // like after; they set identityHeader
 	unknown  bool   // whether identityHeader stays unset
 }
 
-// authenticate converts the authentication plugins together with acl. Kong requires every plugin without the option
-// anonymous, and takes the consumer from the last. If all have the option, the first that accepts the request counts.
-func (ch *chain) authenticate() {
+// convertAuthentication converts the authentication plugins together with acl. Kong requires every plugin without the
+// option anonymous, and takes the consumer from the last. If all have the option, the first that accepts the request
+// counts.
+func (ch *chain) convertAuthentication() {
 	var required, optional []*plugin
 	var anonymous *consumer
-	local := false
+	hasRoutePlugin := false
 	for _, name := range []string{"jwt", "key-auth", "basic-auth", "acl"} {
-		p := ch.general[name]
-		local = local || (p != nil && p.route != nil)
+		p := ch.generalPlugins[name]
+		hasRoutePlugin = hasRoutePlugin || (p != nil && p.route != nil)
 		switch {
 		case p == nil || name == "acl":
 		case p.config.text("anonymous") == "":
 			required = append(required, p)
 		default:
-			anonymous, _ = referBy[*consumer](p.config, "anonymous", "consumer")
+			anonymous, _ = resolveRefField[*consumer](p.config, "anonymous", "consumer")
 			optional = append(optional, p)
 		}
 	}
@@ -111,17 +112,17 @@ func (ch *chain) authenticate() {
 	case optional != nil && anonymous != nil:
 		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentity})
 		ch.acceptAny(optional, rules, anonymous)
-	case ch.general["acl"] != nil:
+	case ch.generalPlugins["acl"] != nil:
 		ch.route.c.report(
 			Differs,
-			ch.general["acl"].start,
+			ch.generalPlugins["acl"].start,
 			"plugin acl rejects every request on a route without jwt, key-auth or basic-auth",
 		)
 		ch.steps = append(ch.steps, guardStep("error 401"))
 	}
 	ch.describeConsumer(rules)
 	for i := first; i < len(ch.steps); i++ {
-		ch.steps[i].local = local
+		ch.steps[i].local = hasRoutePlugin
 	}
 }
 
@@ -152,9 +153,9 @@ func clearIdentityOnOpenRoutes(chains []*chain) {
 	}
 }
 
-// method converts a plugin. sole says that no other plugin can accept the request instead.
-func (ch *chain) method(p *plugin, rules acl, sole bool) (m method) {
-	v := p.convert(func(p *plugin, v *conversion) {
+// convertAuthPlugin converts a plugin. sole says that no other plugin can accept the request instead.
+func (ch *chain) convertAuthPlugin(p *plugin, rules acl, sole bool) (m authMethod) {
+	result := p.convert(func(p *plugin, v *conversion) {
 		switch p.name {
 		case "key-auth":
 			m = convertKeyAuth(p, rules)
@@ -164,8 +165,8 @@ func (ch *chain) method(p *plugin, rules acl, sole bool) (m method) {
 			m = convertBasicAuth(p, v, rules)
 		}
 	})
-	ch.blocks = append(ch.blocks, v.blocks...)
-	if m.verify == nil && v.blocks == nil {
+	ch.blocks = append(ch.blocks, result.blocks...)
+	if m.verify == nil && result.blocks == nil {
 		p.c.report(
 			Differs, p.start, "%s has no usable credentials of a permitted consumer, so it admits nobody", p.what,
 		)
@@ -174,7 +175,7 @@ func (ch *chain) method(p *plugin, rules acl, sole bool) (m method) {
 }
 
 func (ch *chain) requireMethod(p *plugin, rules acl, last bool) {
-	m := ch.method(p, rules, true)
+	m := ch.convertAuthPlugin(p, rules, true)
 	steps := append([]step{anyOf(m.verify, false)}, m.after...)
 	if last && m.verify != nil {
 		steps = append(steps, m.identify...)
@@ -187,11 +188,11 @@ func (ch *chain) requireMethod(p *plugin, rules acl, last bool) {
 	}
 	condition := ""
 	// acl rejects a request without a consumer
-	if !p.config.flag("run_on_preflight", true) && ch.general["acl"] == nil {
+	if !p.config.flag("run_on_preflight", true) && ch.generalPlugins["acl"] == nil {
 		condition = "!method('OPTIONS')"
 	}
 	ch.openPreflights = ch.openPreflights && condition != ""
-	ch.add(steps, condition, false)
+	ch.addSteps(steps, condition, false)
 }
 
 // anyOf returns one step that accepts what any of some key-auth and jwt steps accepts.
@@ -208,16 +209,16 @@ func anyOf(steps []step, optional bool) step {
 // acceptAny converts plugins that fall back to an anonymous consumer.
 func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 	ch.identity = identity{placeholder: headerPlaceholder}
-	guests := rules.admits(anonymous) && !slices.ContainsFunc(ch.personal["request-termination"], func(p *plugin) bool {
+	admitsGuests := rules.admits(anonymous) && !slices.ContainsFunc(ch.consumerPlugins["request-termination"], func(p *plugin) bool {
 		return p.consumer == anonymous && !p.config.has("trigger") && p.config.integer("status_code", 503) >= 400
 	})
-	var bearer, basic method
+	var bearer, basic authMethod
 	for _, p := range plugins {
-		m := ch.method(p, rules, false)
+		m := ch.convertAuthPlugin(p, rules, false)
 		if m.unknown {
 			ch.block(p.start, "%s: anonymous with a key_claim_name other than iss has no equivalent", p.what)
 		}
-		if !guests && !p.config.flag("run_on_preflight", true) && ch.general["acl"] == nil {
+		if !admitsGuests && !p.config.flag("run_on_preflight", true) && ch.generalPlugins["acl"] == nil {
 			p.c.report(
 				Omitted, p.config.line("run_on_preflight"),
 				"%s: run_on_preflight together with anonymous; OPTIONS needs credentials", p.what,
@@ -226,10 +227,10 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 		if p.name == "basic-auth" {
 			basic = m
 			if m.verify != nil {
-				basic.verify[0].guard = !guests
+				basic.verify[0].guard = !admitsGuests
 			}
 		} else {
-			bearer = method{
+			bearer = authMethod{
 				verify:   append(bearer.verify, m.verify...),
 				after:    append(bearer.after, m.after...),
 				identify: append(bearer.identify, m.identify...),
@@ -237,19 +238,19 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 		}
 	}
 	basicSteps := slices.Concat(basic.verify, basic.identify, basic.after) // after removes the credentials
-	bearerSteps := slices.Concat([]step{anyOf(bearer.verify, guests)}, bearer.after, bearer.identify)
+	bearerSteps := slices.Concat([]step{anyOf(bearer.verify, admitsGuests)}, bearer.after, bearer.identify)
 	switch {
-	case bearer.verify == nil && basic.verify != nil && !guests:
-		ch.add(basicSteps, "", false)
-	case bearer.verify == nil && guests:
-		ch.add(basicSteps, basicCredentials, false)
+	case bearer.verify == nil && basic.verify != nil && !admitsGuests:
+		ch.addSteps(basicSteps, "", false)
+	case bearer.verify == nil && admitsGuests:
+		ch.addSteps(basicSteps, basicCredentials, false)
 	case basic.verify == nil:
-		ch.add(bearerSteps, "", false)
+		ch.addSteps(bearerSteps, "", false)
 	default:
-		ch.add(bearerSteps, not(basicCredentials), false)
-		ch.add(basicSteps, basicCredentials, false)
+		ch.addSteps(bearerSteps, not(basicCredentials), false)
+		ch.addSteps(basicSteps, basicCredentials, false)
 	}
-	if !guests {
+	if !admitsGuests {
 		if anonymous.credentials[keyList] == nil && anonymous.credentials[jwtList] == nil &&
 			anonymous.credentials[basicList] == nil {
 			ch.identity.rejected = anonymous
@@ -264,35 +265,35 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 	)
 }
 
-func convertKeyAuth(p *plugin, rules acl) method {
+func convertKeyAuth(p *plugin, rules acl) authMethod {
 	config := p.config
 	names := config.texts("key_names")
 	if names == nil {
 		names = []string{"apikey"}
 	}
-	var o options
+	var opts options
 	if config.flag("key_in_header", true) {
-		o.set("key_header", names)
+		opts.set("key_header", names)
 		config.reportDropped("key_names", names...)
 	}
 	if config.flag("key_in_query", true) {
-		o.set("key_query", names[0])
+		opts.set("key_query", names[0])
 		if len(names) > 1 {
 			p.c.report(
 				Omitted, config.line("key_names"), "%s: in the query, only the first of key_names is read", p.what,
 			)
 		}
 	}
-	o.set("forward", !config.flag("hide_credentials", false))
+	opts.set("forward", !config.flag("hide_credentials", false))
 	if !config.flag("key_in_header", true) && !config.flag("key_in_query", true) {
-		return method{}
+		return authMethod{}
 	}
-	o.set("tags", rules.allow)
+	opts.set("tags", rules.allow)
 	headers := options{{identityHeader, "id"}}
 	if rules.sendGroups {
 		headers.set("X-Consumer-Groups", "tags")
 	}
-	m := method{verify: []step{{policy: "key-auth", options: o.with("headers", headers)}}}
+	m := authMethod{verify: []step{{policy: "key-auth", options: opts.with("headers", headers)}}}
 	if rules.deny != nil {
 		denied := make([]string, len(rules.deny))
 		for i, tag := range rules.deny {

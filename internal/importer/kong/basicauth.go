@@ -33,35 +33,35 @@ func (o *Options) AddPasswordHashes(text []byte) {
 }
 
 // convertBasicAuth returns a basic_auth directive with the users of the consumers that the rules admit.
-func convertBasicAuth(p *plugin, v *conversion, rules acl) (m method) {
+func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 	hide := p.config.flag("hide_credentials", false)
 	lines := []string{"basic_auth {"}
 	if realm := p.config.text("realm"); realm != "" && realm != "service" {
 		if quoted, ok := token(realm); ok {
 			lines[0] = "basic_auth bcrypt " + quoted + " {"
 		} else {
-			p.unsupported(v, false, "realm")
+			p.unsupported(result, false, "realm")
 		}
 	}
 	var logins []login
-	for _, u := range p.c.owners[basicList] {
-		for _, o := range u.credentials[basicList] {
-			if !rules.admits(u) {
+	for _, cons := range p.c.owners[basicList] {
+		for _, cred := range cons.credentials[basicList] {
+			if !rules.admits(cons) {
 				continue
 			}
 			if len(logins) == maxPasswords {
-				v.blocks = append(v.blocks, p.c.report(
+				result.blocks = append(result.blocks, p.c.report(
 					Blocked, p.start, "%s has more than %d users; use key-auth or oidc", p.what, maxPasswords,
 				))
-				return method{}
+				return authMethod{}
 			}
-			name := o.text("username")
+			name := cred.text("username")
 			if slices.ContainsFunc(logins, func(l login) bool { return l.name == name }) {
-				o.invalid("username", "is already used by another credential")
+				cred.invalid("username", "is already used by another credential")
 			}
-			if hash := p.c.passwordHash(u, o); hash != "" {
+			if hash := p.c.passwordHash(cons, cred); hash != "" {
 				lines = append(lines, "  "+name+" "+hash)
-				logins = append(logins, login{name, u})
+				logins = append(logins, login{name, cons})
 			}
 		}
 	}
@@ -76,14 +76,14 @@ func convertBasicAuth(p *plugin, v *conversion, rules acl) (m method) {
 }
 
 // passwordHash returns the bcrypt hash of a credential, or "" if it cannot be converted.
-func (c *converter) passwordHash(u *consumer, o *object) string {
-	name := o.text("username")
-	password := o.text("password")
+func (c *converter) passwordHash(cons *consumer, cred *object) string {
+	name := cred.text("username")
+	password := cred.text("password")
 	key := [2]string{name, password}
 	if hash, ok := c.hashes[key]; ok {
 		return hash
 	}
-	c.rejectReference(o.line("password"), o.what+": password", o.credential("password"))
+	c.rejectReference(cred.line("password"), cred.what+": password", cred.credential("password"))
 	problem := ""
 	switch {
 	case !userName.MatchString(name) || name == "import":
@@ -94,7 +94,7 @@ func (c *converter) passwordHash(u *consumer, o *object) string {
 		problem = "has Kong's hash in place of the password; put the password there"
 	}
 	if problem != "" {
-		c.report(Omitted, o.start, "the basic-auth credential of consumer %s %s", u.name, problem)
+		c.report(Omitted, cred.start, "the basic-auth credential of consumer %s %s", cons.name, problem)
 		return ""
 	}
 	if c.MaxPasswords > 0 && len(c.hashes) >= c.MaxPasswords {
@@ -103,9 +103,9 @@ func (c *converter) passwordHash(u *consumer, o *object) string {
 	}
 	if resource.Unexpanded(password) {
 		c.report(
-			Differs, o.start,
+			Differs, cred.start,
 			"a password of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it",
-			u.name,
+			cons.name,
 		)
 	}
 	i := slices.IndexFunc(c.passwordHashes[name], func(hash string) bool {
@@ -118,7 +118,7 @@ func (c *converter) passwordHash(u *consumer, o *object) string {
 	}
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 	if err != nil {
-		c.fail(o.start, "%s: %v", o.what, err)
+		c.fail(cred.start, "%s: %v", cred.what, err)
 	}
 	c.hashes[key] = string(hash)
 	return string(hash)

@@ -13,7 +13,7 @@ const cacheRule = "CDN-Cache-Control"
 var mediaRange = regexp.MustCompile(`^(?:(?:\*|[\w.+-]+)/\*|[\w.+-]+/[\w.+-]+(?: ?; ?[\w-]+=[\w.-]+)*)$`)
 
 // convertCache stores no response that Kong would not store, and none for longer.
-func convertCache(p *plugin, v *conversion) {
+func convertCache(p *plugin, result *conversion) {
 	config := p.config
 	types := config.texts("content_type")
 	statuses := config.integers("response_code")
@@ -47,7 +47,7 @@ func convertCache(p *plugin, v *conversion) {
 		store = "-" + cacheRule
 	}
 	rules := []string{"header >" + skip}
-	rule := func(action, header string, values ...string) {
+	addRule := func(action, header string, values ...string) {
 		lines := []string{"status " + strings.Trim(fmt.Sprint(statuses), "[]")}
 		for _, value := range values {
 			lines = append(lines, fmt.Sprintf("header %s %q", header, value))
@@ -57,18 +57,18 @@ func convertCache(p *plugin, v *conversion) {
 		}
 	}
 	if ranges != nil {
-		rule(store, "Content-Type", ranges...)
-		rule(skip, "Content-Type", "*;*") // Kong also compares the parameters
+		addRule(store, "Content-Type", ranges...)
+		addRule(skip, "Content-Type", "*;*") // Kong also compares the parameters
 	}
-	rule(store, "Content-Type", exact...)
-	rule(skip, "Cache-Control", "*private*", "*no-store*", "*no-cache*")
+	addRule(store, "Content-Type", exact...)
+	addRule(skip, "Cache-Control", "*private*", "*no-store*", "*no-cache*")
 	slices.Reverse(rules) // deferred directives run from last to first
 	p.c.report(
 		Differs, p.start,
 		"%s: requests with Authorization or a cookie and private responses are not cached, and %s is removed", p.what,
 		cacheRule,
 	)
-	v.steps = []step{
+	result.steps = []step{
 		directives("header -" + cacheRule),
 		{policy: "cache", options: options{}, when: "{header.Authorization} == '' && {header.Cookie} == ''"},
 		directives(rules...),

@@ -34,9 +34,9 @@ type chain struct {
 	authenticates  bool // whether it has an authentication plugin, and so the step clearIdentity
 	openPreflights bool // whether authentication skips OPTIONS
 
-	general  map[string]*plugin   // by name, the one that applies to any consumer
-	personal map[string][]*plugin // by name, those that override it for one consumer each
-	identity identity
+	generalPlugins  map[string]*plugin   // by name, the one that applies to any consumer
+	consumerPlugins map[string][]*plugin // by name, those that override it for one consumer each
+	identity        identity
 }
 
 // beforeIdentity lists the plugins that run before the consumer is known, or that determine it.
@@ -76,10 +76,10 @@ func (s scope) precedence() int {
 
 func (c *converter) newChain(r *route) *chain {
 	protocols := r.texts("protocols")
-	grpc := len(protocols) > 0 &&
+	onlyGRPC := len(protocols) > 0 &&
 		!slices.ContainsFunc(protocols, func(p string) bool { return !strings.HasPrefix(p, "grpc") })
 	ch := &chain{
-		route: r, strips: r.flag("strip_path", !grpc), concatenates: r.choice("path_handling", "v0", "v1") == "v1",
+		route: r, strips: r.flag("strip_path", !onlyGRPC), concatenates: r.choice("path_handling", "v0", "v1") == "v1",
 	}
 	ch.preserveHost = r.flag("preserve_host", false)
 	ch.blocks = slices.Clone(r.blocks)
@@ -89,20 +89,20 @@ func (c *converter) newChain(r *route) *chain {
 	ch.requireTLS(protocols)
 	ch.selectPlugins()
 
-	unknown := map[string]bool{}
-	for _, name := range slices.Concat(slices.Collect(maps.Keys(ch.general)), slices.Collect(maps.Keys(ch.personal))) {
-		unknown[name] = !slices.Contains(beforeIdentity, name)
+	unconverted := map[string]bool{}
+	for _, name := range slices.Concat(slices.Collect(maps.Keys(ch.generalPlugins)), slices.Collect(maps.Keys(ch.consumerPlugins))) {
+		unconverted[name] = !slices.Contains(beforeIdentity, name)
 	}
 	for _, entry := range converters {
-		delete(unknown, entry.name)
+		delete(unconverted, entry.name)
 		if entry.name == "" {
-			ch.authenticate()
+			ch.convertAuthentication()
 			continue
 		}
 		if entry.name == "proxy-cache" && r.service != nil { // as in Kong, they override a transformer
 			ch.steps = append(ch.steps, forwardedSteps()...)
 		}
-		ch.apply(entry.name, func(p *plugin) *conversion {
+		ch.addPlugins(entry.name, func(p *plugin) *conversion {
 			if entry.convert == nil {
 				return p.convert(ch.convertRateLimit)
 			}
@@ -112,13 +112,13 @@ func (c *converter) newChain(r *route) *chain {
 			return p.converted
 		})
 	}
-	for _, name := range slices.Sorted(maps.Keys(unknown)) {
-		if unknown[name] {
-			ch.apply(name, convertOther)
+	for _, name := range slices.Sorted(maps.Keys(unconverted)) {
+		if unconverted[name] {
+			ch.addPlugins(name, convertOther)
 		}
 	}
 	ch.guarded = ch.blocks != nil ||
-		slices.ContainsFunc(guardPlugins, func(name string) bool { return ch.general[name] != nil })
+		slices.ContainsFunc(guardPlugins, func(name string) bool { return ch.generalPlugins[name] != nil })
 	return ch
 }
 
@@ -148,7 +148,7 @@ func (ch *chain) selectPlugins() {
 		candidates = slices.Concat(all[scope{route: r, service: r.service}], all[scope{service: r.service}], candidates)
 	}
 	slices.SortStableFunc(candidates, func(a, b *plugin) int { return b.precedence() - a.precedence() })
-	ch.general, ch.personal = map[string]*plugin{}, map[string][]*plugin{}
+	ch.generalPlugins, ch.consumerPlugins = map[string]*plugin{}, map[string][]*plugin{}
 	type override struct {
 		name     string
 		consumer *consumer
@@ -157,81 +157,81 @@ func (ch *chain) selectPlugins() {
 	for _, p := range candidates {
 		p.used = p.used || p.consumer == nil
 		switch key := (override{p.name, p.consumer}); {
-		case ch.general[p.name] != nil || overridden[key]:
+		case ch.generalPlugins[p.name] != nil || overridden[key]:
 			p.used = true
 		case p.consumer == nil:
-			ch.general[p.name] = p
+			ch.generalPlugins[p.name] = p
 		default:
-			overridden[key], ch.personal[p.name] = true, append(ch.personal[p.name], p)
+			overridden[key], ch.consumerPlugins[p.name] = true, append(ch.consumerPlugins[p.name], p)
 		}
 	}
 }
 
-// apply adds the steps of the plugins with a name. Consumers with the same steps share them.
-func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
-	var everyone []*consumer
+// addPlugins adds the steps of the plugins with a name. Consumers with the same steps share them.
+func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
+	var overriding []*consumer
 	var order []string
 	consumers := map[string][]*consumer{}
 	steps := map[string][]step{}
-	for _, p := range ch.personal[name] {
+	for _, p := range ch.consumerPlugins[name] {
 		p.used = p.used || ch.identity != identity{} || ch.blocks != nil
 		indistinguishable := ch.identity.unknown || name == "pre-function" // no condition can select the consumer
 		anonymous := ch.identity.placeholder == "" && !indistinguishable
 		if anonymous || p.consumer == ch.identity.rejected {
 			continue // no request has this consumer
 		}
-		v := convert(p)
-		ch.blocks = append(ch.blocks, v.blocks...)
-		changesRoute := v.uri != nil || v.preserveHost
-		if (len(v.steps) > 0 && indistinguishable) || changesRoute {
+		result := convert(p)
+		ch.blocks = append(ch.blocks, result.blocks...)
+		changesRoute := result.uri != nil || result.preserveHost
+		if (len(result.steps) > 0 && indistinguishable) || changesRoute {
 			ch.block(p.start, "%s cannot be limited to one consumer on this route", p.what)
 			continue
 		}
-		key := string(encode(v.steps))
+		key := string(encode(result.steps))
 		if consumers[key] == nil {
 			order = append(order, key)
-			steps[key] = v.steps
+			steps[key] = result.steps
 		}
-		consumers[key], everyone = append(consumers[key], p.consumer), append(everyone, p.consumer)
-		ch.changesIdentity = ch.changesIdentity || v.changesIdentity
+		consumers[key], overriding = append(consumers[key], p.consumer), append(overriding, p.consumer)
+		ch.changesIdentity = ch.changesIdentity || result.changesIdentity
 		if ch.changesIdentity && ch.identity.placeholder == headerPlaceholder {
 			ch.block(p.start, "%s depends on the header %s, which a transformer changes", p.what, identityHeader)
 		}
 	}
 	if ch.identity.placeholder == "" {
-		everyone = nil
+		overriding = nil
 		order = nil
 	}
 	for _, key := range order {
-		ch.add(
+		ch.addSteps(
 			steps[key],
 			ch.identity.isOneOf(consumers[key]),
-			slices.ContainsFunc(ch.personal[name], func(p *plugin) bool { return p.route != nil }),
+			slices.ContainsFunc(ch.consumerPlugins[name], func(p *plugin) bool { return p.route != nil }),
 		)
 	}
-	p := ch.general[name]
+	p := ch.generalPlugins[name]
 	if p == nil {
 		return
 	}
-	v := convert(p)
+	result := convert(p)
 	others := ""
-	if everyone != nil {
-		others = not(ch.identity.isOneOf(everyone))
-		if v.uri != nil || v.preserveHost {
+	if overriding != nil {
+		others = not(ch.identity.isOneOf(overriding))
+		if result.uri != nil || result.preserveHost {
 			ch.block(p.start, "%s changes the path or the host, but not for all consumers", p.what)
 		}
 	}
-	ch.add(v.steps, others, p.route != nil)
-	ch.blocks = append(ch.blocks, v.blocks...)
-	ch.preserveHost = ch.preserveHost || v.preserveHost
-	ch.responds = ch.responds || (v.responds && everyone == nil)
-	ch.changesIdentity = ch.changesIdentity || v.changesIdentity
-	if v.uri != nil {
-		ch.uri = v.uri
+	ch.addSteps(result.steps, others, p.route != nil)
+	ch.blocks = append(ch.blocks, result.blocks...)
+	ch.preserveHost = ch.preserveHost || result.preserveHost
+	ch.responds = ch.responds || (result.responds && overriding == nil)
+	ch.changesIdentity = ch.changesIdentity || result.changesIdentity
+	if result.uri != nil {
+		ch.uri = result.uri
 	}
 }
 
-func (ch *chain) add(steps []step, condition string, local bool) {
+func (ch *chain) addSteps(steps []step, condition string, local bool) {
 	for _, s := range steps {
 		s.local = s.local || local
 		ch.steps = append(ch.steps, s.only(condition))
@@ -243,21 +243,21 @@ func (ch *chain) block(line int, format string, args ...any) {
 }
 
 func (p *plugin) convert(convert func(*plugin, *conversion)) *conversion {
-	v := &conversion{blocks: slices.Clone(p.blocks)}
-	convert(p, v)
+	result := &conversion{blocks: slices.Clone(p.blocks)}
+	convert(p, result)
 	if p.consumer != nil { // it rejects no other client
-		for i := range v.steps {
-			v.steps[i].guard = false
+		for i := range result.steps {
+			result.steps[i].guard = false
 		}
 	}
-	return v
+	return result
 }
 
 // unsupported reports a value of an option that has no equivalent.
-func (p *plugin) unsupported(v *conversion, guard bool, name string) {
+func (p *plugin) unsupported(result *conversion, guard bool, name string) {
 	o := p.config
 	if guard {
-		v.blocks = append(v.blocks, p.c.report(
+		result.blocks = append(result.blocks, p.c.report(
 			Blocked, o.line(name), "%s: %.64s has no equivalent and may restrict requests or responses", o.what, name,
 		))
 	} else {
@@ -283,11 +283,11 @@ var serverPlugins = map[string]string{
 
 // convertOther reports a plugin that has no converter.
 func convertOther(p *plugin) *conversion {
-	v := &conversion{blocks: p.blocks}
+	result := &conversion{blocks: p.blocks}
 	if advice, ok := serverPlugins[p.name]; ok {
 		p.c.report(Differs, p.start, "%s belongs in the Caddyfile; %s", p.what, advice)
-	} else if v.blocks == nil {
-		v.blocks = []*Finding{p.c.report(Blocked, p.start, "%s has no equivalent and may be a guard", p.what)}
+	} else if result.blocks == nil {
+		result.blocks = []*Finding{p.c.report(Blocked, p.start, "%s has no equivalent and may be a guard", p.what)}
 	}
-	return v
+	return result
 }

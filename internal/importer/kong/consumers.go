@@ -11,9 +11,9 @@ import (
 
 type consumer struct {
 	*object
-	name   string
-	sent   string   // its value of identityHeader after authentication
-	groups []string // as tags
+	name        string
+	headerValue string   // its value of identityHeader after authentication
+	groups      []string // as tags
 	// credentials has the entries of each of the credentialLists.
 	credentials map[string][]*object
 }
@@ -36,46 +36,46 @@ func (c *converter) loadConsumers(file *object) {
 		if wanted == "" {
 			o.invalid("username", "or custom_id is required")
 		}
-		u := &consumer{object: o, name: c.consumerName(o, wanted), credentials: map[string][]*object{}}
-		o.what = "consumer " + u.name
-		u.sent = u.name
-		c.Usernames[u.name] = wanted
-		o.account("consumer")
-		c.register("consumer", u, o, "username")
+		cons := &consumer{object: o, name: c.consumerName(o, wanted), credentials: map[string][]*object{}}
+		o.what = "consumer " + cons.name
+		cons.headerValue = cons.name
+		c.Usernames[cons.name] = wanted
+		o.checkFields("consumer")
+		c.register("consumer", cons, o, "username")
 		for _, list := range credentialLists {
-			u.credentials[list] = o.children(list, o.what+": "+list)
+			cons.credentials[list] = o.children(list, o.what+": "+list)
 		}
-		c.consumers = append(c.consumers, u)
+		c.consumers = append(c.consumers, cons)
 	}
 	for _, list := range credentialLists {
 		for _, o := range file.children(list, list) {
-			if u, ok := refer[*consumer](o, "consumer", true); ok {
-				o.what = u.what + ": " + list
-				u.credentials[list] = append(u.credentials[list], o)
+			if cons, ok := resolveRef[*consumer](o, "consumer", true); ok {
+				o.what = cons.what + ": " + list
+				cons.credentials[list] = append(cons.credentials[list], o)
 			}
 		}
 	}
-	for _, u := range c.consumers {
-		u.accountCredentials()
+	for _, cons := range c.consumers {
+		cons.checkCredentialFields()
 	}
 	for _, list := range credentialLists {
-		c.owners[list] = slices.DeleteFunc(slices.Clone(c.consumers), func(u *consumer) bool {
-			return u.credentials[list] == nil
+		c.owners[list] = slices.DeleteFunc(slices.Clone(c.consumers), func(cons *consumer) bool {
+			return cons.credentials[list] == nil
 		})
 	}
 }
 
-// accountCredentials leaves out all credentials of a consumer with a field that may restrict it.
-func (u *consumer) accountCredentials() {
+// checkCredentialFields leaves out all credentials of a consumer with a field that may restrict it.
+func (cons *consumer) checkCredentialFields() {
 	for _, list := range credentialLists {
-		for _, o := range u.credentials[list] {
-			o.account(list)
-			u.blocks = append(u.blocks, o.blocks...)
+		for _, o := range cons.credentials[list] {
+			o.checkFields(list)
+			cons.blocks = append(cons.blocks, o.blocks...)
 		}
 	}
-	if u.blocks != nil {
-		u.c.report(Omitted, u.start, "the credentials of %s are left out, because of an unknown field", u.what)
-		u.credentials = map[string][]*object{aclList: u.credentials[aclList]}
+	if cons.blocks != nil {
+		cons.c.report(Omitted, cons.start, "the credentials of %s are left out, because of an unknown field", cons.what)
+		cons.credentials = map[string][]*object{aclList: cons.credentials[aclList]}
 	}
 }
 
@@ -83,33 +83,33 @@ func (u *consumer) accountCredentials() {
 // grants access here.
 func (c *converter) convertConsumers() {
 	keyLines := map[string]int{}
-	for _, u := range c.consumers {
-		for _, o := range u.credentials[aclList] {
+	for _, cons := range c.consumers {
+		for _, o := range cons.credentials[aclList] {
 			if o.text("group") == "" {
 				o.invalid("group", "is required")
 			}
-			u.groups = append(u.groups, tagOf(o.text("group")))
-			c.groupsDiffer = c.groupsDiffer || len(u.groups) > 1 || u.groups[0] != o.text("group")
+			cons.groups = append(cons.groups, tagOf(o.text("group")))
+			c.groupsDiffer = c.groupsDiffer || len(cons.groups) > 1 || cons.groups[0] != o.text("group")
 		}
-		c.add(u.start, &resource.Consumer{Name: u.name, Namespace: c.Namespace, Tags: slices.Clone(u.groups)})
-		for _, o := range u.credentials[keyList] {
+		c.add(cons.start, &resource.Consumer{Name: cons.name, Namespace: c.Namespace, Tags: slices.Clone(cons.groups)})
+		for _, o := range cons.credentials[keyList] {
 			c.rejectReference(o.line("key"), o.what+": key", o.credential("key"))
-			c.convertKey(u, o, o.credential("key"), keyLines)
+			c.convertKey(cons, o, o.credential("key"), keyLines)
 		}
 	}
-	for _, u := range c.owners[keyList] {
-		for _, o := range u.credentials[keyList] {
+	for _, cons := range c.owners[keyList] {
+		for _, o := range cons.credentials[keyList] {
 			// Kong compares all of Authorization with a key, and key-auth only the token.
 			switch scheme, token, _ := strings.Cut(o.credential("key").text, " "); {
 			case !c.bearerKeys || !strings.EqualFold(scheme, "Bearer") || keyLines[scheme+" "+token] == 0:
 			case keyLines[strings.TrimSpace(token)] == 0:
-				c.convertKey(u, o, expanded{text: strings.TrimSpace(token)}, keyLines)
-			case !slices.ContainsFunc(u.credentials[keyList], func(own *object) bool {
+				c.convertKey(cons, o, expanded{text: strings.TrimSpace(token)}, keyLines)
+			case !slices.ContainsFunc(cons.credentials[keyList], func(own *object) bool {
 				return own.credential("key").text == token
 			}):
 				c.report(
 					Omitted, o.start,
-					"a key of consumer %s counts as the one at %s, from which it differs only by Bearer", u.name,
+					"a key of consumer %s counts as the one at %s, from which it differs only by Bearer", cons.name,
 					c.where(keyLines[strings.TrimSpace(token)]),
 				)
 			}
@@ -117,7 +117,7 @@ func (c *converter) convertConsumers() {
 	}
 }
 
-func (c *converter) convertKey(u *consumer, o *object, key expanded, keyLines map[string]int) {
+func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines map[string]int) {
 	switch {
 	case o.omitted != nil:
 	case key.unset != "" && c.Project: // leaving the key out would delete it
@@ -126,33 +126,33 @@ func (c *converter) convertKey(u *consumer, o *object, key expanded, keyLines ma
 			key.unset,
 		)
 	case key.unset != "":
-		c.UnsetKeys[u.name] = key.unset
+		c.UnsetKeys[cons.name] = key.unset
 		c.report(
 			Omitted, o.start, "a key of consumer %s is left out, because the environment variable %s is not set",
-			u.name, key.unset,
+			cons.name, key.unset,
 		)
 	case key.text == "":
-		c.report(Omitted, o.start, "a key of consumer %s is left out, because it is empty", u.name)
+		c.report(Omitted, o.start, "a key of consumer %s is left out, because it is empty", cons.name)
 	case keyLines[key.text] > 0:
 		c.fail(o.start, "%s: the same key is at %s", o.what, c.where(keyLines[key.text]))
 	default:
 		keyLines[key.text] = o.start
 		hash, err := resource.HashValue(key.text)
-		k := &resource.APIKey{Name: c.keyName(u, key, hash), Namespace: c.Namespace, Consumer: u.name, Hash: hash}
+		k := &resource.APIKey{Name: c.keyName(cons, key, hash), Namespace: c.Namespace, Consumer: cons.name, Hash: hash}
 		c.add(o.start, k)
 		if err == nil {
 			c.sources[k.Key()] = key.variable
 		} else if len(key.text) < 16 && !resource.Unexpanded(key.text) {
 			c.report(
 				Differs, o.start,
-				"a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it", u.name,
+				"a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it", cons.name,
 			)
 		}
 		if resource.Unexpanded(key.text) {
 			c.report(
 				Differs, o.start,
 				"a key of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it",
-				u.name,
+				cons.name,
 			)
 		}
 	}

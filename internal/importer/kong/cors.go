@@ -13,7 +13,7 @@ var (
 	anySubdomain = regexp.MustCompile(`://\(?\.[*+]\)?\\?\.`)
 )
 
-func convertCORS(p *plugin, v *conversion) {
+func convertCORS(p *plugin, result *conversion) {
 	config := p.config
 	configured := config.texts("origins")
 	var origins []string
@@ -48,7 +48,7 @@ func convertCORS(p *plugin, v *conversion) {
 		o.set("max_age", seconds(age))
 	}
 	if origins != nil {
-		v.steps = []step{{policy: "cors", options: o}}
+		result.steps = []step{{policy: "cors", options: o}}
 	}
 }
 

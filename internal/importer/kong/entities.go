@@ -71,7 +71,7 @@ func (c *converter) load(file *object) {
 
 	for _, o := range file.children("certificates", "certificate") {
 		c.register("certificate", o, o)
-		o.account("certificate")
+		o.checkFields("certificate")
 	}
 	if file.has("snis") {
 		c.report(Omitted, file.line("snis"), "snis has no equivalent; %s", serverCertificates)
@@ -80,7 +80,7 @@ func (c *converter) load(file *object) {
 		c.loadUpstream(o)
 	}
 	for _, o := range file.children("targets", "target") {
-		if u, ok := refer[*upstream](o, "upstream", true); ok {
+		if u, ok := resolveRef[*upstream](o, "upstream", true); ok {
 			u.addTarget(o)
 		}
 	}
@@ -142,16 +142,16 @@ func (c *converter) register(kind string, entity any, o *object, fields ...strin
 	}
 }
 
-// refer resolves the field that is named after a kind.
-func refer[T any](o *object, kind string, required bool) (T, bool) {
+// resolveRef resolves the field that is named after a kind.
+func resolveRef[T any](o *object, kind string, required bool) (T, bool) {
 	if required && !o.has(kind) {
 		o.invalid(kind, "is required")
 	}
-	return referBy[T](o, kind, kind)
+	return resolveRefField[T](o, kind, kind)
 }
 
-// referBy resolves a field with a name, an ID, or a mapping that has one of them.
-func referBy[T any](o *object, field, kind string) (entity T, ok bool) {
+// resolveRefField resolves a field with a name, an ID, or a mapping that has one of them.
+func resolveRefField[T any](o *object, field, kind string) (entity T, ok bool) {
 	if !o.has(field) {
 		return entity, false
 	}
@@ -171,7 +171,7 @@ func referBy[T any](o *object, field, kind string) (entity T, ok bool) {
 func (c *converter) loadRoute(o *object, parent *service) {
 	o.inherit(c.defaults.node("route"))
 	r := &route{object: o, service: parent}
-	if s, ok := refer[*service](o, "service", false); ok {
+	if s, ok := resolveRef[*service](o, "service", false); ok {
 		r.service = s
 	}
 	if wanted := o.text("name"); wanted == "" && r.service != nil {
@@ -180,7 +180,7 @@ func (c *converter) loadRoute(o *object, parent *service) {
 		r.name = c.rename("route", wanted, o.start)
 	}
 	o.what = "route " + r.name
-	o.account("route")
+	o.checkFields("route")
 	c.register("route", r, o, "name")
 	c.routes = append(c.routes, r)
 }
@@ -201,13 +201,13 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 			}
 			p.config.inherit(c.shared.node(name))
 		}
-		p.refer()
+		p.resolveScope()
 		if !o.flag("enabled", true) || !servesHTTP(o.texts("protocols")) {
 			continue
 		}
-		o.account("plugin")
+		o.checkFields("plugin")
 		if fields[o.what] != nil {
-			p.config.account(o.what)
+			p.config.checkFields(o.what)
 			p.blocks = append(p.blocks, p.config.blocks...)
 		}
 		if owner.what == "consumer group" {
@@ -222,14 +222,14 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 	}
 }
 
-func (p *plugin) refer() {
-	if r, ok := refer[*route](p.object, "route", false); ok {
+func (p *plugin) resolveScope() {
+	if r, ok := resolveRef[*route](p.object, "route", false); ok {
 		p.route = r
 	}
-	if s, ok := refer[*service](p.object, "service", false); ok {
+	if s, ok := resolveRef[*service](p.object, "service", false); ok {
 		p.service = s
 	}
-	if u, ok := refer[*consumer](p.object, "consumer", false); ok {
+	if u, ok := resolveRef[*consumer](p.object, "consumer", false); ok {
 		p.consumer = u
 	}
 }

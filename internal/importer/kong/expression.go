@@ -19,8 +19,8 @@ type alternatives [][]predicate
 
 const maxAlternatives = 64
 
-// tokens is the input of a recursive descent parser.
-type tokens struct {
+// exprParser is the input of a recursive descent parser.
+type exprParser struct {
 	rest   []string
 	depth  int
 	failed bool
@@ -28,7 +28,7 @@ type tokens struct {
 
 const maxNesting = 32
 
-func (t *tokens) next() string {
+func (t *exprParser) next() string {
 	if len(t.rest) == 0 {
 		t.failed = true
 		return ""
@@ -38,7 +38,7 @@ func (t *tokens) next() string {
 	return token
 }
 
-func (t *tokens) accept(token string) bool {
+func (t *exprParser) accept(token string) bool {
 	if t.failed || len(t.rest) == 0 || t.rest[0] != token {
 		return false
 	}
@@ -46,10 +46,10 @@ func (t *tokens) accept(token string) bool {
 	return true
 }
 
-func (t *tokens) expect(token string) { t.failed = !t.accept(token) }
+func (t *exprParser) expect(token string) { t.failed = !t.accept(token) }
 
 // nest counts a level of recursion until the result is called.
-func (t *tokens) nest() func() {
+func (t *exprParser) nest() func() {
 	t.depth++
 	t.failed = t.failed || t.depth > maxNesting
 	return func() { t.depth-- }
@@ -60,7 +60,7 @@ var expressionToken = regexp.MustCompile(`r#"(?s:.*?)"#|"(?:[^"\\]|\\.)*"|&&|\|\
 // expressionMatches converts a route of Kong's expressions router, which ranks above all other routes.
 func (c *converter) expressionMatches(ch *chain) (all []*match) {
 	r := ch.route
-	t := &tokens{rest: expressionToken.FindAllString(r.text("expression"), -1)}
+	t := &exprParser{rest: expressionToken.FindAllString(r.text("expression"), -1)}
 	parsed := t.expression()
 	if t.failed || len(t.rest) > 0 {
 		r.invalid("expression", "cannot be parsed")
@@ -107,15 +107,15 @@ func (m *match) require(p predicate) (ok bool) {
 	return true
 }
 
-func (t *tokens) expression() alternatives {
+func (t *exprParser) expression() alternatives {
 	defer t.nest()()
 	result := t.term()
-	mixed := map[string]bool{}
+	operators := map[string]bool{}
 	for {
 		switch {
 		case t.accept("||"):
 			result = append(result, t.term()...)
-			mixed["||"] = true
+			operators["||"] = true
 		case t.accept("&&"):
 			var product alternatives
 			for _, right := range t.term() {
@@ -124,17 +124,17 @@ func (t *tokens) expression() alternatives {
 				}
 			}
 			result = product
-			mixed["&&"] = true
+			operators["&&"] = true
 		default:
 			return result
 		}
-		if len(result) > maxAlternatives || len(mixed) > 1 { // Kong's documentation defines no precedence
+		if len(result) > maxAlternatives || len(operators) > 1 { // Kong's documentation defines no precedence
 			result = alternatives{{{}}}
 		}
 	}
 }
 
-func (t *tokens) term() alternatives {
+func (t *exprParser) term() alternatives {
 	negated := t.accept("!")
 	if !t.accept("(") {
 		t.failed = t.failed || negated
@@ -159,7 +159,7 @@ func (t *tokens) term() alternatives {
 	return alternatives{{{condition: "!(" + strings.Join(conditions, " || ") + ")"}}}
 }
 
-func (t *tokens) predicate() (p predicate) {
+func (t *exprParser) predicate() (p predicate) {
 	var functions []string
 	for p.field = t.next(); t.accept("("); p.field = t.next() {
 		functions = append(functions, p.field)
@@ -236,7 +236,7 @@ func (p predicate) convert(lower bool) string {
 }
 
 func validRange(text string) bool {
-	_, notPrefix := netip.ParsePrefix(text)
-	addr, notAddress := netip.ParseAddr(text)
-	return notPrefix == nil || (notAddress == nil && addr.Zone() == "")
+	_, prefixErr := netip.ParsePrefix(text)
+	addr, addrErr := netip.ParseAddr(text)
+	return prefixErr == nil || (addrErr == nil && addr.Zone() == "")
 }

@@ -46,7 +46,7 @@ func withField(kind, path, value string) []File {
 // Each field that the table does not convert, and each that it lacks, is reported with its line. One that may restrict
 // access leaves no way in.
 func TestFieldsAreAccountedFor(t *testing.T) {
-	for kind, schema := range schemas() {
+	for kind, schema := range fieldsByKind() {
 		classes := map[string]class{"zzzzzzzz": closes}
 		for path, f := range schema {
 			if f.record {

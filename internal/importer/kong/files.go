@@ -56,7 +56,7 @@ func (c *converter) read(files []File) (*object, error) {
 			switch earlier, value := all.values[name], file.values[name]; {
 			case isEmpty(value):
 			case !slices.Contains(known, name):
-				c.fail(key.Line, "the file: unknown field %.64q%s", name, nearest(name, known))
+				c.fail(key.Line, "the file: unknown field %.64q%s", name, didYouMean(name, known))
 			case isEmpty(earlier) || name == "_comment":
 				all.values[name], all.lines[name] = new(*value), key.Line
 			case earlier.Kind == yaml.SequenceNode:

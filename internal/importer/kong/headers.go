@@ -125,7 +125,7 @@ func (c *converter) restoreUsernames() []step {
 			continue
 		}
 		lines = append(lines, line)
-		u.sent = username
+		u.headerValue = username
 	}
 	if lines == nil {
 		return nil

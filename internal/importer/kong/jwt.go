@@ -12,7 +12,7 @@ import (
 )
 
 // convertJWT returns one jwt step for each credential of the consumers that the rules admit.
-func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m method) {
+func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m authMethod) {
 	config := p.config
 	c := p.c
 	claim := cmp.Or(config.text("key_claim_name"), "iss")

@@ -106,7 +106,7 @@ var (
 // lua compiles the expressions of a template to TypeScript. It knows headers, query_params, strings, nil, comparisons,
 // and, or, not, concatenation, and the methods sub, lower and upper.
 type lua struct {
-	tokens
+	exprParser
 	literal func(string) string
 }
 

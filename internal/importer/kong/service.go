@@ -45,7 +45,7 @@ func (c *converter) loadService(o *object) {
 	s.name = c.rename("service", o.text("name"), o.start)
 	o.what = "service " + s.name
 	s.enabled = o.flag("enabled", true)
-	o.account("service")
+	o.checkFields("service")
 	s.readAddress()
 	s.readSettings()
 	c.register("service", s, o, "name")
@@ -123,7 +123,7 @@ func (s *service) readSettings() {
 	if u := s.c.upstreams[s.host]; u != nil {
 		s.blocks = append(s.blocks, u.blocks...)
 	}
-	if cert, ok := referBy[*object](s.object, "client_certificate", "certificate"); ok {
+	if cert, ok := resolveRefField[*object](s.object, "client_certificate", "certificate"); ok {
 		pair := strings.TrimSpace(cert.text("cert")) + "\n" + strings.TrimSpace(cert.text("key"))
 		s.settings.ClientCertificate = s.c.secret(cert.start, s.name+"-client", pair, "")
 	}

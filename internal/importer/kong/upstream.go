@@ -23,7 +23,7 @@ func (c *converter) loadUpstream(o *object) {
 		o.invalid("name", "is required")
 	}
 	o.what = "upstream " + name
-	o.account("upstream")
+	o.checkFields("upstream")
 	c.register("upstream", u, o, "name")
 	c.upstreams[name] = u
 	for _, target := range o.children("targets", o.what+": target") {
@@ -41,7 +41,7 @@ func (u *upstream) addTarget(o *object) {
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address = net.JoinHostPort(strings.Trim(address, "[]"), "8000")
 	}
-	o.account("target")
+	o.checkFields("target")
 	u.blocks = append(u.blocks, o.blocks...)
 	if o.omitted == nil && weight > 0 &&
 		!slices.Contains(u.addresses, address) {
