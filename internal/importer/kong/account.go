@@ -56,8 +56,8 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 		switch {
 		case isEmpty(value):
 		case !known || strings.Contains(key.Value, "."):
-			if hint := didYouMean(path, slices.Sorted(maps.Keys(schema))); hint != "" && prefix == "" &&
-				!strings.HasPrefix(kind, "plugin ") {
+			hint := didYouMean(path, slices.Sorted(maps.Keys(schema)))
+			if hint != "" && prefix == "" && !strings.HasPrefix(kind, "plugin ") {
 				o.c.fail(key.Line, "%s: unknown field %.64q%s", o.what, path, hint)
 			}
 			o.blocks = append(o.blocks, o.c.report(

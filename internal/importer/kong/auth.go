@@ -53,7 +53,7 @@ func (ch *chain) readACL() (a acl) {
 	if p == nil {
 		return a
 	}
-	ch.blocks = append(ch.blocks, p.convert(func(p *plugin, _ *conversion) {
+	converted := p.convert(func(p *plugin, _ *conversion) {
 		for _, group := range slices.Concat(p.config.texts("allow"), p.config.texts("whitelist")) {
 			a.allow = append(a.allow, tagOf(group))
 		}
@@ -64,7 +64,8 @@ func (ch *chain) readACL() (a acl) {
 			p.config.invalid("allow", "or deny is required, and not both")
 		}
 		a.sendGroups = !p.config.flag("hide_groups_header", false)
-	}).blocks...)
+	})
+	ch.blocks = append(ch.blocks, converted.blocks...)
 	return a
 }
 
@@ -209,9 +210,11 @@ func anyOf(steps []step, optional bool) step {
 // acceptAny converts plugins that fall back to an anonymous consumer.
 func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 	ch.identity = identity{placeholder: headerPlaceholder}
-	admitsGuests := rules.admits(anonymous) && !slices.ContainsFunc(ch.consumerPlugins["request-termination"], func(p *plugin) bool {
+	terminatesAnonymous := func(p *plugin) bool {
 		return p.consumer == anonymous && !p.config.has("trigger") && p.config.integer("status_code", 503) >= 400
-	})
+	}
+	admitsGuests := rules.admits(anonymous) &&
+		!slices.ContainsFunc(ch.consumerPlugins["request-termination"], terminatesAnonymous)
 	var bearer, basic authMethod
 	for _, p := range plugins {
 		m := ch.convertAuthPlugin(p, rules, false)

@@ -68,7 +68,8 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 	if logins == nil {
 		return m
 	}
-	m.verify, m.identify = []step{directives(append(lines, "}")...)}, []step{identifyBy(userPlaceholder, logins)}
+	m.verify = []step{directives(append(lines, "}")...)}
+	m.identify = []step{identifyBy(userPlaceholder, logins)}
 	if hide {
 		m.after = []step{directives("request_header -Authorization")}
 	}

@@ -79,7 +79,9 @@ func (c *converter) newChain(r *route) *chain {
 	onlyGRPC := len(protocols) > 0 &&
 		!slices.ContainsFunc(protocols, func(p string) bool { return !strings.HasPrefix(p, "grpc") })
 	ch := &chain{
-		route: r, strips: r.flag("strip_path", !onlyGRPC), concatenates: r.choice("path_handling", "v0", "v1") == "v1",
+		route:        r,
+		strips:       r.flag("strip_path", !onlyGRPC),
+		concatenates: r.choice("path_handling", "v0", "v1") == "v1",
 	}
 	ch.preserveHost = r.flag("preserve_host", false)
 	ch.blocks = slices.Clone(r.blocks)
@@ -125,8 +127,8 @@ func (c *converter) newChain(r *route) *chain {
 // requireTLS adds the response of a route that does not list a plaintext protocol.
 func (ch *chain) requireTLS(protocols []string) {
 	status := ch.route.integer("https_redirect_status_code", 426)
-	if len(protocols) == 0 ||
-		slices.ContainsFunc(protocols, func(p string) bool { return p == "http" || p == "grpc" || p == "ws" }) {
+	isPlaintext := func(p string) bool { return p == "http" || p == "grpc" || p == "ws" }
+	if len(protocols) == 0 || slices.ContainsFunc(protocols, isPlaintext) {
 		return
 	}
 	s := directives(`error "Please use HTTPS protocol" 426`)
@@ -134,9 +136,8 @@ func (ch *chain) requireTLS(protocols []string) {
 		s = directives("redir https://{host}{uri} " + strconv.Itoa(status))
 	}
 	s.local = true
-	ch.steps = append(
-		ch.steps, s.only(and("!protocol('https')", not(and(trustedProxy, "{header.X-Forwarded-Proto} == 'https'")))),
-	)
+	tlsAtProxy := and(trustedProxy, "{header.X-Forwarded-Proto} == 'https'")
+	ch.steps = append(ch.steps, s.only(and("!protocol('https')", not(tlsAtProxy))))
 }
 
 // selectPlugins finds the plugin of each name that Kong would run.
@@ -148,7 +149,8 @@ func (ch *chain) selectPlugins() {
 		candidates = slices.Concat(all[scope{route: r, service: r.service}], all[scope{service: r.service}], candidates)
 	}
 	slices.SortStableFunc(candidates, func(a, b *plugin) int { return b.precedence() - a.precedence() })
-	ch.generalPlugins, ch.consumerPlugins = map[string]*plugin{}, map[string][]*plugin{}
+	ch.generalPlugins = map[string]*plugin{}
+	ch.consumerPlugins = map[string][]*plugin{}
 	type override struct {
 		name     string
 		consumer *consumer
@@ -162,7 +164,8 @@ func (ch *chain) selectPlugins() {
 		case p.consumer == nil:
 			ch.generalPlugins[p.name] = p
 		default:
-			overridden[key], ch.consumerPlugins[p.name] = true, append(ch.consumerPlugins[p.name], p)
+			overridden[key] = true
+			ch.consumerPlugins[p.name] = append(ch.consumerPlugins[p.name], p)
 		}
 	}
 }
@@ -192,7 +195,8 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 			order = append(order, key)
 			steps[key] = result.steps
 		}
-		consumers[key], overriding = append(consumers[key], p.consumer), append(overriding, p.consumer)
+		consumers[key] = append(consumers[key], p.consumer)
+		overriding = append(overriding, p.consumer)
 		ch.changesIdentity = ch.changesIdentity || result.changesIdentity
 		if ch.changesIdentity && ch.identity.placeholder == headerPlaceholder {
 			ch.block(p.start, "%s depends on the header %s, which a transformer changes", p.what, identityHeader)

@@ -40,10 +40,11 @@ func convertCORS(p *plugin, result *conversion) {
 			p.what,
 		)
 	}
-	o := options{{"origins", origins}}.with("methods", config.texts("methods")).with(
-		"headers", config.texts("headers"),
-	).
-		with("expose_headers", config.texts("exposed_headers")).with("credentials", credentials)
+	o := options{{"origins", origins}}.
+		with("methods", config.texts("methods")).
+		with("headers", config.texts("headers")).
+		with("expose_headers", config.texts("exposed_headers")).
+		with("credentials", credentials)
 	if age := config.number("max_age", 0); age > 0 {
 		o.set("max_age", seconds(age))
 	}

@@ -55,7 +55,9 @@ type plugin struct {
 }
 
 func (c *converter) load(file *object) {
-	c.upstreams, c.plugins, c.byName = map[string]*upstream{}, map[scope][]*plugin{}, map[[2]string]any{}
+	c.upstreams = map[string]*upstream{}
+	c.plugins = map[scope][]*plugin{}
+	c.byName = map[[2]string]any{}
 	switch version := file.text("_format_version"); version {
 	case "1.1", "2.1":
 		c.legacyPaths = true
@@ -64,7 +66,8 @@ func (c *converter) load(file *object) {
 		file.invalid("_format_version", `must be "1.1", "2.1" or "3.0"`)
 	}
 	c.hashed = !file.flag("_transform", true)
-	c.defaults, c.shared = file.child("_info").child("defaults"), file.child("_plugin_configs")
+	c.defaults = file.child("_info").child("defaults")
+	c.shared = file.child("_plugin_configs")
 	if tags := file.child("_info").node("select_tags"); tags != nil && len(tags.Content) > 0 {
 		c.Team = validName("kong", c.expand(tags.Content[0]).text)
 	}
@@ -242,9 +245,9 @@ func (c *converter) attach(p *plugin) {
 			c.report(Omitted, p.start, problem, p.what)
 			return
 		}
-		p.name, p.consumer, p.blocks = p.name+" for a consumer", nil, append(
-			p.blocks, c.report(Blocked, p.start, problem, p.what),
-		)
+		p.name += " for a consumer"
+		p.consumer = nil
+		p.blocks = append(p.blocks, c.report(Blocked, p.start, problem, p.what))
 	}
 	c.identifiesByHeader = c.identifiesByHeader || p.name == "jwt" || p.name == "basic-auth" ||
 		(p.name == "key-auth" && p.config.text("anonymous") != "")
@@ -264,7 +267,8 @@ func (c *converter) attach(p *plugin) {
 		twin.blocks = append(twin.blocks, p.blocks...)
 		return
 	}
-	c.byName[key], c.enabled = p, append(c.enabled, p)
+	c.byName[key] = p
+	c.enabled = append(c.enabled, p)
 	at := scope{route: p.route, service: p.service}
 	c.plugins[at] = append(c.plugins[at], p)
 }

@@ -167,7 +167,8 @@ func (t *exprParser) predicate() (p predicate) {
 	for range functions {
 		t.expect(")")
 	}
-	p.operator, p.value = t.next(), t.next()
+	p.operator = t.next()
+	p.value = t.next()
 	if raw, ok := strings.CutPrefix(p.value, `r#"`); ok {
 		p.value = strings.TrimSuffix(raw, `"#`)
 	} else if strings.HasPrefix(p.value, `"`) {
