@@ -12,14 +12,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// field is an entry of the table fields, or a record that has some.
+// field describes one field of a Kong entity, from the table fields. With record set, it only contains other fields.
 type field struct {
 	row
-	covered []string
+	covered []string // the values that need no conversion, in canonical form
 	record  bool
 }
 
-// fieldsByKind indexes the table fields by entity and path.
+// fieldsByKind indexes the table fields by the kind of entity, and then by the path of the field.
 var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
 	all := map[string]map[string]field{}
 	for kind, rows := range fields {
@@ -27,10 +27,13 @@ var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
 		if !strings.HasPrefix(kind, "plugin ") {
 			rows = append(slices.Clip(rows), row{class: noEffect, names: metadata})
 		}
+
 		for _, r := range rows {
 			for entry := range strings.FieldsSeq(r.names) {
 				path, covered, _ := strings.Cut(entry, "=")
 				all[kind][path] = field{row: r, covered: strings.Split(covered, "|")}
+
+				// Each prefix of a dotted path is a record.
 				for i, char := range path {
 					if char == '.' {
 						all[kind][path[:i]] = field{record: true}
@@ -42,10 +45,11 @@ var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
 	return all
 })
 
-// checkFields reports each value of an entity that the table fields does not cover. The caller closes the routes that
-// depend on the entity with o.blocks.
+// checkFields reports each value of an entity that the conversion does not cover, according to the table fields. Values
+// that may restrict requests are added to o.blocks, with which the caller closes the routes that depend on the entity.
 func (o *object) checkFields(kind string) { o.checkRecordFields(kind, o, "") }
 
+// checkRecordFields is checkFields for a nested record of o, whose paths begin with prefix.
 func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 	schema := fieldsByKind()[kind]
 	for _, key := range record.keys {
@@ -53,6 +57,7 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 		value := record.values[key.Value]
 		f, known := schema[path]
 		advice := strings.TrimSuffix("; "+f.advice, "; ")
+
 		switch {
 		case isEmpty(value):
 		case !known || strings.Contains(key.Value, "."):
@@ -78,6 +83,7 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 	}
 }
 
+// didYouMean returns a suggestion to append to a message, or "" if no known name is close.
 func didYouMean(name string, known []string) string {
 	if near := resource.Nearest(name, known); near != "" {
 		return "; did you mean " + near + "?"

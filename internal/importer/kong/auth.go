@@ -14,13 +14,14 @@ const (
 	basicCredentials  = "{header.Authorization}.matches('(?i)^basic ')"
 )
 
-// identity says how the steps after authentication can tell the consumer.
+// identity says how the steps after authentication can find out who the consumer is.
 type identity struct {
 	placeholder string    // has the consumer's name; empty if there is none
 	unknown     bool      // whether there is a consumer, but no placeholder for it
 	rejected    *consumer // an anonymous consumer that no admitted request has
 }
 
+// isOneOf returns a condition that holds for the requests of the given consumers.
 func (id identity) isOneOf(consumers []*consumer) string {
 	names := make([]string, len(consumers))
 	for i, cons := range consumers {
@@ -48,11 +49,13 @@ func (a acl) admits(cons *consumer) bool {
 	return !isInAny(a.deny) && (a.allow == nil || isInAny(a.allow))
 }
 
+// readACL returns the configuration of the route's acl plugin, or the zero value if it has none.
 func (ch *chain) readACL() (a acl) {
 	p := ch.generalPlugins["acl"]
 	if p == nil {
 		return a
 	}
+
 	converted := p.convert(func(p *plugin, _ *conversion) {
 		for _, group := range slices.Concat(p.config.texts("allow"), p.config.texts("whitelist")) {
 			a.allow = append(a.allow, tagOf(group))
@@ -60,6 +63,7 @@ func (ch *chain) readACL() (a acl) {
 		for _, group := range slices.Concat(p.config.texts("deny"), p.config.texts("blacklist")) {
 			a.deny = append(a.deny, tagOf(group))
 		}
+
 		if (a.allow == nil) == (a.deny == nil) {
 			p.config.invalid("allow", "or deny is required, and not both")
 		}
@@ -77,9 +81,9 @@ type authMethod struct {
 	unknown  bool   // whether identityHeader stays unset
 }
 
-// convertAuthentication converts the authentication plugins together with acl. Kong requires every plugin without the
-// option anonymous, and takes the consumer from the last. If all have the option, the first that accepts the request
-// counts.
+// convertAuthentication converts the authentication plugins together with acl. Kong requires every plugin that lacks
+// the option anonymous, and takes the consumer from the last. If all have the option, the first that accepts the
+// request counts.
 func (ch *chain) convertAuthentication() {
 	var required, optional []*plugin
 	var anonymous *consumer
@@ -96,8 +100,10 @@ func (ch *chain) convertAuthentication() {
 			optional = append(optional, p)
 		}
 	}
+
 	ch.authenticates = required != nil || optional != nil
 	rules := ch.readACL()
+
 	first := len(ch.steps)
 	switch {
 	case required != nil:
@@ -121,6 +127,7 @@ func (ch *chain) convertAuthentication() {
 		)
 		ch.steps = append(ch.steps, guardStep("error 401"))
 	}
+
 	ch.describeConsumer(rules)
 	for i := first; i < len(ch.steps); i++ {
 		ch.steps[i].local = hasRoutePlugin
@@ -137,9 +144,10 @@ request_header -X-Credential-Identifier
 request_header -X-Anonymous-Consumer
 `
 
-// clearIdentityOnOpenRoutes adds that step to the routes without authentication, if another route of their service has
-// it. Kong passes the client's headers there, but the upstream cannot tell them from verified ones. The service's
-// identityHeaders would not do: they know the consumer only for key-auth, and neither Kong's usernames nor its IDs.
+// clearIdentityOnOpenRoutes adds the step clearIdentity to the routes without authentication, if another route of their
+// service has it. Kong passes the client's headers on there, but the upstream cannot tell them from verified ones. The
+// service's identityHeaders are no substitute: they know the consumer only for key-auth, and neither Kong's usernames
+// nor its IDs.
 func clearIdentityOnOpenRoutes(chains []*chain) {
 	getsIdentity := map[*service]bool{}
 	for _, ch := range chains {
@@ -147,6 +155,7 @@ func clearIdentityOnOpenRoutes(chains []*chain) {
 			getsIdentity[ch.route.service] = true
 		}
 	}
+
 	for _, ch := range chains {
 		if !ch.authenticates && getsIdentity[ch.route.service] {
 			ch.steps = slices.Insert(ch.steps, 0, step{policy: "caddy", options: clearIdentity, local: true})
@@ -154,7 +163,7 @@ func clearIdentityOnOpenRoutes(chains []*chain) {
 	}
 }
 
-// convertAuthPlugin converts a plugin. sole says that no other plugin can accept the request instead.
+// convertAuthPlugin converts one authentication plugin. sole says that no other plugin can accept the request instead.
 func (ch *chain) convertAuthPlugin(p *plugin, rules acl, sole bool) (m authMethod) {
 	result := p.convert(func(p *plugin, v *conversion) {
 		switch p.name {
@@ -166,6 +175,7 @@ func (ch *chain) convertAuthPlugin(p *plugin, rules acl, sole bool) (m authMetho
 			m = convertBasicAuth(p, v, rules)
 		}
 	})
+
 	ch.blocks = append(ch.blocks, result.blocks...)
 	if m.verify == nil && result.blocks == nil {
 		p.c.report(
@@ -175,6 +185,7 @@ func (ch *chain) convertAuthPlugin(p *plugin, rules acl, sole bool) (m authMetho
 	return m
 }
 
+// requireMethod adds the steps of a plugin that every request must pass. If it is the last, it identifies the consumer.
 func (ch *chain) requireMethod(p *plugin, rules acl, last bool) {
 	m := ch.convertAuthPlugin(p, rules, true)
 	steps := append([]step{anyOf(m.verify, false)}, m.after...)
@@ -187,11 +198,13 @@ func (ch *chain) requireMethod(p *plugin, rules acl, last bool) {
 			ch.identity = identity{unknown: true}
 		}
 	}
+
 	condition := ""
-	// acl rejects a request without a consumer
+	// With acl, preflights need credentials all the same, because acl rejects a request without a consumer.
 	if !p.config.flag("run_on_preflight", true) && ch.generalPlugins["acl"] == nil {
 		condition = "!method('OPTIONS')"
 	}
+
 	ch.openPreflights = ch.openPreflights && condition != ""
 	ch.addSteps(steps, condition, false)
 }
@@ -215,6 +228,7 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 	}
 	admitsGuests := rules.admits(anonymous) &&
 		!slices.ContainsFunc(ch.consumerPlugins["request-termination"], terminatesAnonymous)
+
 	var bearer, basic authMethod
 	for _, p := range plugins {
 		m := ch.convertAuthPlugin(p, rules, false)
@@ -227,6 +241,7 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 				"%s: run_on_preflight together with anonymous; OPTIONS needs credentials", p.what,
 			)
 		}
+
 		if p.name == "basic-auth" {
 			basic = m
 			if m.verify != nil {
@@ -240,6 +255,7 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 			}
 		}
 	}
+
 	basicSteps := slices.Concat(basic.verify, basic.identify, basic.after) // after removes the credentials
 	bearerSteps := slices.Concat([]step{anyOf(bearer.verify, admitsGuests)}, bearer.after, bearer.identify)
 	switch {
@@ -253,6 +269,7 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 		ch.addSteps(bearerSteps, not(basicCredentials), false)
 		ch.addSteps(basicSteps, basicCredentials, false)
 	}
+
 	if !admitsGuests {
 		if anonymous.credentials[keyList] == nil && anonymous.credentials[jwtList] == nil &&
 			anonymous.credentials[basicList] == nil {
@@ -260,6 +277,7 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 		}
 		return
 	}
+
 	guest := directives("request_header "+identityHeader+" "+anonymous.name, "request_header X-Anonymous-Consumer true")
 	ch.steps = append(ch.steps, guest.only(headerPlaceholder+" == ''"))
 	ch.route.c.report(
@@ -268,12 +286,14 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 	)
 }
 
+// convertKeyAuth converts the plugin key-auth, for the consumers that rules admit.
 func convertKeyAuth(p *plugin, rules acl) authMethod {
 	config := p.config
 	names := config.texts("key_names")
 	if names == nil {
 		names = []string{"apikey"}
 	}
+
 	var opts options
 	if config.flag("key_in_header", true) {
 		opts.set("key_header", names)
@@ -287,16 +307,19 @@ func convertKeyAuth(p *plugin, rules acl) authMethod {
 			)
 		}
 	}
+
 	opts.set("forward", !config.flag("hide_credentials", false))
 	if !config.flag("key_in_header", true) && !config.flag("key_in_query", true) {
 		return authMethod{}
 	}
+
 	opts.set("tags", rules.allow)
 	headers := options{{identityHeader, "id"}}
 	if rules.sendGroups {
 		headers.set("X-Consumer-Groups", "tags")
 	}
 	m := authMethod{verify: []step{{policy: "key-auth", options: opts.with("headers", headers)}}}
+
 	if rules.deny != nil {
 		denied := make([]string, len(rules.deny))
 		for i, tag := range rules.deny {
@@ -317,15 +340,19 @@ type login struct {
 	consumer *consumer
 }
 
-// identifyBy returns a step that sets identityHeader from the verified value of a placeholder.
+// identifyBy returns a step that sets identityHeader to the consumer's name, given the placeholder that has the
+// verified name of a login.
 func identifyBy(placeholder string, logins []login) step {
 	set := "request_header " + identityHeader + " "
+
+	// The simple cases: all logins belong to one consumer, or each has the name of its consumer.
 	if !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer }) {
 		return directives(set + logins[0].consumer.name)
 	}
 	if !slices.ContainsFunc(logins, func(l login) bool { return l.name != l.consumer.name }) {
 		return directives(set + placeholder)
 	}
+
 	lines := []string{set + "=" + placeholder} // no consumer's name begins with =, so only one replacement applies
 	for _, l := range logins {
 		find, _ := token("^=" + literalRegexp(l.name) + "$") // the callers have rejected other names

@@ -43,6 +43,7 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 			p.unsupported(result, false, "realm")
 		}
 	}
+
 	var logins []login
 	for _, cons := range p.c.owners[basicList] {
 		for _, cred := range cons.credentials[basicList] {
@@ -55,6 +56,7 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 				))
 				return authMethod{}
 			}
+
 			name := cred.text("username")
 			if slices.ContainsFunc(logins, func(l login) bool { return l.name == name }) {
 				cred.invalid("username", "is already used by another credential")
@@ -65,6 +67,7 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 			}
 		}
 	}
+
 	if logins == nil {
 		return m
 	}
@@ -84,6 +87,7 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 	if hash, ok := c.hashes[key]; ok {
 		return hash
 	}
+
 	c.rejectReference(cred.line("password"), cred.what+": password", cred.credential("password"))
 	problem := ""
 	switch {
@@ -98,6 +102,7 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 		c.report(Omitted, cred.start, "the basic-auth credential of consumer %s %s", cons.name, problem)
 		return ""
 	}
+
 	if c.MaxPasswords > 0 && len(c.hashes) >= c.MaxPasswords {
 		c.fail(0, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords)
 		return ""
@@ -109,6 +114,8 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 			cons.name,
 		)
 	}
+
+	// Reuse the hash of an earlier import if it matches, because a new one would have another salt.
 	i := slices.IndexFunc(c.passwordHashes[name], func(hash string) bool {
 		cost, _ := bcrypt.Cost([]byte(hash))
 		return cost == bcrypt.DefaultCost && bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil
@@ -117,6 +124,7 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 		c.hashes[key] = c.passwordHashes[name][i]
 		return c.passwordHashes[name][i]
 	}
+
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 	if err != nil {
 		c.fail(cred.start, "%s: %v", cred.what, err)

@@ -12,7 +12,8 @@ const cacheRule = "CDN-Cache-Control"
 
 var mediaRange = regexp.MustCompile(`^(?:(?:\*|[\w.+-]+)/\*|[\w.+-]+/[\w.+-]+(?: ?; ?[\w-]+=[\w.-]+)*)$`)
 
-// convertCache stores no response that Kong would not store, and none for longer.
+// convertCache converts the plugin proxy-cache. The result stores no response that Kong would not store, and none for
+// longer.
 func convertCache(p *plugin, result *conversion) {
 	config := p.config
 	types := config.texts("content_type")
@@ -23,6 +24,7 @@ func convertCache(p *plugin, result *conversion) {
 	if statuses == nil {
 		statuses = []int{200, 301, 404}
 	}
+
 	var ranges, exact []string
 	for _, media := range types {
 		switch {
@@ -41,11 +43,13 @@ func convertCache(p *plugin, result *conversion) {
 	if config.omitted != nil {
 		return
 	}
+
 	store := fmt.Sprintf("%s max-age=%d", cacheRule, config.integer("cache_ttl", 300))
 	skip := cacheRule + " no-store"
 	if config.flag("cache_control", false) {
 		store = "-" + cacheRule
 	}
+
 	rules := []string{"header >" + skip}
 	addRule := func(action, header string, values ...string) {
 		lines := []string{"status " + strings.Trim(fmt.Sprint(statuses), "[]")}
@@ -56,6 +60,7 @@ func convertCache(p *plugin, result *conversion) {
 			rules = append(rules, "header {\n  "+action+"\n  match {\n    "+strings.Join(lines, "\n    ")+"\n  }\n}")
 		}
 	}
+
 	if ranges != nil {
 		addRule(store, "Content-Type", ranges...)
 		addRule(skip, "Content-Type", "*;*") // Kong also compares the parameters
@@ -63,6 +68,7 @@ func convertCache(p *plugin, result *conversion) {
 	addRule(store, "Content-Type", exact...)
 	addRule(skip, "Cache-Control", "*private*", "*no-store*", "*no-cache*")
 	slices.Reverse(rules) // deferred directives run from last to first
+
 	p.c.report(
 		Differs, p.start,
 		"%s: requests with Authorization or a cookie and private responses are not cached, and %s is removed", p.what,

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// conversion is what a plugin, or all plugins of a route, become.
+// conversion is the result of converting a plugin, or all plugins of a route.
 type conversion struct {
 	steps  []step
-	blocks []*Finding
+	blocks []*Finding // reasons why the route must be closed
 
 	uri             *template // replaces the upstream path
 	preserveHost    bool
-	responds        bool // whether no request passes it
+	responds        bool // no request gets past it
 	changesIdentity bool // whether it edits identityHeader
 }
 
@@ -35,7 +35,7 @@ type chain struct {
 	openPreflights bool // whether authentication skips OPTIONS
 
 	generalPlugins  map[string]*plugin   // by name, the one that applies to any consumer
-	consumerPlugins map[string][]*plugin // by name, those that override it for one consumer each
+	consumerPlugins map[string][]*plugin // by name, overrides for one consumer each
 	identity        identity
 }
 
@@ -71,30 +71,38 @@ func (s scope) precedence() int {
 	route := btoi(s.route != nil)
 	service := btoi(s.service != nil)
 	consumer := btoi(s.consumer != nil)
+
+	// More specific scopes win. Among equally many parts, the consumer counts most, then the route.
 	return 8*(route+service+consumer) + 4*consumer + 2*route + service
 }
 
+// newChain converts the plugins that apply to a route, in Kong's order.
 func (c *converter) newChain(r *route) *chain {
 	protocols := r.texts("protocols")
 	onlyGRPC := len(protocols) > 0 &&
 		!slices.ContainsFunc(protocols, func(p string) bool { return !strings.HasPrefix(p, "grpc") })
+
 	ch := &chain{
 		route:        r,
 		strips:       r.flag("strip_path", !onlyGRPC),
 		concatenates: r.choice("path_handling", "v0", "v1") == "v1",
 	}
+
 	ch.preserveHost = r.flag("preserve_host", false)
 	ch.blocks = slices.Clone(r.blocks)
 	if r.service != nil {
 		ch.blocks = append(ch.blocks, r.service.blocks...)
 	}
+
 	ch.requireTLS(protocols)
 	ch.selectPlugins()
 
+	// The plugins that no converter claims are reported at the end.
 	unconverted := map[string]bool{}
 	for _, name := range slices.Concat(slices.Collect(maps.Keys(ch.generalPlugins)), slices.Collect(maps.Keys(ch.consumerPlugins))) {
 		unconverted[name] = !slices.Contains(beforeIdentity, name)
 	}
+
 	for _, entry := range converters {
 		delete(unconverted, entry.name)
 		if entry.name == "" {
@@ -114,11 +122,13 @@ func (c *converter) newChain(r *route) *chain {
 			return p.converted
 		})
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(unconverted)) {
 		if unconverted[name] {
 			ch.addPlugins(name, convertOther)
 		}
 	}
+
 	ch.guarded = ch.blocks != nil ||
 		slices.ContainsFunc(guardPlugins, func(name string) bool { return ch.generalPlugins[name] != nil })
 	return ch
@@ -131,6 +141,7 @@ func (ch *chain) requireTLS(protocols []string) {
 	if len(protocols) == 0 || slices.ContainsFunc(protocols, isPlaintext) {
 		return
 	}
+
 	s := directives(`error "Please use HTTPS protocol" 426`)
 	if status/100 == 3 {
 		s = directives("redir https://{host}{uri} " + strconv.Itoa(status))
@@ -149,6 +160,7 @@ func (ch *chain) selectPlugins() {
 		candidates = slices.Concat(all[scope{route: r, service: r.service}], all[scope{service: r.service}], candidates)
 	}
 	slices.SortStableFunc(candidates, func(a, b *plugin) int { return b.precedence() - a.precedence() })
+
 	ch.generalPlugins = map[string]*plugin{}
 	ch.consumerPlugins = map[string][]*plugin{}
 	type override struct {
@@ -156,6 +168,7 @@ func (ch *chain) selectPlugins() {
 		consumer *consumer
 	}
 	overridden := map[override]bool{}
+
 	for _, p := range candidates {
 		p.used = p.used || p.consumer == nil
 		switch key := (override{p.name, p.consumer}); {
@@ -170,7 +183,8 @@ func (ch *chain) selectPlugins() {
 	}
 }
 
-// addPlugins adds the steps of the plugins with a name. Consumers with the same steps share them.
+// addPlugins adds the steps of the plugins with a name: first those for single consumers, each under a condition, and
+// then the general one for all other requests. Consumers whose steps are equal share them.
 func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	var overriding []*consumer
 	var order []string
@@ -183,6 +197,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		if anonymous || p.consumer == ch.identity.rejected {
 			continue // no request has this consumer
 		}
+
 		result := convert(p)
 		ch.blocks = append(ch.blocks, result.blocks...)
 		changesRoute := result.uri != nil || result.preserveHost
@@ -190,6 +205,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 			ch.block(p.start, "%s cannot be limited to one consumer on this route", p.what)
 			continue
 		}
+
 		key := string(encode(result.steps))
 		if consumers[key] == nil {
 			order = append(order, key)
@@ -202,6 +218,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 			ch.block(p.start, "%s depends on the header %s, which a transformer changes", p.what, identityHeader)
 		}
 	}
+
 	if ch.identity.placeholder == "" {
 		overriding = nil
 		order = nil
@@ -213,6 +230,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 			slices.ContainsFunc(ch.consumerPlugins[name], func(p *plugin) bool { return p.route != nil }),
 		)
 	}
+
 	p := ch.generalPlugins[name]
 	if p == nil {
 		return
@@ -225,6 +243,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 			ch.block(p.start, "%s changes the path or the host, but not for all consumers", p.what)
 		}
 	}
+
 	ch.addSteps(result.steps, others, p.route != nil)
 	ch.blocks = append(ch.blocks, result.blocks...)
 	ch.preserveHost = ch.preserveHost || result.preserveHost
@@ -235,6 +254,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	}
 }
 
+// addSteps appends steps that run only if condition holds. It may be empty. local is as in [step].
 func (ch *chain) addSteps(steps []step, condition string, local bool) {
 	for _, s := range steps {
 		s.local = s.local || local
@@ -242,14 +262,16 @@ func (ch *chain) addSteps(steps []step, condition string, local bool) {
 	}
 }
 
+// block reports a problem for which the route must be closed.
 func (ch *chain) block(line int, format string, args ...any) {
 	ch.blocks = append(ch.blocks, ch.route.c.report(Blocked, line, format, args...))
 }
 
+// convert runs a converter on the plugin, and returns its result.
 func (p *plugin) convert(convert func(*plugin, *conversion)) *conversion {
 	result := &conversion{blocks: slices.Clone(p.blocks)}
 	convert(p, result)
-	if p.consumer != nil { // it rejects no other client
+	if p.consumer != nil { // a step for one consumer does not guard against the others
 		for i := range result.steps {
 			result.steps[i].guard = false
 		}
@@ -257,7 +279,8 @@ func (p *plugin) convert(convert func(*plugin, *conversion)) *conversion {
 	return result
 }
 
-// unsupported reports a value of an option that has no equivalent.
+// unsupported reports that the value of an option has no equivalent. If guard is true, the option may restrict
+// requests, so the route is closed.
 func (p *plugin) unsupported(result *conversion, guard bool, name string) {
 	o := p.config
 	if guard {

@@ -9,6 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
+// consumer is a Kong consumer.
 type consumer struct {
 	*object
 	name        string
@@ -28,6 +29,7 @@ const (
 // credentialLists can be in a consumer or at the top level.
 var credentialLists = []string{aclList, keyList, jwtList, basicList}
 
+// loadConsumers reads the consumers and their credentials, whether those are nested or at the top level.
 func (c *converter) loadConsumers(file *object) {
 	c.owners = map[string][]*consumer{}
 	c.Usernames = map[string]string{}
@@ -36,10 +38,12 @@ func (c *converter) loadConsumers(file *object) {
 		if wanted == "" {
 			o.invalid("username", "or custom_id is required")
 		}
+
 		cons := &consumer{object: o, name: c.consumerName(o, wanted), credentials: map[string][]*object{}}
 		o.what = "consumer " + cons.name
 		cons.headerValue = cons.name
 		c.Usernames[cons.name] = wanted
+
 		o.checkFields("consumer")
 		c.register("consumer", cons, o, "username")
 		for _, list := range credentialLists {
@@ -47,6 +51,7 @@ func (c *converter) loadConsumers(file *object) {
 		}
 		c.consumers = append(c.consumers, cons)
 	}
+
 	for _, list := range credentialLists {
 		for _, o := range file.children(list, list) {
 			if cons, ok := resolveRef[*consumer](o, "consumer", true); ok {
@@ -55,6 +60,7 @@ func (c *converter) loadConsumers(file *object) {
 			}
 		}
 	}
+
 	for _, cons := range c.consumers {
 		cons.checkCredentialFields()
 	}
@@ -65,7 +71,7 @@ func (c *converter) loadConsumers(file *object) {
 	}
 }
 
-// checkCredentialFields leaves out all credentials of a consumer with a field that may restrict it.
+// checkCredentialFields leaves out all credentials of a consumer if one has a field that may restrict it.
 func (cons *consumer) checkCredentialFields() {
 	for _, list := range credentialLists {
 		for _, o := range cons.credentials[list] {
@@ -73,6 +79,7 @@ func (cons *consumer) checkCredentialFields() {
 			cons.blocks = append(cons.blocks, o.blocks...)
 		}
 	}
+
 	if cons.blocks != nil {
 		cons.c.report(Omitted, cons.start, "the credentials of %s are left out, because of an unknown field", cons.what)
 		cons.credentials = map[string][]*object{aclList: cons.credentials[aclList]}
@@ -91,12 +98,15 @@ func (c *converter) convertConsumers() {
 			cons.groups = append(cons.groups, tagOf(o.text("group")))
 			c.groupsDiffer = c.groupsDiffer || len(cons.groups) > 1 || cons.groups[0] != o.text("group")
 		}
+
 		c.add(cons.start, &resource.Consumer{Name: cons.name, Namespace: c.Namespace, Tags: slices.Clone(cons.groups)})
 		for _, o := range cons.credentials[keyList] {
 			c.rejectReference(o.line("key"), o.what+": key", o.credential("key"))
 			c.convertKey(cons, o, o.credential("key"), keyLines)
 		}
 	}
+
+	// A key of the form "Bearer TOKEN" also needs an API key for TOKEN alone.
 	for _, cons := range c.owners[keyList] {
 		for _, o := range cons.credentials[keyList] {
 			// Kong compares all of Authorization with a key, and key-auth only the token.
@@ -117,6 +127,8 @@ func (c *converter) convertConsumers() {
 	}
 }
 
+// convertKey adds an API key for a consumer, or reports why it is left out. keyLines has the line of each key that has
+// been added, by its value.
 func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines map[string]int) {
 	switch {
 	case o.omitted != nil:
@@ -140,6 +152,7 @@ func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines
 		hash, err := resource.HashValue(key.text)
 		k := &resource.APIKey{Name: c.keyName(cons, key, hash), Namespace: c.Namespace, Consumer: cons.name, Hash: hash}
 		c.add(o.start, k)
+
 		if err == nil {
 			c.sources[k.Key()] = key.variable
 		} else if len(key.text) < 16 && !resource.Unexpanded(key.text) {

@@ -13,6 +13,7 @@ var (
 	anySubdomain = regexp.MustCompile(`://\(?\.[*+]\)?\\?\.`)
 )
 
+// convertCORS converts the plugin cors.
 func convertCORS(p *plugin, result *conversion) {
 	config := p.config
 	configured := config.texts("origins")
@@ -31,6 +32,7 @@ func convertCORS(p *plugin, result *conversion) {
 	if configured == nil || slices.Contains(origins, "*") {
 		origins = []string{"*"}
 	}
+
 	credentials := config.flag("credentials", false)
 	if credentials && slices.Contains(origins, "*") {
 		credentials = false
@@ -40,6 +42,7 @@ func convertCORS(p *plugin, result *conversion) {
 			p.what,
 		)
 	}
+
 	o := options{{"origins", origins}}.
 		with("methods", config.texts("methods")).
 		with("headers", config.texts("headers")).
@@ -67,6 +70,7 @@ func convertOrigin(origin string) []string {
 			anySubdomain.ReplaceAllString(origin, "://*."),
 		)
 	}
+
 	m := simpleOrigin.FindStringSubmatch(origin)
 	switch {
 	case m == nil:

@@ -31,6 +31,7 @@ type entities struct {
 	shared   *object // decK's _plugin_configs
 }
 
+// route is a Kong route.
 type route struct {
 	*object
 	name    string
@@ -44,6 +45,7 @@ type scope struct {
 	consumer *consumer
 }
 
+// plugin is one configured instance of a Kong plugin.
 type plugin struct {
 	*object
 	scope
@@ -54,10 +56,12 @@ type plugin struct {
 	converted *conversion // cached if it does not depend on the route
 }
 
+// load reads all entities of a file, each kind after those that it can refer to.
 func (c *converter) load(file *object) {
 	c.upstreams = map[string]*upstream{}
 	c.plugins = map[scope][]*plugin{}
 	c.byName = map[[2]string]any{}
+
 	switch version := file.text("_format_version"); version {
 	case "1.1", "2.1":
 		c.legacyPaths = true
@@ -65,6 +69,7 @@ func (c *converter) load(file *object) {
 	default:
 		file.invalid("_format_version", `must be "1.1", "2.1" or "3.0"`)
 	}
+
 	c.hashed = !file.flag("_transform", true)
 	c.defaults = file.child("_info").child("defaults")
 	c.shared = file.child("_plugin_configs")
@@ -79,6 +84,7 @@ func (c *converter) load(file *object) {
 	if file.has("snis") {
 		c.report(Omitted, file.line("snis"), "snis has no equivalent; %s", serverCertificates)
 	}
+
 	for _, o := range file.children("upstreams", "upstream") {
 		c.loadUpstream(o)
 	}
@@ -87,6 +93,7 @@ func (c *converter) load(file *object) {
 			u.addTarget(o)
 		}
 	}
+
 	c.loadConsumers(file)
 	for _, o := range file.children("services", "service") {
 		c.loadService(o)
@@ -94,6 +101,7 @@ func (c *converter) load(file *object) {
 	for _, o := range file.children("routes", "route") {
 		c.loadRoute(o, nil)
 	}
+
 	c.loadPlugins(file, scope{})
 	for _, s := range c.services {
 		c.loadPlugins(s.object, scope{service: s})
@@ -107,6 +115,7 @@ func (c *converter) load(file *object) {
 	for _, group := range file.children("consumer_groups", "consumer group") {
 		c.loadPlugins(group, scope{})
 	}
+
 	if file.has("filter_chains") {
 		file.start = file.line("filter_chains")
 		c.attach(&plugin{object: file, name: "filter_chains", config: c.object("", nil)})
@@ -145,7 +154,7 @@ func (c *converter) register(kind string, entity any, o *object, fields ...strin
 	}
 }
 
-// resolveRef resolves the field that is named after a kind.
+// resolveRef returns the entity that o refers to in the field that is named after its kind.
 func resolveRef[T any](o *object, kind string, required bool) (T, bool) {
 	if required && !o.has(kind) {
 		o.invalid(kind, "is required")
@@ -153,11 +162,12 @@ func resolveRef[T any](o *object, kind string, required bool) (T, bool) {
 	return resolveRefField[T](o, kind, kind)
 }
 
-// resolveRefField resolves a field with a name, an ID, or a mapping that has one of them.
+// resolveRefField returns the entity that a field refers to, by a name, an ID, or a mapping that has one of them.
 func resolveRefField[T any](o *object, field, kind string) (entity T, ok bool) {
 	if !o.has(field) {
 		return entity, false
 	}
+
 	var name string
 	if o.node(field).Kind == yaml.MappingNode {
 		ref := o.child(field)
@@ -165,23 +175,27 @@ func resolveRefField[T any](o *object, field, kind string) (entity T, ok bool) {
 	} else {
 		name = o.text(field)
 	}
+
 	if entity, ok = o.c.byName[[2]string{kind, name}].(T); !ok {
 		o.invalid(field, fmt.Sprintf("refers to %.128q, but the file has no such %s", name, kind))
 	}
 	return entity, ok
 }
 
+// loadRoute reads a route. parent is the service in which it is nested, or nil.
 func (c *converter) loadRoute(o *object, parent *service) {
 	o.inherit(c.defaults.node("route"))
 	r := &route{object: o, service: parent}
 	if s, ok := resolveRef[*service](o, "service", false); ok {
 		r.service = s
 	}
+
 	if wanted := o.text("name"); wanted == "" && r.service != nil {
 		r.name = c.name("route", r.service.name)
 	} else {
 		r.name = c.rename("route", wanted, o.start)
 	}
+
 	o.what = "route " + r.name
 	o.checkFields("route")
 	c.register("route", r, o, "name")
@@ -195,6 +209,7 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 		if p.name == "" {
 			o.invalid("name", "is required")
 		}
+
 		o.what = fmt.Sprintf("plugin %.64s", p.name)
 		p.config = o.child("config")
 		p.config.what = o.what
@@ -204,15 +219,18 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 			}
 			p.config.inherit(c.shared.node(name))
 		}
+
 		p.resolveScope()
 		if !o.flag("enabled", true) || !servesHTTP(o.texts("protocols")) {
 			continue
 		}
+
 		o.checkFields("plugin")
 		if fields[o.what] != nil {
 			p.config.checkFields(o.what)
 			p.blocks = append(p.blocks, p.config.blocks...)
 		}
+
 		if owner.what == "consumer group" {
 			p.blocks = append(p.blocks, c.report(
 				Blocked, o.start, "%s applies to a consumer group, which has no equivalent", o.what,
@@ -225,6 +243,7 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 	}
 }
 
+// resolveScope sets the route, service and consumer that the plugin's own fields refer to.
 func (p *plugin) resolveScope() {
 	if r, ok := resolveRef[*route](p.object, "route", false); ok {
 		p.route = r
@@ -237,7 +256,8 @@ func (p *plugin) resolveScope() {
 	}
 }
 
-// attach indexes an enabled plugin.
+// attach indexes an enabled plugin by its scope. It rejects a second plugin with the same name and scope, unless
+// neither has a configuration.
 func (c *converter) attach(p *plugin) {
 	if p.consumer != nil && slices.Contains(beforeIdentity, p.name) {
 		const problem = "%s cannot be applied to a consumer, also in Kong"
@@ -249,12 +269,14 @@ func (c *converter) attach(p *plugin) {
 		p.consumer = nil
 		p.blocks = append(p.blocks, c.report(Blocked, p.start, problem, p.what))
 	}
+
 	c.identifiesByHeader = c.identifiesByHeader || p.name == "jwt" || p.name == "basic-auth" ||
 		(p.name == "key-auth" && p.config.text("anonymous") != "")
 	c.bearerKeys = c.bearerKeys ||
 		(p.name == "key-auth" && slices.ContainsFunc(p.config.texts("key_names"), func(name string) bool {
 			return strings.EqualFold(name, "Authorization")
 		}))
+
 	key := [2]string{"plugin", fmt.Sprintf("%s %p %p %p", p.name, p.route, p.service, p.consumer)}
 	if twin, ok := c.byName[key].(*plugin); ok && !strings.Contains(p.name, " ") {
 		hasOwnConfig := !isEmpty(p.node("config")) || !isEmpty(twin.node("config"))
@@ -267,6 +289,7 @@ func (c *converter) attach(p *plugin) {
 		twin.blocks = append(twin.blocks, p.blocks...)
 		return
 	}
+
 	c.byName[key] = p
 	c.enabled = append(c.enabled, p)
 	at := scope{route: p.route, service: p.service}

@@ -19,7 +19,7 @@ type alternatives [][]predicate
 
 const maxAlternatives = 64
 
-// exprParser is the input of a recursive descent parser.
+// exprParser is a recursive descent parser, with the tokens that it has yet to read.
 type exprParser struct {
 	rest   []string
 	depth  int
@@ -38,6 +38,7 @@ func (t *exprParser) next() string {
 	return token
 }
 
+// accept consumes the next token if it is the given one, and reports whether it was.
 func (t *exprParser) accept(token string) bool {
 	if t.failed || len(t.rest) == 0 || t.rest[0] != token {
 		return false
@@ -66,6 +67,7 @@ func (c *converter) expressionMatches(ch *chain) (all []*match) {
 		r.invalid("expression", "cannot be parsed")
 		return nil
 	}
+
 	for _, predicates := range parsed {
 		m := &match{chain: ch, path: prefixRule("/"), rank: rank{expression: 1, priority: r.integer("priority", 0)}}
 		for _, p := range predicates {
@@ -80,12 +82,14 @@ func (c *converter) expressionMatches(ch *chain) (all []*match) {
 	return all
 }
 
-// require adds a predicate, as a field of the route if possible.
+// require adds a predicate to the match, as a field of the route if possible, and otherwise as a condition. It returns
+// false if the match is then not exact.
 func (m *match) require(p predicate) (ok bool) {
 	firstPath := p.field == "http.path" && m.path.test == ""
 	setsMethod := p.field == "http.method" && p.operator == "==" && m.methods == nil
 	setsHost := p.field == "http.host" && p.operator == "==" && m.hosts == nil
 	anchored := strings.HasPrefix(p.value, "^") && !strings.Contains(p.value, "|") // in ^a|b, only a is anchored
+
 	switch {
 	case firstPath && p.operator == "==" && strings.HasPrefix(p.value, "/"):
 		m.path = exactRule(p.value)
@@ -107,6 +111,7 @@ func (m *match) require(p predicate) (ok bool) {
 	return true
 }
 
+// expression parses terms that are joined by && or ||. What cannot be converted becomes one empty predicate.
 func (t *exprParser) expression() alternatives {
 	defer t.nest()()
 	result := t.term()
@@ -134,17 +139,20 @@ func (t *exprParser) expression() alternatives {
 	}
 }
 
+// term parses a predicate, or an expression in parentheses, which may be negated.
 func (t *exprParser) term() alternatives {
 	negated := t.accept("!")
 	if !t.accept("(") {
 		t.failed = t.failed || negated
 		return alternatives{{t.predicate()}}
 	}
+
 	inner := t.expression()
 	t.expect(")")
 	if !negated {
 		return inner
 	}
+
 	var conditions []string
 	for _, predicates := range inner {
 		var all []string
@@ -159,6 +167,7 @@ func (t *exprParser) term() alternatives {
 	return alternatives{{{condition: "!(" + strings.Join(conditions, " || ") + ")"}}}
 }
 
+// predicate parses a comparison such as lower(http.path) == "/a".
 func (t *exprParser) predicate() (p predicate) {
 	var functions []string
 	for p.field = t.next(); t.accept("("); p.field = t.next() {
@@ -167,6 +176,7 @@ func (t *exprParser) predicate() (p predicate) {
 	for range functions {
 		t.expect(")")
 	}
+
 	p.operator = t.next()
 	p.value = t.next()
 	if raw, ok := strings.CutPrefix(p.value, `r#"`); ok {
@@ -176,6 +186,7 @@ func (t *exprParser) predicate() (p predicate) {
 		p.value, err = strconv.Unquote(p.value)
 		t.failed = t.failed || err != nil
 	}
+
 	p.condition = p.convert(slices.Contains(functions, "lower"))
 	if functions != nil {
 		p.operator = "" // it cannot become a field of the route
@@ -208,11 +219,13 @@ func (p predicate) convert(lower bool) string {
 			expr = matchDelimiters(expr)
 		}
 	}
+
 	fold := lower || p.field == "http.host"
 	if fold {
 		expr = "(?i)" + expr
 	}
 	expr, ok := braceless(expr)
+
 	ordinaryHeader := isHeader && headerName.MatchString(header) && !sensitiveName.MatchString(header)
 	var condition string
 	switch {
@@ -230,12 +243,14 @@ func (p predicate) convert(lower bool) string {
 	default:
 		condition = compare(placeholder, comparison, p.value)
 	}
+
 	if p.operator == "!=" || p.operator == "not in" {
 		return not(condition)
 	}
 	return condition
 }
 
+// validRange reports whether text is an IP address or a CIDR range.
 func validRange(text string) bool {
 	_, prefixErr := netip.ParsePrefix(text)
 	addr, addrErr := netip.ParseAddr(text)
