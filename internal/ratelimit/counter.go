@@ -300,7 +300,7 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now i
 	case from.kind == kindUpdate:
 		c.takeFromBucket(entry.unsent, maxDebt, now)
 	case from.kind == kindLegacy && !isFirst && at == now:
-		c.takeFromBucket(int64(min(growth, known.sum)), 1, now) //nolint:gosec // at most kept<<32
+		c.takeFromBucket(int64(min(growth, known.sum)), 1, now) //nolint:gosec // at most keptParts<<32
 	}
 }
 

@@ -8,8 +8,17 @@
 // total that only grows. The receiver replaces its copy if the total is higher. So messages can be lost, repeated and
 // reordered, and a node can relay the counts of a third. A node that has started or reconnected is sent everything.
 //
-// A window can exceed the limit by what other nodes have admitted and this one has not heard of yet. Between connected
+// A window can exceed the limit by what other nodes have admitted and this one has not learned yet. Between connected
 // nodes, that excess overdraws the bucket, so that later windows admit less.
 //
 // The usage totals for billing are separate from these counters, but are shared and saved with them.
+//
+// The files are:
+//
+//   - limiter.go, rule.go, counter.go, pool.go and calendar.go: counting and deciding on one node
+//   - reserve.go, reset.go, owners.go and cost.go: reservations, resets, the owners of IDs, and costs
+//   - share.go, sender.go, snapshot.go, message.go, bundle.go and handover.go: sending counts to other nodes
+//   - file.go, backup.go and drain.go: saving counts
+//   - totals*.go, usage.go, periods.go and unbilled.go: the usage totals and their reports
+//   - upgrade.go, carry.go and formernames.go: compatibility with older releases
 package ratelimit

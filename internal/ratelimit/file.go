@@ -177,7 +177,9 @@ func (l *Limiter) save(path string) (err error) {
 func (l *Limiter) saveCounters(path string) error {
 	if l.Mixed() {
 		return errors.Join(
-			l.writeFile(path+extraSuffix, kindSnapshot, func(c *counter) bool { return c.isDurable() && !c.fitsLegacy() }),
+			l.writeFile(path+extraSuffix, kindSnapshot, func(c *counter) bool {
+				return c.isDurable() && !c.fitsLegacy()
+			}),
 			l.writeFile(path, kindLegacy, func(c *counter) bool { return c.isDurable() && c.fitsLegacy() }),
 		)
 	}

@@ -25,7 +25,7 @@ func (u *unbilled) add(server *http.Server, n int) {
 	}
 }
 
-func (u *unbilled) any() bool {
+func (u *unbilled) hasRequests() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return len(u.byServer) > 0
@@ -51,7 +51,7 @@ func (l *Limiter) Settle(ctx context.Context) {
 
 	poll := time.NewTicker(10 * time.Millisecond)
 	defer poll.Stop()
-	for l.unbilled.any() {
+	for l.unbilled.hasRequests() {
 		select {
 		case <-poll.C:
 		case <-ctx.Done():

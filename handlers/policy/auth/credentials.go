@@ -1,5 +1,13 @@
 // Package auth implements the authentication policies: jwt, oidc, key-auth, authenticate, and auth, which combines
 // them.
+//
+// The files are:
+//
+//   - auth.go and authenticate.go: the policies of these names
+//   - jwt.go, jwtkeys.go and resource.go: jwt, its keys, and its metadata for OAuth discovery
+//   - oidc*.go: oidc, with its login, session and provider
+//   - keyauth.go, keylocation.go and revocation.go: key-auth, where it finds keys, and how it ends open requests
+//   - claims.go, claimrules.go, credentials.go, issuers.go, encoding.go and lint.go: what several of them share
 package auth
 
 import (

@@ -120,7 +120,9 @@ func splitClaims(stringClaims *map[string]string, all map[string]json.RawMessage
 }
 
 // claimOption reads the Caddyfile option `claim <name> <values...>`.
-func claimOption(d *caddyfile.Dispenser, stringClaims *map[string]string, otherClaims *map[string]json.RawMessage) func() error {
+func claimOption(
+	d *caddyfile.Dispenser, stringClaims *map[string]string, otherClaims *map[string]json.RawMessage,
+) func() error {
 	return func() (err error) {
 		args := d.RemainingArgs()
 		if len(args) < 2 {

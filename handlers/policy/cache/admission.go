@@ -24,7 +24,8 @@ func isServerError(status int) bool {
 
 // mayServeStale reports whether the stale entry may replace a response with this status (stale-if-error).
 func (f *fetch) mayServeStale(status int, now time.Time) bool {
-	return f.staleEntry != nil && isServerError(status) && !f.isClientSpecific() && f.staleEntry.usableWithin(now, f.staleEntry.staleIfError)
+	return f.staleEntry != nil && isServerError(status) && !f.isClientSpecific() &&
+		f.staleEntry.usableWithin(now, f.staleEntry.staleIfError)
 }
 
 // isClientSpecific reports whether the response depends on a decision that was made behind the cache, and that a hit
@@ -93,7 +94,8 @@ func (e *entry) suitsAllUsers() bool {
 // is exempt, because steps derive it only from the client's value.
 func (f *fetch) variesByLaterHeader(e *entry) bool {
 	return slices.ContainsFunc(e.vary, func(name string) bool {
-		return name != acceptEncoding && f.r.Header[name] != nil && !slices.Equal(f.r.Header[name], f.requestHeader[name])
+		return name != acceptEncoding && f.r.Header[name] != nil &&
+			!slices.Equal(f.r.Header[name], f.requestHeader[name])
 	})
 }
 
@@ -114,7 +116,8 @@ func (f *fetch) supersede(status int) {
 // discardStale removes the stale entry, and older ones that would take its place.
 func (f *fetch) discardStale() {
 	f.cache.store.discard(f.key, func(e *entry) bool {
-		return e == f.staleEntry || (!e.generated.After(f.staleEntry.generated) && e.matches(f.requestHeader, f.header.earlier))
+		return e == f.staleEntry ||
+			(!e.generated.After(f.staleEntry.generated) && e.matches(f.requestHeader, f.header.earlier))
 	})
 }
 

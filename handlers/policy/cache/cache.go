@@ -42,6 +42,14 @@
 // later, a client sends the same request with "Cookie: cart=7". The upstream never said that the page is the same for
 // everyone, so this is a miss, and its response is not stored. The entry goes on serving clients without cookies for
 // the remaining 50 seconds. With "Cache-Control: max-age=60", it would have served all four.
+//
+// # Files
+//
+//   - serve.go and key.go: the lookup
+//   - fetch.go, flight.go, relay.go and headers.go: forwarding a miss
+//   - admission.go, rules.go, directives.go and site.go: what may be stored
+//   - entry.go, store.go and index.go: stored responses
+//   - invalidate.go and purge.go: removing them
 package cache
 
 import (
@@ -151,7 +159,8 @@ func (c *Cache) UnmarshalJSON(data []byte) error {
 	var present struct {
 		SharePublic json.RawMessage `json:"share_public"`
 	}
-	if json.Unmarshal(data, &present) == nil && present.SharePublic != nil { // an older node rejects it even if it is false
+	// An older node rejects share_public even if it is false.
+	if json.Unmarshal(data, &present) == nil && present.SharePublic != nil {
 		c.level = state.LevelDeclared
 	}
 

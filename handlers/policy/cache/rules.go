@@ -74,7 +74,9 @@ func isRequestSpecificStatus(status int) bool {
 }
 
 // newEntry returns an entry without a body, or nil if the rules of HTTP do not allow storing the response.
-func (c *Cache) newEntry(requestHeader http.Header, status int, response headerEdits, requestTime, now time.Time) *entry {
+func (c *Cache) newEntry(
+	requestHeader http.Header, status int, response headerEdits, requestTime, now time.Time,
+) *entry {
 	h := response.header
 
 	// CDN-Cache-Control takes the place of Cache-Control and Expires.
@@ -180,7 +182,9 @@ func isRequestSpecificHeader(name string) bool {
 
 // freshen updates an entry with the headers of a 304 response. It returns the response for the client that sent the
 // request, and the entry to store for others, which is nil if the headers forbid storing it.
-func (c *Cache) freshen(e *entry, requestHeader, notModified http.Header, requestTime, now time.Time) (response, stored *entry) {
+func (c *Cache) freshen(
+	e *entry, requestHeader, notModified http.Header, requestTime, now time.Time,
+) (response, stored *entry) {
 	header := maps.Clone(e.header)
 	delete(header, "Date")
 	for name, values := range notModified {

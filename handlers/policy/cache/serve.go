@@ -163,7 +163,9 @@ func serveEntry(
 }
 
 // revalidate refreshes a stale entry in the background, unless another request is already fetching it.
-func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.Handler, k cacheKey, staleEntry *entry) {
+func (c *Cache) revalidate(
+	r *http.Request, earlier http.Header, next caddyhttp.Handler, k cacheKey, staleEntry *entry,
+) {
 	fl, leads := c.store.join(k, c.store.find(k), r.Header)
 	if !leads {
 		return

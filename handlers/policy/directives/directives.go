@@ -224,7 +224,9 @@ func withoutRepeatCounts(config string) string {
 
 var (
 	// regexpMemberPattern matches the JSON members in which Caddy's handlers and matchers have regular expressions.
-	regexpMemberPattern = regexp.MustCompile(`"(find|search_regexp|input_regexp|pattern|expression|expr)":"(\\.|[^"\\])*"`)
+	regexpMemberPattern = regexp.MustCompile(
+		`"(find|search_regexp|input_regexp|pattern|expression|expr)":"(\\.|[^"\\])*"`,
+	)
 
 	// groupNamePattern matches the name that the adapter gives to mutually exclusive routes, such as rewrites.
 	groupNamePattern = regexp.MustCompile(`(\{"group":")(group\d+)(","handle":\[)`)

@@ -62,7 +62,9 @@ func newEdits(side string, removed []string, replaced, added map[string]string) 
 }
 
 // framingHeaders lists the headers that belong to a connection, or delimit a message.
-var framingHeaders = []string{"Connection", "Content-Length", "Keep-Alive", "Te", "Trailer", "Transfer-Encoding", "Upgrade"}
+var framingHeaders = []string{
+	"Connection", "Content-Length", "Keep-Alive", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
+}
 
 // setByProxy lists the request headers whose edits the proxy would overwrite.
 var setByProxy = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"}

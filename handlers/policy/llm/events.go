@@ -144,7 +144,8 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 
 // mayHaveCounts reports whether an event mentions a field in which providers report tokens.
 func (e *eventReader) mayHaveCounts(event []byte) bool {
-	return hasMember(event, `usage"`) || (e.isLineDelimited && (hasMember(event, `eval_count"`) || hasMember(event, `meta"`)))
+	return hasMember(event, `usage"`) ||
+		(e.isLineDelimited && (hasMember(event, `eval_count"`) || hasMember(event, `meta"`)))
 }
 
 // hasMember reports whether an event has a member whose name ends with suffix, and which is not null.

@@ -53,7 +53,7 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	}
 
 	c.hasPrices = len(l.pricedEntries) > 0
-	eligibleEntries, err := l.entries(c, x.service)
+	entries, err := l.eligibleEntries(c, x.service)
 	if err != nil {
 		return err
 	}
@@ -69,24 +69,24 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	extra.Priced = x.checkPriced
 
 	// Health matters only if there is a choice, and a rehearsal must not affect it.
-	tracked := len(eligibleEntries) > 1 && rehearsal.Of(ctx) == nil
+	tracked := len(entries) > 1 && rehearsal.Of(ctx) == nil
 	budgetCount := len(extra.Budgets)
 	for {
 		// Take the first entry that is not being skipped, or the first one if all are.
-		i := max(0, slices.IndexFunc(eligibleEntries, func(e Entry) bool {
+		i := max(0, slices.IndexFunc(entries, func(e Entry) bool {
 			return !tracked || l.health.claim(x.target(r, e), c)
 		}))
 		extra.FailedOver = extra.FailedOver || i > 0
 		x.isLastAvailable = tracked &&
-			!slices.ContainsFunc(eligibleEntries[i+1:], func(e Entry) bool { return l.health.isAvailable(x.target(r, e)) })
+			!slices.ContainsFunc(entries[i+1:], func(e Entry) bool { return l.health.isAvailable(x.target(r, e)) })
 
-		if failed, err := x.try(r.Clone(ctx), next, eligibleEntries[i], len(eligibleEntries) == 1, tracked); !failed {
+		if failed, err := x.try(r.Clone(ctx), next, entries[i], len(entries) == 1, tracked); !failed {
 			return err
 		}
 
 		policy.Count(r, failovers, x.model)
 		x.unreserve()
-		eligibleEntries = slices.Delete(eligibleEntries, i, i+1)
+		entries = slices.Delete(entries, i, i+1)
 		extra.Budgets = extra.Budgets[:budgetCount]
 	}
 }
@@ -201,7 +201,10 @@ func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhtt
 
 	x.unreserve()
 	tokens := x.call.reservation
-	worstCase := usage{Usage: policy.Usage{Input: min(x.call.inputEstimate, tokens), Output: tokens - x.call.inputEstimate}}
+	worstCase := usage{Usage: policy.Usage{
+		Input:  min(x.call.inputEstimate, tokens),
+		Output: tokens - x.call.inputEstimate,
+	}}
 	price := x.priceOf(x.model)
 	cost := price.cost(worstCase) * price.tierFactor(x.call.tier, tier{})
 	if x.release, err = x.state.Reserve(r.Context(), tokens, cost); err != nil {

@@ -44,7 +44,9 @@ func imageToolModel(body []byte) string {
 func (c *counts) readImageTool(doc gjson.Result) {
 	u := firstOf(doc, "tool_usage.image_gen", "response.tool_usage.image_gen")
 	c.images.input = max(c.images.input, highestCount(u, "input_tokens"))
-	c.images.output = max(c.images.output, highestCount(u, "output_tokens"), highestCount(u, "total_tokens")-c.images.input)
+	c.images.output = max(
+		c.images.output, highestCount(u, "output_tokens"), highestCount(u, "total_tokens")-c.images.input,
+	)
 
 	if doc.Get("type").Str == "response.output_item.added" && doc.Get("item.type").Str == "image_generation_call" {
 		c.startedImages++

@@ -1,4 +1,15 @@
 // Package llm implements the policy llm, for the APIs of language models.
+//
+// The files are:
+//
+//   - llm.go and options.go: the policy and its options
+//   - request.go, form.go and models.go: reading a request, and finding the entries for its model
+//   - exchange.go and health.go: trying those entries, and charging for the call
+//   - upstream.go, meter.go, sniff.go, events.go and object.go: scanning a response while it passes
+//   - readers.go, counts.go and estimate.go: the token counts of each API, and estimates where there are none
+//   - price.go, tiers.go and imagetool.go: the cost
+//   - stored.go: who may use what the provider has stored
+//   - errors.go: error responses in the providers' formats
 package llm
 
 import (

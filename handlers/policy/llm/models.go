@@ -77,14 +77,16 @@ func isFunction(value gjson.Result) bool {
 
 // eligibleEntries returns the entries that can serve a call: those of its model whose service has all models that the
 // call mentions, and whose price allows its tier.
-func (l *LLM) entries(c *call, routeService string) (all []Entry, _ error) {
+func (l *LLM) eligibleEntries(c *call, routeService string) (all []Entry, _ error) {
 	if l.Models == nil {
 		return []Entry{{Model: c.model}}, nil
 	}
 
 	switch {
 	case c.isForm:
-		return nil, badRequest("This gateway cannot restrict the model of an upload. It needs an llm step without models.")
+		return nil, badRequest(
+			"This gateway cannot restrict the model of an upload. It needs an llm step without models.",
+		)
 	case c.model == "":
 		return nil, modelRequired()
 	case c.modelSelector != "":

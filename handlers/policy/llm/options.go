@@ -52,7 +52,8 @@ func (e *Entry) UnmarshalJSON(data []byte) error {
 func (e *Entry) prepare(field, name string) (err error) {
 	if e.unknownMember != "" {
 		return policy.OptionError(
-			field, "has the unknown member %.50q: an entry has service, model, price and stream_options", e.unknownMember,
+			field, "has the unknown member %.50q: an entry has service, model, price and stream_options",
+			e.unknownMember,
 		)
 	}
 

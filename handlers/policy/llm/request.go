@@ -116,7 +116,8 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 		return nil, badRequest("The request body must be a JSON object.")
 	}
 
-	top, err := uniqueMembers(root, "model", "stream", "stream_options", "background", "messages", "models", "fallbacks",
+	top, err := uniqueMembers(root,
+		"model", "stream", "stream_options", "background", "messages", "models", "fallbacks",
 		"n", "max_tokens", "max_completion_tokens", "max_output_tokens")
 	if err != nil {
 		return nil, err

@@ -296,7 +296,9 @@ func (m *Mirror) copyOf(r *http.Request) *http.Request {
 }
 
 // send sends a copy and ignores the response.
-func (m *Mirror) send(mirrored *http.Request, transport http.RoundTripper, stats *gateway.RouteStats, subject event.Subject) {
+func (m *Mirror) send(
+	mirrored *http.Request, transport http.RoundTripper, stats *gateway.RouteStats, subject event.Subject,
+) {
 	defer func() {
 		<-m.slots
 		if copiesInFlight.Add(-1) == 0 {

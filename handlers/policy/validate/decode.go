@@ -151,7 +151,8 @@ func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*
 			}
 		}
 
-		if prop.hasKeyword("additionalProperties") || prop.hasKeyword("patternProperties") || !prop.hasKeyword("properties") {
+		if prop.hasKeyword("additionalProperties") || prop.hasKeyword("patternProperties") ||
+			!prop.hasKeyword("properties") {
 			openObjects = append(openObjects, name)
 		}
 	}

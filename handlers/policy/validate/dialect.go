@@ -83,7 +83,8 @@ func (t *translator) translateSchema(schema any, in scope) any {
 		}
 
 		switch {
-		case keyword == "$defs", keyword == "definitions", keyword == "nullable", keyword == "discriminator": // dropped, or handled after the loop
+		case keyword == "$defs", keyword == "definitions", keyword == "nullable", keyword == "discriminator":
+			// Definitions are translated where they are referred to, and the others after the loop.
 		case (keyword == "oneOf" || keyword == "anyOf") && (base || from["discriminator"] != nil) &&
 			keyword == alternativesKeyword(from):
 			// The list of subtypes is left to translateDiscriminator, and is dropped from a base type.

@@ -56,7 +56,8 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 			continue
 		}
 		unknown := s.properties[name] == nil && !member
-		if unknown || (key == normalized && s.styles[name].Style == "deepObject") { // checkFields has covered the latter
+		alreadyChecked := key == normalized && s.styles[name].Style == "deepObject"
+		if unknown || alreadyChecked {
 			continue
 		}
 

@@ -1,4 +1,12 @@
 // Package validate implements the policy validate: JSON Schemas for requests.
+//
+// The files are:
+//
+//   - validate.go and lint.go: the policy and its warnings
+//   - part.go and walk.go: the compiled schema of one part of a request
+//   - body.go, form.go and headers.go: reading those parts
+//   - decode.go, shape.go and styles.go: converting fields from strings to JSON
+//   - dialect.go and discriminator.go: translating OpenAPI's schemas to JSON Schema
 package validate
 
 import (

@@ -34,7 +34,8 @@ func Stream(path string, o Options, write func(*os.File) error) error {
 		return err
 	}
 	defer func() {
-		if info, _ := os.Lstat(temp); info != nil && info.Mode().IsRegular() { // a link was not created by this function
+		// A symbolic link was not created by this function, so it stays.
+		if info, _ := os.Lstat(temp); info != nil && info.Mode().IsRegular() {
 			_ = os.Remove(temp) // the error of the write matters more
 		}
 	}()

@@ -37,7 +37,8 @@ func Parse(text string) (time.Duration, error) {
 		if numberPattern.MatchString(text) {
 			return 0, fmt.Errorf(`needs a unit: write "%ss" if that is meant`, text)
 		}
-		d, err = time.ParseDuration(partPattern.ReplaceAllStringFunc(strings.Join(strings.Fields(text), " "), toNanoseconds))
+		singleSpaced := strings.Join(strings.Fields(text), " ")
+		d, err = time.ParseDuration(partPattern.ReplaceAllStringFunc(singleSpaced, toNanoseconds))
 	}
 	if err != nil {
 		return 0, fmt.Errorf("must be a duration such as 30s, 5m, 12h or 7d, not %.100q", text)

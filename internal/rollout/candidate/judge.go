@@ -214,7 +214,9 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 }
 
 // maxUsual caps the rates that stand in for a baseline. They may be those of an outage, or of an earlier canary.
-var maxUsual = [...]float64{sigFailures: 0.1, sigRejections: 0.5, sigAboveMedian: 0.5, sigAboveP95: 0.05, sigRedirects: 1}
+var maxUsual = [...]float64{
+	sigFailures: 0.1, sigRejections: 0.5, sigAboveMedian: 0.5, sigAboveP95: 0.05, sigRedirects: 1,
+}
 
 // routeFor returns the state of a route. If it is new, its traffic from before the canary is added to it and to the
 // total.
@@ -231,7 +233,9 @@ func (j *Judge) routeFor(route Route) *judgedRoute {
 	j.byRoute[route] = r
 	j.routes = append(j.routes, r)
 
-	bad := [numSignals]uint64{sigFailures: earlier.Failures, sigRejections: earlier.Rejected, sigRedirects: earlier.Redirected}
+	bad := [numSignals]uint64{
+		sigFailures: earlier.Failures, sigRejections: earlier.Rejected, sigRedirects: earlier.Redirected,
+	}
 	for signal, failed := range bad {
 		n := float64(earlier.Requests)
 		if signal == sigRejections || signal == sigRedirects {
@@ -420,7 +424,9 @@ func (j *Judge) Describe(r *Report) {
 	}
 	r.Routes = mergeRoutes(r.Routes)
 
-	addedFailures := func(c RouteCounts) float64 { return float64(c.Canary.Failures) * max(0, c.Canary.Rate()-c.Live.Rate()) }
+	addedFailures := func(c RouteCounts) float64 {
+		return float64(c.Canary.Failures) * max(0, c.Canary.Rate()-c.Live.Rate())
+	}
 	slices.SortStableFunc(r.Routes, func(a, b RouteCounts) int {
 		return cmp.Or(
 			cmp.Compare(addedFailures(b), addedFailures(a)),
@@ -445,7 +451,9 @@ func (j *Judge) Describe(r *Report) {
 	if doubt := j.describeDoubt(beyondChance); doubt != "" {
 		r.Doubts = []string{doubt}
 	}
-	r.Warning = j.describeFirst(func(_ *judgedRoute, c *comparison, l limits) bool { return c.isElevated(l) || c.isFailing(l) })
+	r.Warning = j.describeFirst(func(_ *judgedRoute, c *comparison, l limits) bool {
+		return c.isElevated(l) || c.isFailing(l)
+	})
 	if r.Schedule != nil && r.Schedule.Due.Equal(j.due) {
 		r.Waiting = j.waiting
 	}
