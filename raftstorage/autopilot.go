@@ -121,7 +121,9 @@ const pulseValidity = 2 * time.Minute
 
 // collectCandidates gathers the health of each server from its pulses (periodic status reports). A server is queried
 // directly if it sends no pulses, does not follow this leader, or is eligible for promotion.
-func (a *autopilot) collectCandidates(ctx context.Context, servers []raft.Server, records map[string]memberRecord) []candidate {
+func (a *autopilot) collectCandidates(
+	ctx context.Context, servers []raft.Server, records map[string]memberRecord,
+) []candidate {
 	var toQuery []raft.Server
 	voters := votersOf(servers)
 	down := func(s raft.Server) bool { return a.contacts.of(string(s.ID)).downtime() > 0 }
@@ -164,7 +166,8 @@ func (a *autopilot) collectCandidates(ctx context.Context, servers []raft.Server
 		c := candidate{
 			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: known.report.Level,
 			reachProblem: reachNotChecked, downtime: known.downtime(),
-			storageProblem: known.report.Storage, unreachable: unreachableReason(queryErrs[id], known.calledFrom(), a.addressOf(server)),
+			storageProblem: known.report.Storage,
+unreachable: unreachableReason(queryErrs[id], known.calledFrom(), a.addressOf(server)),
 			reachesLeader: now.Sub(known.pulseAt) < pulseValidity,
 		}
 		if !known.followingSince.IsZero() {
@@ -315,7 +318,9 @@ func (a *autopilot) reachFrom(ctx context.Context, from raft.Server, in reachReq
 
 // checkReachable asks every voter to connect to the given server at its configured address. It returns a description of
 // the first failure, or "" if all succeed. Voters that are down are skipped, because a new voter is then needed most.
-func (a *autopilot) checkReachable(ctx context.Context, servers []raft.Server, id string, candidates []candidate) string {
+func (a *autopilot) checkReachable(
+	ctx context.Context, servers []raft.Server, id string, candidates []candidate,
+) string {
 	target, ok := findServer(servers, id)
 	if !ok {
 		return reachNotChecked

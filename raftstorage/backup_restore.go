@@ -60,7 +60,9 @@ func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 // restoreFrom copies the backup in r to the temporary file f, verifies it, and restores it.
 func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader) error {
 	sum := sha256.New()
-	size, err := io.Copy(io.MultiWriter(&stoppableWriter{withContext(ctx, f), s.stop}, sum), io.LimitReader(r, maxBackup+1))
+	size, err := io.Copy(
+		io.MultiWriter(&stoppableWriter{withContext(ctx, f), s.stop}, sum), io.LimitReader(r, maxBackup+1),
+	)
 	switch {
 	case err != nil:
 		return fmt.Errorf("restore: %w", err)

@@ -34,7 +34,7 @@ type data struct {
 	rebuildReason  string                 // why the state was rebuilt, or ""
 	behindAtStart  bool                   // at startup, the log had entries that db had not applied
 	clusterIDMu    sync.Mutex             // held while the cluster-id file is written
-	savedClusterID atomic.Pointer[string] // the last ID that was read from the cluster-id file, or whose write was attempted
+	savedClusterID atomic.Pointer[string] // the last ID read from the cluster-id file, or attempted to be written
 	stop           chan struct{}          // closed on shutdown, to abort all waits
 }
 

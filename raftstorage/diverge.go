@@ -127,7 +127,9 @@ func compareStates(db *state.DB, index uint64, hash string) (compared bool, dive
 	if !ok || ours == hash {
 		return ok, ""
 	}
-	return true, fmt.Sprintf("at index %d the hash of the state is %s instead of %s", index, shortHash(hash), shortHash(ours))
+	return true, fmt.Sprintf(
+		"at index %d the hash of the state is %s instead of %s", index, shortHash(hash), shortHash(ours),
+	)
 }
 
 func shortHash(hash string) string { return hash[:min(len(hash), 12)] }

@@ -66,7 +66,8 @@ func (s *store) startRepair(why string, from nodeInfo) {
 		defer s.repairs.running.Store(false)
 		if err := s.rejoin(ctx, from); err != nil {
 			s.log().Error("failed to rejoin the cluster", zap.Error(err))
-			sleep(ctx, s.cfg.timing.members.maxJoinBackoff) // the state can be large, so do not fetch it with every pulse
+			// The state can be large, so do not fetch it with every pulse.
+			sleep(ctx, s.cfg.timing.members.maxJoinBackoff)
 		}
 	})
 }

@@ -11,6 +11,9 @@
 // The package does not interpret commands (package state does), does not validate or compile resources, and knows
 // nothing of the admin API or Caddy: pooling nodes across config reloads is up to the caller.
 //
+// Two terms recur. A pulse is the status report that each member sends to the leader every few seconds. A spare is a
+// non-voter that may be promoted, unlike an edge.
+//
 // DESIGN.md in this directory explains the design.
 //
 // # Source files

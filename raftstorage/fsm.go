@@ -58,7 +58,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.node.retrying.Blocked(false)
 
 	if err := f.node.s.db.Halted(); err != nil && !haltedBefore {
-		f.node.s.log().Error("this node is read-only from now on and needs a newer version of the program", zap.Error(err))
+		f.node.s.log().Error(
+			"this node is read-only from now on and needs a newer version of the program", zap.Error(err),
+		)
 	}
 	f.node.s.syncClusterIDFile()
 

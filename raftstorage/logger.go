@@ -69,7 +69,8 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	zapLevel := zapcore.WarnLevel
 	switch {
 	// A missing log entry is routine too: it was compacted, and raft sends a snapshot instead.
-	case slices.Contains(routineMessages, msg), msg == "failed to get log" && errors.Is(errorIn(args), raft.ErrLogNotFound):
+	case slices.Contains(routineMessages, msg),
+msg == "failed to get log" && errors.Is(errorIn(args), raft.ErrLogNotFound):
 		zapLevel = zapcore.DebugLevel
 	case level >= hclog.Error:
 		zapLevel = zapcore.ErrorLevel
@@ -147,7 +148,8 @@ func (l *logger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args..
 // With implements hclog.Logger.
 func (l *logger) With(args ...any) hclog.Logger {
 	return &logger{
-		Logger: l.Logger, target: l.target, name: l.name, args: append(slices.Clip(l.args), args...), limiter: l.limiter,
+		Logger: l.Logger, target: l.target, name: l.name, args: append(slices.Clip(l.args), args...),
+limiter: l.limiter,
 	}
 }
 

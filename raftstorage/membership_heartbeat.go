@@ -68,7 +68,9 @@ func (ms *membership) sendPulses(ctx context.Context) {
 
 	// Each round's responses may reveal more addresses.
 	for range 3 {
-		addresses := slices.DeleteFunc(ms.memberAddresses(listed), func(a string) bool { return slices.Contains(skip, a) })
+		addresses := slices.DeleteFunc(
+			ms.memberAddresses(listed), func(a string) bool { return slices.Contains(skip, a) },
+		)
 		if len(addresses) == 0 {
 			return
 		}
@@ -198,7 +200,8 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res echo) {
 		ms.rejoinAfterLeave(res.nodeInfo)
 	case res.Gone && !wasRemoved:
 		ms.log().Warn(
-			"this server was removed from its cluster; serving its last known state", zap.String("cluster", res.Cluster),
+			"this server was removed from its cluster; serving its last known state",
+zap.String("cluster", res.Cluster),
 		)
 	case firstReplacedBy:
 		// This is the first response to say that this process must give up its server ID. Ask again before stopping

@@ -112,12 +112,15 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 		case info.ID == string(ms.id()):
 		case addresses[i] == ownAddress:
 			problems = append(problems, fmt.Sprintf(
-				"%s: this node advertises that address, but server %s responds there: set advertise", ownAddress, info.ID,
+				"%s: this node advertises that address, but server %s responds there: set advertise",
+ownAddress, info.ID,
 			))
 		case info.Member && info.Cluster != "":
 			err := ms.requestJoin(ctx, info)
 			if err == nil {
-				ms.log().Info("joining a cluster", zap.String("cluster", info.Cluster), zap.String("leader", info.Leader))
+				ms.log().Info(
+					"joining a cluster", zap.String("cluster", info.Cluster), zap.String("leader", info.Leader),
+				)
 				return "it was admitted and is waiting for initial data"
 			}
 			problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], err))
@@ -207,7 +210,9 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	choseAnother := promises.Cluster() != "" && promises.Cluster() != member.Cluster
 	choiceBinds := promises.Promised != nil || c.Expect > 0
 	if choseAnother && choiceBinds {
-		return fmt.Errorf("it is in cluster %s, and this server has committed to cluster %s", member.Cluster, promises.Cluster())
+		return fmt.Errorf(
+			"it is in cluster %s, and this server has committed to cluster %s", member.Cluster, promises.Cluster(),
+		)
 	}
 
 	if c.Expect == 0 && promises.Joining != "" && promises.Joining != member.Cluster {

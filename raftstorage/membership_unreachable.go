@@ -31,8 +31,8 @@ func unreachableReason(err error, sourceHost, address string) string {
 		return ""
 	}
 	return fmt.Sprintf(
-		callsFromPrefix+"%s, but cannot be reached at %s (%v): open the port there, or set advertise", sourceHost, address,
-		withoutAddress(err),
+		callsFromPrefix+"%s, but cannot be reached at %s (%v): open the port there, or set advertise",
+sourceHost, address, withoutAddress(err),
 	)
 }
 

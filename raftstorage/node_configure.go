@@ -144,7 +144,8 @@ func (s *store) switchConfig(c *Cluster) error {
 	// Open the new port while raft still runs, so that a failure interrupts nothing.
 	next, err := s.openEndpoint(c, old, oldEndpoint)
 	oldPortClosed := false
-	if err != nil && oldEndpoint.port != nil && c != nil && portOf(oldEndpoint.port.Addr().String()) == portOf(c.Listen) {
+	if err != nil && oldEndpoint.port != nil && c != nil &&
+portOf(oldEndpoint.port.Addr().String()) == portOf(c.Listen) {
 		// Our old listener still holds the port number, so close it and try again.
 		if err := s.stopRaft(); err != nil {
 			return err

@@ -145,7 +145,9 @@ func (rn *raftNode) leaderTasks() []func(ctx context.Context) {
 			rn.s.runExpiry,
 		}
 	}
-	return []func(context.Context){rn.s.membership.autopilot.leadStandalone, rn.s.restorer.runPartCleanup, rn.s.runExpiry}
+	return []func(context.Context){
+		rn.s.membership.autopilot.leadStandalone, rn.s.restorer.runPartCleanup, rn.s.runExpiry,
+	}
 }
 
 // startLoop runs f in a goroutine until rn is stopped. f must return when its context is done.

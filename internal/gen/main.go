@@ -14,7 +14,8 @@
 //   - the table of roles in docs/reference/admin.md, from what each endpoint of the admin API needs
 //   - docs/reference/api.txt, every name that others can rely on
 //
-// It must be run at the root of the repository.
+// It must be run at the root of the repository. The variable generators names the function for each file, and
+// structs.go reads the comments of structs for several of them.
 package main
 
 import (

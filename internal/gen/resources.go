@@ -39,7 +39,9 @@ func resourcesPage() ([]byte, error) {
 		)
 		b.WriteString("| field | type | default | meaning |\n| --- | --- | --- | --- |\n")
 		for _, f := range kind.Fields {
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Name, describeType(f.Type), defaultOf(kind, f), tableCell(f.Help))
+			fmt.Fprintf(
+				&b, "| `%s` | %s | %s | %s |\n", f.Name, describeType(f.Type), defaultOf(kind, f), tableCell(f.Help),
+			)
 		}
 	}
 	return b.Bytes(), nil

@@ -190,7 +190,8 @@ func (s *structs) fields(name string) []field {
 			structName = ""
 		}
 		list = append(list, field{
-			name: key, doc: f.Doc.Text(), typ: typ, structName: structName, siteOnly: reflect.StructTag(tag).Get("use") == "-",
+			name: key, doc: f.Doc.Text(), typ: typ, structName: structName,
+siteOnly: reflect.StructTag(tag).Get("use") == "-",
 		})
 	}
 	return list

@@ -8,4 +8,12 @@
 // Everything except certificates, their metadata and OCSP responses is encrypted by the keyring.
 //
 // The package does not open the store and does not depend on Caddy.
+//
+// # Source files
+//
+//   - storage.go, tree.go, lock.go: the [Storage], with its values, directories and locks
+//   - path.go, value.go: keys, and the stored form of values
+//   - freshness.go: catching up with the leader before a read
+//   - pki.go: making sure that only one node creates a CA
+//   - serve.go, client.go, socket.go: access from other processes, over a Unix socket
 package certstore

@@ -100,7 +100,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var q question
 	r.Body = http.MaxBytesReader(w, r.Body, 2*MaxValue)
 	if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
-		reply(w, errorAnswer(&resource.Error{Code: resource.BadRequest, Message: "the request cannot be read", Err: err}))
+		reply(w, errorAnswer(&resource.Error{
+			Code: resource.BadRequest, Message: "the request cannot be read", Err: err,
+		}))
 		return
 	}
 

@@ -165,7 +165,9 @@ func (c *Credentials) forHandshake() (*trust, *tls.Certificate, error) {
 // tlsConfig returns the TLS configuration for one handshake. peerUsage is the key usage that the peer's certificate
 // must allow, and *peer receives the peer's identity. VerifyConnection replaces the standard verification on both
 // sides, to extract that identity and to return errors that name the configuration option to check.
-func (c *Credentials) tlsConfig(peerUsage x509.ExtKeyUsage, protocols []string, peer *verifiedPeer) (*tls.Config, error) {
+func (c *Credentials) tlsConfig(
+	peerUsage x509.ExtKeyUsage, protocols []string, peer *verifiedPeer,
+) (*tls.Config, error) {
 	t, leaf, err := c.forHandshake()
 	if err != nil {
 		return nil, err

@@ -13,4 +13,14 @@
 // but do not protect one member from another.
 //
 // The package does not interpret raft messages or RPCs, does not track membership, and stores nothing.
+//
+// # Source files
+//
+//   - port.go, conn.go, dial.go: the [Port], its inbound and outbound connections, and their handshakes
+//   - raft.go: the stream layer for raft
+//   - server.go, client.go: RPCs over HTTP/2
+//   - credentials.go, identity.go: this node's certificate, and verifying those of peers
+//   - secret.go, authority.go, files.go: certificates from a shared secret, or from a custom PKI
+//   - token.go: join tokens
+//   - errors.go, rejectionlog.go: explaining and logging rejected connections
 package peer

@@ -193,7 +193,9 @@ func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, er
 		return nil, nil, err
 	}
 
-	t := &trust{cluster: cluster, members: x509.NewCertPool(), customPKI: true, name: f.VerifyName, roots: map[string]bool{}}
+	t := &trust{
+		cluster: cluster, members: x509.NewCertPool(), customPKI: true, name: f.VerifyName, roots: map[string]bool{},
+	}
 	for _, root := range authorities {
 		t.members.AddCert(root)
 		t.roots[string(root.Raw)] = true

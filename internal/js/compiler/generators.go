@@ -58,7 +58,9 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 			resumeMethod, _ := n.ArgumentList[0].(*ast.ConditionalExpression)
 			if value, ok := n.ArgumentList[1].(*ast.ConditionalExpression); ok && resumeMethod != nil {
 				delegated := equal(value.Test, &ast.NumberLiteral{Idx: n.LeftParenthesis, Value: int64(1)})
-				resumeMethod.Test = &ast.BinaryExpression{Operator: jstoken.LOGICAL_AND, Left: resumeMethod.Test, Right: delegated}
+				resumeMethod.Test = &ast.BinaryExpression{
+					Operator: jstoken.LOGICAL_AND, Left: resumeMethod.Test, Right: delegated,
+				}
 				awaits[helper.Target.(*ast.Identifier).Name] = await
 			}
 		}

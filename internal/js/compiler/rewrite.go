@@ -72,7 +72,8 @@ func (s *Script) guardBigInts(program *ast.Program) {
 		s.UsesShift = true
 		at := right.Idx0()
 		call := &ast.CallExpression{
-			Callee: runtimeFunc("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right}, RightParenthesis: at,
+			Callee: runtimeFunc("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right},
+RightParenthesis: at,
 		}
 
 		id, ok := right.(*ast.Identifier)

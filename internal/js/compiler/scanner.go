@@ -160,7 +160,8 @@ func lineEnd(s string) int {
 		switch c := s[i]; {
 		case c == '\n' || c == '\r':
 			return i
-		case c == 0xe2 && (strings.HasPrefix(s[i:], "\u2028") || strings.HasPrefix(s[i:], "\u2029")): // 0xe2 is the first byte of both in UTF-8
+		// In UTF-8, both Unicode line terminators begin with 0xe2.
+		case c == 0xe2 && (strings.HasPrefix(s[i:], "\u2028") || strings.HasPrefix(s[i:], "\u2029")):
 			return i
 		}
 	}

@@ -44,7 +44,8 @@ func (db *DB) BackupWith(
 	m.writer = FeatureLevel
 
 	err = writeFramed(w, backupMagic, &m, func(out *recordWriter) error {
-		if err := s.writeResources(out, func(kind string) bool { return !slices.Contains(clusterKinds, kind) }); err != nil {
+		isUserData := func(kind string) bool { return !slices.Contains(clusterKinds, kind) }
+if err := s.writeResources(out, isUserData); err != nil {
 			return err
 		}
 		if err := s.writeHistory(out); err != nil || !withUsage {

@@ -60,6 +60,8 @@ func (r *replacement) recordRestore(tx *bolt.Tx, backup meta) error {
 	if err != nil {
 		return err
 	}
-	s := &storedValue{created: at.UnixNano(), updated: at.UnixNano(), version: r.meta.version(r.entry.Index), data: data}
+	s := &storedValue{
+		created: at.UnixNano(), updated: at.UnixNano(), version: r.meta.version(r.entry.Index), data: data,
+	}
 	return kind.Put(itemKey(restoredKey()), s.encode())
 }

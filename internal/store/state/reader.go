@@ -156,7 +156,8 @@ func (r *Reader) Page(ctx context.Context, kind, namespace, prefix string, offse
 // After is like Page, but starts after name, which need not exist. Paging this way misses nothing when other
 // resources are added or deleted between pages.
 func (r *Reader) After(ctx context.Context, kind, namespace, prefix, name string) iter.Seq2[Record, error] {
-	return r.list(ctx, kind, joinKey(namespace, prefix), append(joinKey(namespace, name), 0), 0, nil) // the appended zero gives the first key after name
+	// Appending a zero byte gives the first possible key after name.
+	return r.list(ctx, kind, joinKey(namespace, prefix), append(joinKey(namespace, name), 0), 0, nil)
 }
 
 // keysPerContextCheck is how many keys are skipped between context checks.

@@ -65,7 +65,8 @@ func (b *Bootstrapper) Round(ctx context.Context, seen Sight) (string, error) {
 	case promised == nil && seen.Exists != "":
 		return "", nil // the caller joins that cluster
 	case promised != nil && promised.Proposer == self.ID && seen.Exists != "" && seen.Exists != promised.Cluster:
-		return fmt.Sprintf("cluster %s already exists; not bootstrapping another", seen.Exists), b.withdraw(ctx, *promised)
+		why := fmt.Sprintf("cluster %s already exists; not bootstrapping another", seen.Exists)
+return why, b.withdraw(ctx, *promised)
 	case promised == nil:
 		chosen, why := b.choose(seen)
 		if why != "" {
@@ -231,7 +232,9 @@ func (b *Bootstrapper) acceptProposal(proposal Proposal) error {
 	case !ok:
 		return resource.Errorf(resource.Conflict, "%s is not the expected server", self.ID)
 	case listed.Address != self.Address:
-		return resource.Errorf(resource.Conflict, "%s has the address %s, not %s", self.ID, self.Address, listed.Address)
+		return resource.Errorf(
+			resource.Conflict, "%s has the address %s, not %s", self.ID, self.Address, listed.Address,
+		)
 	case len(proposal.Servers) != expect:
 		return resource.Errorf(resource.Conflict, "%s has expect %d and %s has expect %d: they must be equal",
 			self.ID, expect, proposal.Proposer, len(proposal.Servers))
