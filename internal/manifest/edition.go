@@ -48,7 +48,7 @@ func (l *loader) readEdition(trees []*yaml.Node) (found edition) {
 				continue
 			}
 
-			name, err := l.convert.fieldToJSON(&resource.Field{Type: "int"}, value)
+			name, err := l.converter.fieldToJSON(&resource.Field{Type: "int"}, value)
 			found = edition{name: string(name), line: key.Line}
 			if err != nil || editions[found.name] == nil {
 				l.fail(found.line, "edition must be %d; a later one needs a newer DGate", resource.Edition2027)

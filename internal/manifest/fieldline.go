@@ -13,8 +13,8 @@ import (
 // fields would take much memory, and few are asked for.
 type fieldLines map[string][]*yaml.Node // what a file lists, in its order
 
-// place is where the field is that a problem of a resource is about, or the resource if that is not known.
-func (l fieldLines) place(r Resource, problem string) (file string, line int) {
+// placeOfProblem is where the field is that a problem of a resource is about, or the resource if that is not known.
+func (l fieldLines) placeOfProblem(r Resource, problem string) (file string, line int) {
 	return l.placeOfField(r, fieldOf(r, problem))
 }
 
@@ -25,16 +25,16 @@ func (l fieldLines) placeOfField(r Resource, field string) (file string, line in
 		return file, line
 	}
 	if l[file] == nil {
-		l[file] = listed(file)
+		l[file] = readItems(file)
 	}
-	if all := l[file]; r.item < len(all) && all[r.item].Line == line { // or the file has changed
-		line = lineAt(resource.MustKind(r.Key().Kind), all[r.item], field)
+	if all := l[file]; r.itemIndex < len(all) && all[r.itemIndex].Line == line { // or the file has changed
+		line = lineOfPath(resource.MustKind(r.Key().Kind), all[r.itemIndex], field)
 	}
 	return file, line
 }
 
-// listed has what a file lists. That is nothing if it cannot be read again, as a pipe.
-func listed(file string) (all []*yaml.Node) {
+// readItems has what a file lists. That is nothing if it cannot be read again, as a pipe.
+func readItems(file string) (items []*yaml.Node) {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
@@ -46,17 +46,17 @@ func listed(file string) (all []*yaml.Node) {
 	for _, tree := range trees {
 		for _, list := range tree.Content {
 			for _, item := range resolveAlias(list).Content {
-				all = append(all, resolveAlias(item))
+				items = append(items, resolveAlias(item))
 			}
 		}
 	}
-	return all
+	return items
 }
 
 // fieldOf is the path of the field that a problem of a resource is about, or "".
 func fieldOf(r Resource, problem string) string {
 	for more := true; more; _, problem, more = strings.Cut(problem, ": ") { // the status of a server may be in front
-		if missing := absent.FindStringSubmatch(problem); missing != nil {
+		if missing := notFoundMessage.FindStringSubmatch(problem); missing != nil {
 			for _, ref := range r.References() {
 				if ref.Target.Kind == missing[1] && ref.Target.Name == missing[2] {
 					return ref.Field
@@ -65,7 +65,7 @@ func fieldOf(r Resource, problem string) string {
 		}
 		path, _, _ := strings.Cut(problem, " ")
 		path = strings.TrimSuffix(path, ":")
-		name, _ := cut(path)
+		name, _ := cutPath(path)
 		if _, ok := resource.MustKind(r.Key().Kind).FieldByName(name); ok {
 			return path
 		}

@@ -14,27 +14,27 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-type file struct {
-	name   string
-	chosen bool // by a directory, and not by its name or a pattern
+type inputFile struct {
+	name          string
+	fromDirectory bool // by a directory, and not by its name or a pattern
 }
 
-// expand lists the files of the patterns, each once, and the patterns that have none.
-func expand(patterns []string) (files []file, unmatched []string, err error) {
-	for _, p := range patterns {
-		found, err := matches(p)
+// expandPatterns lists the files of the patterns, each once, and the patterns that have none.
+func expandPatterns(patterns []string) (files []inputFile, unmatched []string, err error) {
+	for _, pattern := range patterns {
+		found, err := matchPattern(pattern)
 		if err != nil {
-			return nil, nil, &Error{File: p, Err: err}
+			return nil, nil, &Error{File: pattern, Err: err}
 		}
 		if len(found) == 0 {
-			unmatched = append(unmatched, p)
+			unmatched = append(unmatched, pattern)
 		}
 		for _, f := range found {
-			same := func(g file) bool { return g.name == f.name }
+			same := func(g inputFile) bool { return g.name == f.name }
 			if i := slices.IndexFunc(files, same); i < 0 {
 				files = append(files, f)
 			} else {
-				files[i].chosen = files[i].chosen && f.chosen
+				files[i].fromDirectory = files[i].fromDirectory && f.fromDirectory
 			}
 		}
 	}
@@ -49,38 +49,38 @@ func Eligible(name string) bool {
 	return !strings.HasPrefix(name, ".") && slices.Contains(extensions, strings.ToLower(filepath.Ext(name)))
 }
 
-func matches(pattern string) ([]file, error) {
+func matchPattern(pattern string) ([]inputFile, error) {
 	if pattern == Stdin {
-		return []file{{name: Stdin}}, nil
+		return []inputFile{{name: Stdin}}, nil
 	}
 	info, err := os.Stat(pattern)
 	switch {
 	case err == nil && !info.IsDir():
-		return []file{{name: pattern}}, nil
+		return []inputFile{{name: pattern}}, nil
 	case err == nil:
-		return within(pattern)
+		return filesInDirectory(pattern)
 	}
 	found, err := filepath.Glob(pattern)
 	if err == nil && len(found) == 0 && !strings.ContainsAny(pattern, "*?[") {
 		err = errors.New("no such file")
 	}
-	files := make([]file, len(found))
+	files := make([]inputFile, len(found))
 	for i, name := range found {
-		files[i] = file{name: name}
+		files[i] = inputFile{name: name}
 	}
 	return files, err
 }
 
-// within lists the files in a directory that may be resource files, but not those below it.
-func within(dir string) ([]file, error) {
+// filesInDirectory lists the files in a directory that may be resource files, but not those below it.
+func filesInDirectory(dir string) ([]inputFile, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	var files []file
+	var files []inputFile
 	for _, e := range entries {
 		if !e.IsDir() && Eligible(e.Name()) {
-			files = append(files, file{filepath.Join(dir, e.Name()), true})
+			files = append(files, inputFile{filepath.Join(dir, e.Name()), true})
 		}
 	}
 	if len(files) == 0 {
@@ -89,37 +89,38 @@ func within(dir string) ([]file, error) {
 	return files, nil
 }
 
-// namesKind finds what may be a list of resources in a text that cannot be parsed.
-var namesKind = regexp.MustCompile(`(?m)(^|[{,\s])["']?(` + strings.Join(plurals(), "|") + `)["']?\s*:`)
+// kindKeyPattern finds what may be a list of resources in a text that cannot be parsed.
+var kindKeyPattern = regexp.MustCompile(`(?m)(^|[{,\s])["']?(` + strings.Join(kindPlurals(), "|") + `)["']?\s*:`)
 
-// isOther reports whether a file belongs to another program, as tsconfig.json does. Such a file has keys, but none of
-// them is a resource kind. A key that seems to be a misspelled kind counts as one if it holds a list of mappings.
-func isOther(trees []*yaml.Node) bool {
-	keys := false
+// isForeignFile reports whether a file belongs to another program, as tsconfig.json does. Such a file has keys, but
+// none of them is a resource kind. A key that seems to be a misspelled kind counts as one if it holds a list of
+// mappings.
+func isForeignFile(trees []*yaml.Node) bool {
+	hasContent := false
 	for _, tree := range trees {
 		if tree.Kind != yaml.MappingNode {
-			keys = keys || !isNull(tree)
+			hasContent = hasContent || !isNull(tree)
 			continue
 		}
-		if onlyDeclares(tree) {
+		if hasOnlyDeclarations(tree) {
 			return false
 		}
 		openAPI := isOpenAPI(tree)
 		for i := 0; i+1 < len(tree.Content); i += 2 {
 			key, value := tree.Content[i].Value, resolveAlias(tree.Content[i+1])
-			keys = true
-			if _, ok := resource.ByName(key); ok && !isText(value) {
+			hasContent = true
+			if _, ok := resource.ByName(key); ok && !isNonNullScalar(value) {
 				return false
 			}
-			list := value.Kind == yaml.SequenceNode && len(value.Content) > 0 &&
+			isListOfMappings := value.Kind == yaml.SequenceNode && len(value.Content) > 0 &&
 				resolveAlias(value.Content[0]).Kind == yaml.MappingNode
 			openAPIKey := openAPI && (key == "servers" || key == "security") // they resemble services and secrets
-			if list && !openAPIKey && resource.Nearest(key, plurals()) != "" {
+			if isListOfMappings && !openAPIKey && resource.Nearest(key, kindPlurals()) != "" {
 				return false
 			}
 		}
 	}
-	return keys
+	return hasContent
 }
 
 // isOpenAPI reports whether a mapping is an OpenAPI document.
@@ -134,4 +135,6 @@ func isOpenAPI(tree *yaml.Node) bool {
 
 func isNull(node *yaml.Node) bool { return node.Kind == yaml.ScalarNode && node.Tag == "!!null" }
 
-func isText(node *yaml.Node) bool { return node.Kind == yaml.ScalarNode && node.Tag != "!!null" }
+func isNonNullScalar(node *yaml.Node) bool {
+	return node.Kind == yaml.ScalarNode && node.Tag != "!!null"
+}

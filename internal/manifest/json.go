@@ -20,12 +20,12 @@ func memberOf(members []member, name string) *member {
 	return nil
 }
 
-func without(members []member, name string) []member {
+func withoutMember(members []member, name string) []member {
 	return slices.DeleteFunc(members, func(m member) bool { return m.name == name })
 }
 
-// text is the value if it is a string.
-func (m *member) text() (text string, ok bool) {
+// stringValue is the value if it is a string.
+func (m *member) stringValue() (text string, ok bool) {
 	if m == nil || len(m.value) == 0 || m.value[0] != '"' {
 		return "", false
 	}
@@ -33,8 +33,8 @@ func (m *member) text() (text string, ok bool) {
 	return text, err == nil
 }
 
-// object joins members.
-func object(members []member) json.RawMessage {
+// encodeObject joins members.
+func encodeObject(members []member) json.RawMessage {
 	out := []byte{'{'}
 	for i, m := range members {
 		if i > 0 {

@@ -26,21 +26,21 @@ type loader struct {
 	dir          string                  // what its payload files are relative to
 	seen         map[resource.Key]string // where a resource was listed first
 	kinds        map[string]bool
-	convert      *converter // of the file
+	converter    *converter // of the file
 	edition      edition    // of the file
-	items        int        // that the file has listed so far
+	itemCount    int        // that the file has listed so far
 	resources    Resources
 	payloadFiles []payloadFile // the modules among objs that have a payloadFile
-	passed       []string
+	skipped      []string
 	foreign      map[string]bool // the files of other programs
 	missing      []string        // placeholders without a value
 	project      declarations
 	errs         []*Error
 
 	warnings   lint.Findings
-	unexpanded lint.Findings                       // about the resource that is being read
-	templates  []resource.Template                 // of that resource
-	moved      struct{ any, routes, guarded bool } // what has got its namespace from the reader
+	unexpanded lint.Findings                            // about the resource that is being read
+	templates  []resource.Template                      // of that resource
+	moved      struct{ anything, routes, guarded bool } // what has got its namespace from the reader
 }
 
 func (l *loader) fail(line int, format string, args ...any) {
@@ -61,52 +61,52 @@ func (l *loader) open(file string) ([]byte, error) {
 	return readAll("it", l.reader.Stdin, limit)
 }
 
-// ofTools are files that a folder of modules has for others.
-var ofTools = [...]string{"package.json", "package-lock.json", "tsconfig.json", schemas.FileName}
+// toolFiles are files that a folder of modules has for others.
+var toolFiles = [...]string{"package.json", "package-lock.json", "tsconfig.json", schemas.FileName}
 
-func (l *loader) load(f file) {
+func (l *loader) loadFile(f inputFile) {
 	data, err := l.open(f.name)
 	if err != nil {
-		l.wrong(0, "", err)
+		l.addError(0, "", err)
 		return
 	}
 	trees, err := parse(data)
-	other := isOther(trees) || (lookalike.MatchString(filepath.Base(f.name)) && !onlyLists(trees))
+	isForeign := isForeignFile(trees) || (foreignFileName.MatchString(filepath.Base(f.name)) && !hasOnlyLists(trees))
 	if err != nil { // the file cannot be parsed, so judge by its text
-		other = !namesKind.Match(data)
+		isForeign = !kindKeyPattern.Match(data)
 	}
-	if f.chosen && other {
+	if f.fromDirectory && isForeign {
 		l.foreign[f.name] = true
-		if !slices.Contains(ofTools[:], filepath.Base(f.name)) {
-			l.passed = append(l.passed, f.name)
+		if !slices.Contains(toolFiles[:], filepath.Base(f.name)) {
+			l.skipped = append(l.skipped, f.name)
 		}
 		return
 	}
 	if err != nil {
-		l.wrong(0, "", err)
+		l.addError(0, "", err)
 		return
 	}
-	l.convert = new(converter)
-	l.items = 0
-	earlier := len(l.errs)
+	l.converter = new(converter)
+	l.itemCount = 0
+	errorsBefore := len(l.errs)
 	l.edition = l.readEdition(trees)
 	for _, tree := range trees {
-		l.document(tree)
+		l.loadDocument(tree)
 	}
-	if l.edition.name != "" && l.items == 0 && len(l.errs) == earlier {
+	if l.edition.name != "" && l.itemCount == 0 && len(l.errs) == errorsBefore {
 		l.fail(l.edition.line, "edition holds only for its own file, which lists no resources; "+
 			"remove it here, and write it in each file that does")
 	}
 }
 
-// wrong reports a mistake that may have a line of its own, in what is called name.
-func (l *loader) wrong(line int, name string, err error) {
-	if bad, ok := errors.AsType[*Error](err); ok {
-		line = bad.Line
-		err = bad.Err
+// addError reports a mistake that may have a line of its own, in what is called name.
+func (l *loader) addError(line int, name string, err error) {
+	if fileErr, ok := errors.AsType[*Error](err); ok {
+		line = fileErr.Line
+		err = fileErr.Err
 	}
-	if bad, ok := err.(*text.Error); ok { //nolint:errorlint // a wrapped one is about another file
-		line, err = bad.Line, errors.New(bad.Problem())
+	if textErr, ok := err.(*text.Error); ok { //nolint:errorlint // a wrapped one is about another file
+		line, err = textErr.Line, errors.New(textErr.Problem())
 	}
 	if name != "" {
 		err = fmt.Errorf("%s: %w", name, err)
@@ -114,13 +114,13 @@ func (l *loader) wrong(line int, name string, err error) {
 	l.errs = append(l.errs, &Error{File: l.file, Line: line, Err: err})
 }
 
-// document reads a mapping from kinds to lists.
-func (l *loader) document(node *yaml.Node) {
+// loadDocument reads a mapping from kinds to lists.
+func (l *loader) loadDocument(node *yaml.Node) {
 	if isNull(node) {
 		return // a document with nothing but comments
 	}
 	if node.Kind != yaml.MappingNode {
-		l.fail(node.Line, "expected a mapping from kinds (%s) to lists", strings.Join(plurals(), ", "))
+		l.fail(node.Line, "expected a mapping from kinds (%s) to lists", strings.Join(kindPlurals(), ", "))
 		return
 	}
 	for i := 0; i+1 < len(node.Content); i += 2 {
@@ -135,7 +135,7 @@ func (l *loader) document(node *yaml.Node) {
 		case !ok || key.Value != kind.Plural:
 			l.fail(
 				key.Line, "%q is not a kind of resource%s", key.Value,
-				resource.Hint(key.Value, "the kinds are", plurals()),
+				resource.Hint(key.Value, "the kinds are", kindPlurals()),
 			)
 			continue
 		case isNull(list):
@@ -143,8 +143,8 @@ func (l *loader) document(node *yaml.Node) {
 			l.fail(list.Line, "%s must be a list", key.Value)
 		default:
 			for _, item := range list.Content {
-				l.item(kind, item)
-				l.items++
+				l.loadResource(kind, item)
+				l.itemCount++
 			}
 		}
 		l.kinds[kind.Name] = true
@@ -160,58 +160,58 @@ func fieldOfKey(key string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(key, fileSuffix), "_file")
 }
 
-// item reads one resource.
-func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
+// loadResource reads one resource.
+func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	node = resolveAlias(node)
 	if node.Kind != yaml.MappingNode {
 		l.fail(node.Line, "a %s must be a mapping from fields to values", kind.Name)
 		return
 	}
-	fields, err := l.fields(kind, node)
+	convertFields, err := l.fields(kind, node)
 	if err != nil {
-		l.wrong(node.Line, kind.Name, err)
+		l.addError(node.Line, kind.Name, err)
 		return
 	}
-	fields, src, ok := l.inline(kind, node, fields)
+	convertFields, src, ok := l.readPayloadFile(kind, node, convertFields)
 	if !ok {
 		return
 	}
 	l.unexpanded = nil
 	l.templates = nil
-	if fields, ok = l.expand(kind, node, fields); !ok {
+	if convertFields, ok = l.expandPlaceholders(kind, node, convertFields); !ok {
 		return
 	}
-	fields = l.edition.addDefaults(kind, fields)
+	convertFields = l.edition.addDefaults(kind, convertFields)
 	var undecoded []byte
 	if l.reader.Env == nil {
-		fields, undecoded = withoutVariables(kind, fields)
+		convertFields, undecoded = withoutVariables(kind, convertFields)
 	}
-	obj, err := resource.Decode(kind, object(fields), resource.InFile)
+	obj, err := resource.Decode(kind, encodeObject(convertFields), resource.InFile)
 	if err == nil {
 		if m, ok := obj.(*resource.Module); ok && src.path != "" {
 			m.Payload = src.code
 		}
-		l.assignNamespace(kind, obj, fields)
+		l.assignNamespace(kind, obj, convertFields)
 		if l.reader.Env != nil {
 			err = obj.Validate()
 		}
 	}
 	if err != nil {
-		l.invalid(kind, node, err)
+		l.reportInvalid(kind, node, err)
 		for _, cause := range l.unexpanded.Unique() {
-			l.fail(lineOf(node, cause.Field), "%s: %s", kind.Name, cause.Message)
+			l.fail(lineOfKey(node, cause.Field), "%s: %s", kind.Name, cause.Message)
 		}
 		return
 	}
-	where := fmt.Sprintf("%s:%d", l.file, node.Line)
+	place := fmt.Sprintf("%s:%d", l.file, node.Line)
 	mayShare := l.reader.SeveralProjects && kind.Name == "namespace" // see [loader.shareNamespaces]
 	if first, ok := l.seen[obj.Key()]; ok && !mayShare {
 		l.fail(node.Line, "%s is already defined at %s", obj.Key(), first)
 		return
 	}
-	l.seen[obj.Key()] = where
+	l.seen[obj.Key()] = place
 	l.resources = append(l.resources, Resource{
-		Object: obj, Place: where, File: src.path, item: l.items, undecoded: undecoded, edition: l.edition,
+		Object: obj, Place: place, File: src.path, itemIndex: l.itemCount, undecoded: undecoded, edition: l.edition,
 		Templates: l.templates,
 	})
 	l.warnings = append(l.warnings, l.unexpanded.Unique().Of(obj.Key())...)
@@ -220,8 +220,8 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 	}
 }
 
-// inline replaces <field>File, a path relative to the file, by the content of that file.
-func (l *loader) inline(kind *resource.Kind, node *yaml.Node, fields []member) (_ []member, src payloadFile, ok bool) {
+// readPayloadFile replaces <field>File, a path relative to the file, by the content of that file.
+func (l *loader) readPayloadFile(kind *resource.Kind, node *yaml.Node, fields []member) (_ []member, src payloadFile, ok bool) {
 	for _, f := range kind.Fields {
 		i := slices.IndexFunc(fields, func(m member) bool { return m.name != f.Name && fieldOfKey(m.name) == f.Name })
 		if i < 0 || f.Type != "bytes" {
@@ -229,16 +229,16 @@ func (l *loader) inline(kind *resource.Kind, node *yaml.Node, fields []member) (
 		}
 		m := &fields[i]
 		name := fields[i].name
-		path, isText := m.text()
-		if !isText {
+		path, isString := m.stringValue()
+		if !isString {
 			continue
 		}
 		if memberOf(fields, f.Name) != nil {
-			l.fail(lineOf(node, name), "%s: %s and %s are given; one is enough", kind.Name, f.Name, name)
+			l.fail(lineOfKey(node, name), "%s: %s and %s are given; one is enough", kind.Name, f.Name, name)
 			return nil, src, false
 		}
 		if l.reader.uploaded {
-			l.fail(lineOf(node, name), "%s: %s: %w", kind.Name, name, errUploaded)
+			l.fail(lineOfKey(node, name), "%s: %s: %w", kind.Name, name, errUploaded)
 			return nil, src, false
 		}
 		if !filepath.IsAbs(path) {
@@ -249,18 +249,18 @@ func (l *loader) inline(kind *resource.Kind, node *yaml.Node, fields []member) (
 		}
 		data, err := readText(path, kind.MaxBody)
 		if err != nil {
-			l.fail(lineOf(node, name), "%s: %s: %w", kind.Name, name, err)
+			l.fail(lineOfKey(node, name), "%s: %s: %w", kind.Name, name, err)
 			return nil, src, false
 		}
-		src = payloadFile{path: path, code: data, field: name, file: l.file, line: lineOf(node, name)}
+		src = payloadFile{path: path, code: data, field: name, file: l.file, line: lineOfKey(node, name)}
 		// item sets the rest, which is slow to pass through JSON
 		m.name, m.value = f.Name, jsonOf(data[:min(len(data), 1)])
 	}
 	return fields, src, true
 }
 
-// with sets a field.
-func with(fields []member, m member) []member {
+// withMember sets a field.
+func withMember(fields []member, m member) []member {
 	if old := memberOf(fields, m.name); old != nil {
 		*old = m
 		return fields
@@ -270,12 +270,12 @@ func with(fields []member, m member) []member {
 
 // fields converts a mapping to the fields of a resource. What it does not know is for others to say.
 func (l *loader) fields(kind *resource.Kind, node *yaml.Node) ([]member, error) {
-	all, err := l.convert.entries(node)
+	entries, err := l.converter.entries(node)
 	if err != nil {
 		return nil, err
 	}
-	fields := make([]member, len(all))
-	for i, e := range all {
+	fields := make([]member, len(entries))
+	for i, e := range entries {
 		if err := json.Unmarshal([]byte(e.name), &fields[i].name); err != nil {
 			return nil, err
 		}
@@ -286,15 +286,15 @@ func (l *loader) fields(kind *resource.Kind, node *yaml.Node) ([]member, error) 
 		if fields[i].name == literalKey {
 			f = &resource.Field{Type: "bool"}
 		}
-		if fields[i].value, err = l.convert.fieldToJSON(f, e.value); err != nil {
+		if fields[i].value, err = l.converter.fieldToJSON(f, e.value); err != nil {
 			return nil, err
 		}
 	}
 	return fields, nil
 }
 
-// invalid reports what is wrong with a resource, each mistake at the line of its field.
-func (l *loader) invalid(kind *resource.Kind, node *yaml.Node, err error) {
+// reportInvalid reports what is wrong with a resource, each mistake at the line of its field.
+func (l *loader) reportInvalid(kind *resource.Kind, node *yaml.Node, err error) {
 	fields := resource.FieldErrors(err)
 	if len(fields) == 0 {
 		l.fail(node.Line, "%s: %w", kind.Name, err)
@@ -304,7 +304,7 @@ func (l *loader) invalid(kind *resource.Kind, node *yaml.Node, err error) {
 		if f.Field == "payload" && strings.Contains(f.Problem, "base64") {
 			advice = "; write code into a file, and its name as payloadFile"
 		}
-		l.fail(lineAt(kind, node, f.Field), "%s: %w%s", kind.Name, f, advice)
+		l.fail(lineOfPath(kind, node, f.Field), "%s: %w%s", kind.Name, f, advice)
 	}
 }
 
@@ -332,7 +332,7 @@ func readAll(name string, from io.Reader, limit int64) ([]byte, error) {
 	return text.Decode(data)
 }
 
-func plurals() []string {
+func kindPlurals() []string {
 	names := make([]string, len(resource.All))
 	for i, k := range resource.All {
 		names[i] = k.Plural

@@ -21,56 +21,56 @@ func (rs Resources) Locate(err error) error {
 	default: // not about the resources
 		return err
 	}
-	keys := map[string]Resource{}
+	byKey := map[string]Resource{}
 	for _, r := range rs {
-		keys[r.Key().String()] = r
+		byKey[r.Key().String()] = r
 	}
 	lines := fieldLines{}
-	const between = "; "
-	var front string
-	var mistakes []*Error
-	for i, part := range strings.Split(err.Error(), between) {
-		before, key, problem := findKey(part, keys)
-		switch n := len(mistakes); {
+	const separator = "; "
+	var prefix string
+	var errs []*Error
+	for i, part := range strings.Split(err.Error(), separator) {
+		before, key, problem := findKey(part, byKey)
+		switch n := len(errs); {
 		case key != "" && (n == 0 || before == ""):
-			file, line := lines.place(keys[key], problem)
-			mistakes = append(mistakes, &Error{file, line, &keyed{key, problem + rs.meant(key, problem)}})
+			file, line := lines.placeOfProblem(byKey[key], problem)
+			errs = append(errs, &Error{file, line, &resourceError{key, problem + rs.suggestion(key, problem)}})
 			if n == 0 {
-				front += before
+				prefix += before
 			}
 		case n == 0 && i > 0:
-			front += between + part
+			prefix += separator + part
 		case n == 0:
-			front = part
+			prefix = part
 		default: // the problem has a semicolon
-			last := mistakes[n-1].Err.(*keyed) //nolint:errorlint,forcetypeassert // it was made above
-			last.problem += between + part
+			last := errs[n-1].Err.(*resourceError) //nolint:errorlint,forcetypeassert // it was made above
+			last.problem += separator + part
 		}
 	}
-	text := front
-	each := groupErrors(mistakes, func(e *Error) string {
-		return e.Err.(*keyed).problem //nolint:errorlint,forcetypeassert // it was made above
+	text := prefix
+	grouped := groupErrors(errs, func(e *Error) string {
+		return e.Err.(*resourceError).problem //nolint:errorlint,forcetypeassert // it was made above
 	})
-	for i, m := range each {
+	for i, m := range grouped {
 		if i > 0 {
-			text += between
+			text += separator
 		}
 		text += m.Error()
 	}
-	if len(rs) == 1 && len(mistakes) == 0 {
-		file, line := lines.place(rs[0], text)
-		alone := &Error{file, line, errors.New(text)}
-		text = alone.Error()
-		each = []error{alone}
+	if len(rs) == 1 && len(errs) == 0 {
+		file, line := lines.placeOfProblem(rs[0], text)
+		single := &Error{file, line, errors.New(text)}
+		text = single.Error()
+		grouped = []error{single}
 	}
-	return &located{text, each, err}
+	return &locatedError{text, grouped, err}
 }
 
-var absent = regexp.MustCompile(`^(\w+) not found: (\S+)$`)
+var notFoundMessage = regexp.MustCompile(`^(\w+) not found: (\S+)$`)
 
-// meant names the resource that the one with the key may have meant by one that there is not.
-func (rs Resources) meant(key, problem string) string {
-	missing := absent.FindStringSubmatch(problem)
+// suggestion names the resource that the one with the key may have meant by one that there is not.
+func (rs Resources) suggestion(key, problem string) string {
+	missing := notFoundMessage.FindStringSubmatch(problem)
 	if missing == nil {
 		return ""
 	}
@@ -88,16 +88,16 @@ func (rs Resources) meant(key, problem string) string {
 	return ""
 }
 
-// keyed is a problem of one resource.
-type keyed struct{ key, problem string }
+// resourceError is a problem of one resource.
+type resourceError struct{ key, problem string }
 
-func (k *keyed) Error() string { return k.key + ": " + k.problem }
+func (k *resourceError) Error() string { return k.key + ": " + k.problem }
 
 // maxKey is longer than any key, in bytes.
 const maxKey = 1000
 
 // findKey finds the key of a resource, with a colon behind it, and what is around them.
-func findKey(text string, keys map[string]Resource) (before, key, behind string) {
+func findKey(text string, keys map[string]Resource) (before, key, after string) {
 	const colon = ": "
 	for start := 0; ; {
 		for end := start; end-start < maxKey; end += len(colon) {
@@ -128,24 +128,24 @@ func splitPlace(place string) (file string, line int) {
 	return place[:i], line
 }
 
-// located is an error whose text has been replaced.
-type located struct {
+// locatedError is an error whose text has been replaced.
+type locatedError struct {
 	text  string
-	each  []error
+	parts []error
 	cause error
 }
 
-func (l *located) Error() string { return l.text }
+func (l *locatedError) Error() string { return l.text }
 
-func (l *located) Unwrap() error { return l.cause }
+func (l *locatedError) Unwrap() error { return l.cause }
 
 // Mistakes are those that [Reader.Read] or [Resources.Locate] has found, each as one error; or else err alone.
 func Mistakes(err error) []error {
-	if all, ok := errors.AsType[*located](err); ok && len(all.each) > 0 {
-		return all.each
+	if located, ok := errors.AsType[*locatedError](err); ok && len(located.parts) > 0 {
+		return located.parts
 	}
-	if all, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // the one of Read is not wrapped
-		return all.Unwrap()
+	if joined, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // the one of Read is not wrapped
+		return joined.Unwrap()
 	}
 	return []error{err}
 }
@@ -162,7 +162,7 @@ func (rs Resources) Places() Places { return Places{rs, fieldLines{}, map[resour
 
 // InCode finds the place in the code of a module that an error names. The file is "" if there is none.
 func (p Places) InCode(text string) (file string, line, column int) {
-	if m := inCode.FindStringSubmatch(text); m != nil {
+	if m := codePosition.FindStringSubmatch(text); m != nil {
 		for _, r := range p.resources {
 			key := r.Key()
 			found := r.File != "" && (key.Name == m[1] || key.Name == strings.TrimSuffix(m[1], path.Ext(m[1])))
@@ -196,7 +196,7 @@ func (p Places) Named(text string) (file string, line int) {
 	if len(named) != 1 {
 		return "", 0
 	}
-	return p.lines.place(named[0], problem)
+	return p.lines.placeOfProblem(named[0], problem)
 }
 
 // Of finds the place that a warning is about: in the code of a module, if it says so, or else that of its field or
@@ -228,5 +228,5 @@ func (p Places) Located(f lint.Finding) lint.Finding {
 	return f
 }
 
-// inCode is a place in a module, as the engine writes it.
-var inCode = regexp.MustCompile(`(?:^|[\s(])([^\s:(]+):([0-9]+):([0-9]+)\b`)
+// codePosition is a place in a module, as the engine writes it.
+var codePosition = regexp.MustCompile(`(?:^|[\s(])([^\s:(]+):([0-9]+):([0-9]+)\b`)

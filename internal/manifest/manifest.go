@@ -109,13 +109,13 @@ type Files struct {
 // that list resources, but for hidden ones. The error joins an [Error] for every mistake; equal ones
 // in a file share one.
 func (r Reader) Read(patterns []string) (Files, error) {
-	files, unmatched, err := expand(patterns)
+	files, unmatched, err := expandPatterns(patterns)
 	if err != nil {
 		return Files{}, err
 	}
 	l := &loader{reader: r, seen: map[resource.Key]string{}, kinds: map[string]bool{}, foreign: map[string]bool{}}
 	for _, file := range files {
-		l.load(file)
+		l.loadFile(file)
 	}
 	l.bundle()
 	projects := l.joinProjects()
@@ -131,13 +131,13 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	slices.SortStableFunc(l.resources, func(a, b Resource) int { return order(a) - order(b) })
 	slices.Sort(l.missing)
 	incomplete := slices.ContainsFunc(patterns, func(pattern string) bool {
-		found, _ := matches(pattern) // expand has returned the error
-		return !slices.ContainsFunc(found, func(f file) bool { return !l.foreign[f.name] })
+		found, _ := matchPattern(pattern) // expand has returned the error
+		return !slices.ContainsFunc(found, func(f inputFile) bool { return !l.foreign[f.name] })
 	})
-	origin := l.leftBehind()
+	origin := l.warnOfLeftBehind()
 	return Files{
 		Project: soleProject(l.project.declared), Projects: projects,
-		Resources: l.resources, Kinds: l.kinds, Unmatched: unmatched, Passed: l.passed,
+		Resources: l.resources, Kinds: l.kinds, Unmatched: unmatched, Passed: l.skipped,
 		Missing: slices.Compact(l.missing), Incomplete: incomplete, Warnings: l.warnings.Few(),
 		origin: origin, guarded: l.moved.guarded,
 	}, nil
@@ -152,7 +152,7 @@ type Resource struct {
 	// Templates are the fields whose variables a plan must not show.
 	Templates []resource.Template
 
-	item              int     // of those that its file lists, from 0
+	itemIndex         int     // of those that its file lists, from 0
 	undecoded         []byte  // the fields that need [Reader.Env], if there is none
 	edition           edition // of its file
 	requiresNamespace bool    // see [Resources.Required]

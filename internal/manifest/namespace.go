@@ -20,7 +20,7 @@ func (l *loader) assignNamespace(kind *resource.Kind, obj resource.Object, field
 		key.Name = selected
 	case kind.Scope != resource.Global && key.Namespace == "":
 		key.Namespace = selected
-		l.moved.any = true
+		l.moved.anything = true
 		l.moved.routes = l.moved.routes || kind.Name == "route"
 		l.moved.guarded = l.moved.guarded || restrictsAccess(obj)
 	default:
@@ -29,11 +29,11 @@ func (l *loader) assignNamespace(kind *resource.Kind, obj resource.Object, field
 	obj.SetKey(key)
 }
 
-// leftBehind warns about the listed namespaces that do not follow their resources to [Reader.Namespace]. It returns
-// the one that the routes were written for, or nil if there is none or the files describe the new one too.
-func (l *loader) leftBehind() (origin *Resource) {
+// warnOfLeftBehind warns about the listed namespaces that do not follow their resources to [Reader.Namespace]. It
+// returns the one that the routes were written for, or nil if there is none or the files describe the new one too.
+func (l *loader) warnOfLeftBehind() (origin *Resource) {
 	selected := l.reader.Namespace
-	if selected == "" || selected == resource.DefaultNamespace || !l.moved.any {
+	if selected == "" || selected == resource.DefaultNamespace || !l.moved.anything {
 		return nil
 	}
 	_, described := l.seen[resource.Key{Kind: "namespace", Name: selected}]
@@ -72,9 +72,9 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	}
 	from := f.origin.Object.(*resource.Namespace)
 	lost := guardsOf(from)
-	conditional := slices.ContainsFunc(lost, func(guard string) bool { return strings.HasSuffix(guard, withCondition) })
+	hasConditional := slices.ContainsFunc(lost, func(guard string) bool { return strings.HasSuffix(guard, conditionSuffix) })
 	// The settings keep requests from avoiding a guard, so they protect nothing if there is none to avoid.
-	if f.guarded || conditional {
+	if f.guarded || hasConditional {
 		lost = append(settingsOf(from), lost...)
 	}
 	if len(lost) == 0 {
@@ -90,7 +90,7 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	for _, guard := range append(settingsOf(to), guardsOf(to)...) {
 		i := slices.Index(lost, guard)
 		if i < 0 {
-			i = slices.Index(lost, guard+withCondition)
+			i = slices.Index(lost, guard+conditionSuffix)
 		}
 		if i >= 0 {
 			lost = slices.Delete(lost, i, i+1)
@@ -107,7 +107,7 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	)}
 }
 
-const withCondition = " with a condition"
+const conditionSuffix = " with a condition"
 
 // neverGuards are the policies that admit any client. Their traits say so too, but dgate-cli does not link those.
 var neverGuards = []string{"cache", "concurrency", "cors", "headers", "llm", "mirror", "rate-limit", "validate"}
@@ -151,7 +151,7 @@ func guardsOf(n *resource.Namespace) (guards []string) {
 	for _, step := range n.Steps() {
 		name := cmp.Or(step.Policy, "module "+step.Module)
 		if step.When != "" {
-			name += withCondition
+			name += conditionSuffix
 		}
 		if !slices.Contains(neverGuards, step.Policy) {
 			guards = append(guards, name)

@@ -17,18 +17,18 @@ import (
 func parse(text []byte) ([]*yaml.Node, error) {
 	text = bytes.ReplaceAll(text, []byte("\n\ufeff"), []byte("\n")) // of files that were joined
 	looksLikeJSON := objectStart.Match(text)
-	var wrong error
+	var jsonErr error
 	if looksLikeJSON {
 		var trees []*yaml.Node
-		trees, wrong = parseJSON(text)
-		if wrong == nil || errors.Is(wrong, errNoNumber) ||
-			errors.Is(wrong, errComment) {
-			return trees, wrong
+		trees, jsonErr = parseJSON(text)
+		if jsonErr == nil || errors.Is(jsonErr, errNoNumber) ||
+			errors.Is(jsonErr, errComment) {
+			return trees, jsonErr
 		}
 	}
 	trees, err := parseYAML(text)
 	if err != nil && looksLikeJSON {
-		return nil, wrong
+		return nil, jsonErr
 	}
 	return trees, err
 }
@@ -55,21 +55,21 @@ func JSON(text []byte) (json.RawMessage, error) {
 // parseJSON reads one value after the other.
 func parseJSON(text []byte) ([]*yaml.Node, error) {
 	var trees []*yaml.Node
-	lines := &lines{text: text, line: 1}
+	lines := &lineCounter{text: text, line: 1}
 	for dec := json.NewDecoder(bytes.NewReader(text)); ; {
 		var value json.RawMessage
 		err := dec.Decode(&value) // which also bounds its depth
 		if errors.Is(err, io.EOF) {
 			return trees, nil
 		}
-		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			at := int(syntax.Offset) - 1
-			return nil, &Error{Line: lines.at(at), Err: NotJSON(text[at:], err)}
+		if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
+			offset := int(syntaxErr.Offset) - 1
+			return nil, &Error{Line: lines.lineAt(offset), Err: NotJSON(text[offset:], err)}
 		}
 		if err != nil {
-			return nil, &Error{Line: lines.at(len(text)), Err: errors.New("unexpected end of JSON input")}
+			return nil, &Error{Line: lines.lineAt(len(text)), Err: errors.New("unexpected end of JSON input")}
 		}
-		lines.at(int(dec.InputOffset()) - len(value))
+		lines.lineAt(int(dec.InputOffset()) - len(value))
 		tree, err := treeOf(value, lines.line)
 		if err != nil {
 			return nil, err
@@ -85,30 +85,30 @@ var (
 	errFence    = errors.New("``` is a Markdown code fence: remove these lines")
 )
 
-// comment is one of JavaScript. A path such as /* is none.
-var comment = regexp.MustCompile(`^(//|/\*[^\],]*\*/)`)
+// jsComment is one of JavaScript. A path such as /* is none.
+var jsComment = regexp.MustCompile(`^(//|/\*[^\],]*\*/)`)
 
 // NotJSON says what is wrong with a text that is JSON up to what is behind, where a decoder gave err.
-func NotJSON(behind []byte, err error) error {
+func NotJSON(rest []byte, err error) error {
 	switch {
-	case bytes.HasPrefix(behind, []byte("NaN")), bytes.HasPrefix(behind, []byte("Infinity")):
+	case bytes.HasPrefix(rest, []byte("NaN")), bytes.HasPrefix(rest, []byte("Infinity")):
 		return errNoNumber
-	case comment.Match(behind):
+	case jsComment.Match(rest):
 		return errComment
-	case fence.Match(behind):
+	case codeFence.Match(rest):
 		return errFence
 	}
 	return err
 }
 
-// version finds the directive that says that a document is YAML 1.2, between documents or before
+// versionDirective finds the directive that says that a document is YAML 1.2, between documents or before
 // the first. The parser reads 1.2 without it, and refuses it.
-var version = regexp.MustCompile(`(?m)((?:\A|^\.\.\..*\n)(?:[%#].*\n|\s*\n)*%YAML 1\.)[0-9]+`)
+var versionDirective = regexp.MustCompile(`(?m)((?:\A|^\.\.\..*\n)(?:[%#].*\n|\s*\n)*%YAML 1\.)[0-9]+`)
 
 func parseYAML(text []byte) ([]*yaml.Node, error) {
 	source := text
 	if bytes.Contains(text, []byte("%YAML")) { // fast path: the expression is slow on large files
-		source = version.ReplaceAll(text, []byte("${1}1"))
+		source = versionDirective.ReplaceAll(text, []byte("${1}1"))
 	}
 	loader, err := yaml.NewLoader(bytes.NewReader(source))
 	if err != nil {
@@ -122,24 +122,24 @@ func parseYAML(text []byte) ([]*yaml.Node, error) {
 			return trees, nil
 		}
 		if err != nil {
-			return nil, explain(text, err)
+			return nil, explainYAMLError(text, err)
 		}
 		trees = append(trees, doc.Content...)
 	}
 }
 
-// lines counts the lines of a text, forwards.
-type lines struct {
-	text []byte
-	line int // of what is at done
-	done int
+// lineCounter counts the lines of a text, forwards.
+type lineCounter struct {
+	text   []byte
+	line   int // of what is at done
+	offset int
 }
 
-func (l *lines) at(offset int) int {
+func (l *lineCounter) lineAt(offset int) int {
 	offset = min(offset, len(l.text))
-	if offset > l.done {
-		l.line += bytes.Count(l.text[l.done:offset], []byte("\n"))
-		l.done = offset
+	if offset > l.offset {
+		l.line += bytes.Count(l.text[l.offset:offset], []byte("\n"))
+		l.offset = offset
 	}
 	return l.line
 }

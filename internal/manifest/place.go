@@ -9,18 +9,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// lineOf is the line of a field of a mapping, or of the mapping itself.
-func lineOf(node *yaml.Node, field string) int {
+// lineOfKey is the line of a field of a mapping, or of the mapping itself.
+func lineOfKey(node *yaml.Node, field string) int {
 	if key, _ := child(node, field); key != nil {
 		return key.Line
 	}
 	return node.Line
 }
 
-// lineAt is the line of what a path in a resource leads to, such as urls[0] or data.items["a b"],
+// lineOfPath is the line of what a path in a resource leads to, such as urls[0] or data.items["a b"],
 // or of as much of the path as is in the file.
-func lineAt(kind *resource.Kind, node *yaml.Node, path string) int {
-	name, rest := cut(path)
+func lineOfPath(kind *resource.Kind, node *yaml.Node, path string) int {
+	name, rest := cutPath(path)
 	line := node.Line
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := node.Content[i].Value
@@ -32,7 +32,7 @@ func lineAt(kind *resource.Kind, node *yaml.Node, path string) int {
 		}
 	}
 	for rest != "" {
-		name, rest = cut(rest)
+		name, rest = cutPath(rest)
 		if name == "" {
 			return line
 		}
@@ -66,8 +66,8 @@ func child(node *yaml.Node, name string) (key, value *yaml.Node) {
 	return nil, nil
 }
 
-// cut takes the first name off a path: what is up to a dot or a bracket, or inside of brackets.
-func cut(path string) (name, rest string) {
+// cutPath takes the first name off a path: what is up to a dot or a bracket, or inside of brackets.
+func cutPath(path string) (name, rest string) {
 	path = strings.TrimPrefix(path, ".")
 	if !strings.HasPrefix(path, "[") {
 		if i := strings.IndexAny(path, ".["); i >= 0 {

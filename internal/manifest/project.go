@@ -30,7 +30,7 @@ type declarations struct {
 
 // declareProject reads the value of [projectKey].
 func (l *loader) declareProject(line int, value *yaml.Node) {
-	if !isText(value) {
+	if !isNonNullScalar(value) {
 		l.fail(line, "project must be a name, as in project: shop")
 		return
 	}
@@ -60,12 +60,12 @@ func (l *loader) notePlainCredentials(kind *resource.Kind, node *yaml.Node, fiel
 		if f, known := kind.FieldByName(m.name); !known || !f.Secret {
 			continue
 		}
-		text, _ := m.text()
+		text, _ := m.stringValue()
 		if text == resource.Redacted || placeholderPattern.ReplaceAllString(text, "") == "" {
 			continue
 		}
 		l.project.plainCredentials = append(l.project.plainCredentials, &Error{
-			File: l.file, Line: lineOf(node, m.name),
+			File: l.file, Line: lineOfKey(node, m.name),
 			Err: fmt.Errorf(
 				`%s: in a project, %s must be "{env.NAME}" or "{file.PATH}"; to use the text as it is, add %s: true`,
 				kind.Name, m.name, literalKey,
@@ -172,12 +172,12 @@ func (l *loader) failAt(r Resource, format string, args ...any) {
 	l.errs = append(l.errs, &Error{File: file, Line: line, Err: fmt.Errorf(format, args...)})
 }
 
-// onlyDeclares reports whether a mapping has a project, an edition or both, and nothing else. Beside keys that are not
-// ours, these belong to another program.
-func onlyDeclares(tree *yaml.Node) bool {
+// hasOnlyDeclarations reports whether a mapping has a project, an edition or both, and nothing else. Beside keys that
+// are not ours, these belong to another program.
+func hasOnlyDeclarations(tree *yaml.Node) bool {
 	for pair := range slices.Chunk(tree.Content, 2) {
 		key, value := pair[0].Value, resolveAlias(pair[1])
-		isProject := key == projectKey && isText(value)
+		isProject := key == projectKey && isNonNullScalar(value)
 		isEdition := key == editionKey && isNumber(value.Value)
 		if !isProject && !isEdition {
 			return false

@@ -22,7 +22,7 @@ const (
 func Unread(patterns []string) (found lint.Findings) {
 	seen := realPaths{}
 	for _, pattern := range patterns {
-		read, _ := matches(pattern) // Read reports the error
+		read, _ := matchPattern(pattern) // Read reports the error
 		for _, f := range read {
 			seen.add(f.name)
 		}
@@ -87,24 +87,24 @@ func (s realPaths) add(path string) bool {
 
 func listsResources(name string) bool {
 	data, err := readText(name, maxUnreadSize)
-	if err != nil || !namesKind.Match(data) {
+	if err != nil || !kindKeyPattern.Match(data) {
 		return false
 	}
 	trees, err := parse(data)
-	return err == nil && onlyLists(trees)
+	return err == nil && hasOnlyLists(trees)
 }
 
-// lookalike matches the names of other programs' files that have the key services or routes.
-var lookalike = regexp.MustCompile(`^((docker-)?compose([.-].+)?\.ya?ml|(vercel|wrangler)\.json)$`)
+// foreignFileName matches the names of other programs' files that have the key services or routes.
+var foreignFileName = regexp.MustCompile(`^((docker-)?compose([.-].+)?\.ya?ml|(vercel|wrangler)\.json)$`)
 
-// onlyLists reports whether a file has lists of resources, and nothing else but their project and edition.
-func onlyLists(trees []*yaml.Node) (found bool) {
+// hasOnlyLists reports whether a file has lists of resources, and nothing else but their project and edition.
+func hasOnlyLists(trees []*yaml.Node) (found bool) {
 	for _, tree := range trees {
 		for pair := range slices.Chunk(tree.Content, 2) {
 			if pair[0].Value == projectKey || pair[0].Value == editionKey {
 				continue
 			}
-			if tree.Kind != yaml.MappingNode || !slices.Contains(plurals(), pair[0].Value) ||
+			if tree.Kind != yaml.MappingNode || !slices.Contains(kindPlurals(), pair[0].Value) ||
 				resolveAlias(pair[1]).Kind == yaml.MappingNode {
 				return false
 			}

@@ -17,8 +17,8 @@ const useField = "use"
 // string; or a bracket.
 var stepToken = regexp.MustCompile(`\{"env\.([^"\\{}]*)":null\}|"(?:[^"\\]|\\.)*"|[\[\]{}]`)
 
-// fillJSON expands the allowed variables in steps, data or a list. Everything else keeps its order and spelling.
-func (l *loader) fillJSON(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
+// expandJSON expands the allowed variables in steps, data or a list. Everything else keeps its order and spelling.
+func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
 	var out, open []byte // open has the brackets around the token
 	end := 0
 	for _, at := range stepToken.FindAllIndex(value, -1) {
@@ -31,12 +31,12 @@ func (l *loader) fillJSON(f *resource.Field, value json.RawMessage) (json.RawMes
 		var err error
 		switch {
 		case isWeight && name != "":
-			token, err = l.fillScalar(&resource.Field{Name: "weight", Type: "int"}, token)
+			token, err = l.expandScalar(&resource.Field{Name: "weight", Type: "int"}, token)
 		case string(token) == "{", string(token) == "[":
 			open = append(open, token[0])
 		case len(token) == 1:
 			open, out = open[:len(open)-1], bytes.TrimSuffix(out, []byte(",")) // An empty list may have come last.
-		case isList && !isKey && l.allows(name):
+		case isList && !isKey && l.allowsVariable(name):
 			token, err = l.itemsOf(f, name, token[0] == '{' || f.Type == "ints")
 			if !bytes.HasSuffix(open, []byte("[")) {
 				token = fmt.Appendf(nil, "[%s]", token)
@@ -58,13 +58,13 @@ func (l *loader) fillJSON(f *resource.Field, value json.RawMessage) (json.RawMes
 // fillToken expands a string, or a variable without quotes, whose value decides its type.
 func (l *loader) fillToken(f *resource.Field, token json.RawMessage, condition bool) (json.RawMessage, error) {
 	if name := variableName(token); token[0] == '{' || (name != "" && f.Type == "ints") {
-		text, err := l.valueOf(f, "env", name)
+		text, err := l.resolvePlaceholder(f, "env", name)
 		switch {
 		case condition:
 			return jsonOf(text), err
 		case f.Name == useField, f.Name == "split": // Modules get JSON in a variable as text, and may parse it.
 			return literal(text), err
-		case !l.allows(name):
+		case !l.allowsVariable(name):
 			return token, err
 		case json.Valid([]byte(text)):
 			return jsonOf(json.RawMessage(text)), err
@@ -72,11 +72,11 @@ func (l *loader) fillToken(f *resource.Field, token json.RawMessage, condition b
 		return jsonOf(text), err
 	}
 	var text string
-	if !variable.Match(token) || json.Unmarshal(token, &text) != nil {
+	if !variablePattern.Match(token) || json.Unmarshal(token, &text) != nil {
 		return token, nil
 	}
-	fill := l.fillText
-	if condition && variable.FindString(text) != text {
+	fill := l.expandString
+	if condition && variablePattern.FindString(text) != text {
 		fill = l.fillCondition
 	}
 	filled, err := fill(f, text)
@@ -95,15 +95,15 @@ func literal(value string) json.RawMessage {
 }
 
 // conditionToken matches a CEL string, or a variable outside of one.
-var conditionToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|` + variable.String())
+var conditionToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|` + variablePattern.String())
 
 var celEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, `'`, `\'`, "\n", `\n`, "\r", `\r`)
 
 // fillCondition expands variables in a CEL expression as values, never as code.
 func (l *loader) fillCondition(f *resource.Field, expression string) (filled string, err error) {
 	filled = conditionToken.ReplaceAllStringFunc(expression, func(token string) string {
-		return variable.ReplaceAllStringFunc(token, func(found string) string {
-			value, failure := l.fillText(f, found)
+		return variablePattern.ReplaceAllStringFunc(token, func(found string) string {
+			value, failure := l.expandString(f, found)
 			err = cmp.Or(err, failure)
 			if found == token && value != found {
 				return string(literal(value))

@@ -34,7 +34,7 @@ func (l *loader) noteTemplate(f *resource.Field, written, filled json.RawMessage
 	value := variableUse.ReplaceAllFunc(written, func(use []byte) []byte {
 		name := string(variableUse.ReplaceAll(use, []byte("$1$2")))
 		text, _ := l.reader.Env(name)
-		if !l.allows(name) || !plainValue.MatchString(text) {
+		if !l.allowsVariable(name) || !plainValue.MatchString(text) {
 			text = "{env." + name + "}"
 		}
 		if unquoted := use[1] == '"'; unquoted {

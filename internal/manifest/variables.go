@@ -38,38 +38,38 @@ func (c *converter) textOrVariable(node *yaml.Node) (json.RawMessage, error) {
 	return c.stringToJSON(node)
 }
 
-func (l *loader) allows(name string) bool {
+func (l *loader) allowsVariable(name string) bool {
 	return slices.Contains(l.reader.Listed, strings.TrimSuffix(name, listSuffix))
 }
 
-// fillScalar expands a field with one value, and reads the result as if it were written in the file.
-func (l *loader) fillScalar(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
-	text, _ := (&member{value: value}).text()
+// expandScalar expands a field with one value, and reads the result as if it were written in the file.
+func (l *loader) expandScalar(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
+	text, _ := (&member{value: value}).stringValue()
 	if name := variableName(value); name != "" {
 		text = "{env." + name + "}"
 	}
-	filled, err := l.fillText(f, text)
+	filled, err := l.expandString(f, text)
 	if err != nil || filled == text {
 		return value, err // It keeps its own spelling.
 	}
-	return l.convert.fieldToJSON(f, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: filled})
+	return l.converter.fieldToJSON(f, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: filled})
 }
 
-// fillList expands a field with a list. A variable may stand for the whole list.
-func (l *loader) fillList(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
+// expandList expands a field with a list. A variable may stand for the whole list.
+func (l *loader) expandList(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
 	if name := strings.TrimSuffix(variableName(value), listSuffix); name != "" {
-		if !l.allows(name) && !l.reader.uploaded {
-			return nil, notAllowed(name)
+		if !l.allowsVariable(name) && !l.reader.uploaded {
+			return nil, errNotAllowed(name)
 		}
 		value = jsonOf("{env." + name + listSuffix + "}")
 	}
-	return l.fillJSON(f, value)
+	return l.expandJSON(f, value)
 }
 
 // itemsOf returns the items of a variable that holds a JSON array, or values with commas between them. The result is
 // JSON without the brackets. Unless typed is set, values with commas between them are all strings.
 func (l *loader) itemsOf(f *resource.Field, name string, typed bool) ([]byte, error) {
-	value, err := l.valueOf(f, "env", name)
+	value, err := l.resolvePlaceholder(f, "env", name)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func (l *loader) itemsOf(f *resource.Field, name string, typed bool) ([]byte, er
 	return bytes.Join(items, []byte(",")), nil
 }
 
-func notAllowed(name string) error {
+func errNotAllowed(name string) error {
 	return fmt.Errorf(
 		"{env.%s} is not expanded in non-secret fields unless %[1]s is allowed: "+
 			"with the env option in the Caddyfile, or with dgate-cli --env %[1]s", name,
@@ -108,7 +108,7 @@ func (l *loader) keepAsText(f *resource.Field, name string) {
 	if f.Name == useField {
 		return
 	}
-	reason := notAllowed(name)
+	reason := errNotAllowed(name)
 	if l.reader.uploaded {
 		reason = fmt.Errorf("{env.%s} is not expanded: %w", name, errUploaded)
 	}
@@ -126,7 +126,7 @@ func withoutVariables(kind *resource.Kind, fields []member) (_ []member, removed
 		if listOfText := f.Type == "strings" && m.value[0] == '['; listOfText || !variableStart.Match(m.value) {
 			return false
 		}
-		removed = append(removed, object([]member{m})...)
+		removed = append(removed, encodeObject([]member{m})...)
 		return true
 	})
 	return fields, removed

@@ -95,7 +95,7 @@ func (e *Encoder) Encode(obj resource.Object) (err error) {
 	if e.writer.JSON {
 		render = jsonItem
 	}
-	item, err := render(previous, kind, object(fields))
+	item, err := render(previous, kind, encodeObject(fields))
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (e *Encoder) withProject(beginning []byte) ([]byte, error) {
 	case e.writer.JSON:
 		return fmt.Appendf(nil, "{\n  %q: %q,%s", projectKey, e.writer.Project, beginning[len("{"):]), nil
 	}
-	tree, err := YAML(object([]member{{projectKey, jsonOf(e.writer.Project)}}))
+	tree, err := YAML(encodeObject([]member{{projectKey, jsonOf(e.writer.Project)}}))
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (e *Encoder) withProject(beginning []byte) ([]byte, error) {
 
 // yamlItem renders a list item, and before it the key of the list if the previous item is of another kind.
 func yamlItem(previous, kind *resource.Kind, item json.RawMessage) ([]byte, error) {
-	tree, err := YAML(object([]member{{kind.Plural, slices.Concat([]byte("["), item, []byte("]"))}}))
+	tree, err := YAML(encodeObject([]member{{kind.Plural, slices.Concat([]byte("["), item, []byte("]"))}}))
 	if err != nil {
 		return nil, err
 	}

@@ -24,12 +24,12 @@ func EncodeYAML(node *yaml.Node) ([]byte, error) {
 // tree makes a tree of JSON.
 type tree struct {
 	dec   *json.Decoder
-	lines lines
+	lines lineCounter
 }
 
 // treeOf converts JSON that begins on a line.
 func treeOf(data json.RawMessage, line int) (*yaml.Node, error) {
-	t := &tree{dec: json.NewDecoder(bytes.NewReader(data)), lines: lines{text: data, line: line}}
+	t := &tree{dec: json.NewDecoder(bytes.NewReader(data)), lines: lineCounter{text: data, line: line}}
 	t.dec.UseNumber()
 	return t.node()
 }
@@ -40,7 +40,7 @@ func (t *tree) node() (*yaml.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	line := t.lines.at(int(t.dec.InputOffset()))
+	line := t.lines.lineAt(int(t.dec.InputOffset()))
 	switch v := token.(type) {
 	case json.Delim:
 		node := &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq", Line: line}
