@@ -18,13 +18,16 @@ func explainYAMLError(text []byte, err error) error {
 	if !ok {
 		return err
 	}
-	at := textPosition{text, loadErr.Mark}
-	from := textPosition{text, loadErr.ContextMark}
+
+	at := textPosition{text: text, Mark: loadErr.Mark}
+	from := textPosition{text: text, Mark: loadErr.ContextMark}
 	if loadErr.Mark.Line == 0 {
 		at.Line = bytes.Count(text[:min(loadErr.Mark.Index, len(text))], []byte("\n")) + 1
 	}
 	lastLine := bytes.Count(bytes.TrimSpace(text), []byte("\n")) + 1
-	line, message := min(at.Line, lastLine), describeYAMLError(loadErr, at, from)
+
+	line := min(at.Line, lastLine)
+	message := describeYAMLError(loadErr, at, from)
 	if strings.Contains(message, "begins here") {
 		line = from.Line
 	}

@@ -27,8 +27,10 @@ func (l fieldLines) placeOfField(r Resource, field string) (file string, line in
 	if l[file] == nil {
 		l[file] = readItems(file)
 	}
-	if all := l[file]; r.itemIndex < len(all) && all[r.itemIndex].Line == line { // or the file has changed
-		line = lineOfPath(resource.MustKind(r.Key().Kind), all[r.itemIndex], field)
+
+	// If the lines differ, the file has changed since it was loaded.
+	if items := l[file]; r.itemIndex < len(items) && items[r.itemIndex].Line == line {
+		line = lineOfPath(resource.MustKind(r.Key().Kind), items[r.itemIndex], field)
 	}
 	return file, line
 }

@@ -80,7 +80,7 @@ func filesInDirectory(dir string) ([]inputFile, error) {
 	var files []inputFile
 	for _, e := range entries {
 		if !e.IsDir() && Eligible(e.Name()) {
-			files = append(files, inputFile{filepath.Join(dir, e.Name()), true})
+			files = append(files, inputFile{name: filepath.Join(dir, e.Name()), fromDirectory: true})
 		}
 	}
 	if len(files) == 0 {
@@ -107,7 +107,8 @@ func isForeignFile(trees []*yaml.Node) bool {
 		}
 		openAPI := isOpenAPI(tree)
 		for i := 0; i+1 < len(tree.Content); i += 2 {
-			key, value := tree.Content[i].Value, resolveAlias(tree.Content[i+1])
+			key := tree.Content[i].Value
+			value := resolveAlias(tree.Content[i+1])
 			hasContent = true
 			if _, ok := resource.ByName(key); ok && !isNonNullScalar(value) {
 				return false

@@ -40,7 +40,9 @@ func encodeObject(members []member) json.RawMessage {
 		if i > 0 {
 			out = append(out, ',')
 		}
-		out = append(append(append(out, jsonOf(m.name)...), ':'), m.value...)
+		out = append(out, jsonOf(m.name)...)
+		out = append(out, ':')
+		out = append(out, m.value...)
 	}
 	return append(out, '}')
 }

@@ -21,26 +21,33 @@ import (
 
 // loader reads files, one after the other.
 type loader struct {
-	reader       Reader
-	file         string                  // the one that is read, as errors call it
-	dir          string                  // what its payload files are relative to
-	seen         map[resource.Key]string // where a resource was listed first
-	kinds        map[string]bool
-	converter    *converter // of the file
-	edition      edition    // of the file
-	itemCount    int        // that the file has listed so far
+	reader Reader
+
+	// These describe the file that is being read.
+	file      string // its name in errors
+	dir       string // the directory that its payload files are relative to
+	converter *converter
+	edition   edition
+	itemCount int // how many resources it has listed so far
+
+	// These describe the resource that is being read.
+	unexpanded lint.Findings // warnings about variables that stay as text
+	templates  []resource.Template
+
+	// These collect the results of all files.
 	resources    Resources
-	payloadFiles []payloadFile // the modules among objs that have a payloadFile
-	skipped      []string
-	foreign      map[string]bool // the files of other programs
-	missing      []string        // placeholders without a value
+	seen         map[resource.Key]string // where each resource was listed first
+	kinds        map[string]bool         // see [Files.Kinds]
+	payloadFiles []payloadFile           // the modules among resources that have a payloadFile
+	skipped      []string                // see [Files.Passed]
+	foreign      map[string]bool         // the files of other programs
+	missing      []string                // placeholders without a value
 	project      declarations
 	errs         []*Error
+	warnings     lint.Findings
 
-	warnings   lint.Findings
-	unexpanded lint.Findings                            // about the resource that is being read
-	templates  []resource.Template                      // of that resource
-	moved      struct{ anything, routes, guarded bool } // what has got its namespace from the reader
+	// moved records what has got its namespace from the reader: anything, a route, or a resource that restricts access.
+	moved struct{ anything, routes, guarded bool }
 }
 
 func (l *loader) fail(line int, format string, args ...any) {
@@ -49,12 +56,15 @@ func (l *loader) fail(line int, format string, args ...any) {
 
 // open reads the text of a file.
 func (l *loader) open(file string) ([]byte, error) {
-	l.file, l.dir = file, filepath.Dir(file)
+	l.file = file
+	l.dir = filepath.Dir(file)
 	limit := cmp.Or(l.reader.MaxSize, MaxFile)
 	if file != Stdin {
 		return readText(file, limit)
 	}
-	l.file, l.dir = cmp.Or(l.reader.StdinFile, "stdin"), filepath.Dir(l.reader.StdinFile)
+
+	l.file = cmp.Or(l.reader.StdinFile, "stdin")
+	l.dir = filepath.Dir(l.reader.StdinFile)
 	if l.reader.Stdin == nil {
 		return nil, errors.New("standard input is not available here")
 	}
@@ -106,7 +116,8 @@ func (l *loader) addError(line int, name string, err error) {
 		err = fileErr.Err
 	}
 	if textErr, ok := err.(*text.Error); ok { //nolint:errorlint // a wrapped one is about another file
-		line, err = textErr.Line, errors.New(textErr.Problem())
+		line = textErr.Line
+		err = errors.New(textErr.Problem())
 	}
 	if name != "" {
 		err = fmt.Errorf("%s: %w", name, err)
@@ -124,7 +135,8 @@ func (l *loader) loadDocument(node *yaml.Node) {
 		return
 	}
 	for i := 0; i+1 < len(node.Content); i += 2 {
-		key, list := node.Content[i], resolveAlias(node.Content[i+1])
+		key := node.Content[i]
+		list := resolveAlias(node.Content[i+1])
 		kind, ok := resource.ByName(key.Value)
 		switch {
 		case key.Value == projectKey:
@@ -211,8 +223,13 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	}
 	l.seen[obj.Key()] = place
 	l.resources = append(l.resources, Resource{
-		Object: obj, Place: place, File: src.path, itemIndex: l.itemCount, undecoded: undecoded, edition: l.edition,
+		Object:    obj,
+		Place:     place,
+		File:      src.path,
 		Templates: l.templates,
+		itemIndex: l.itemCount,
+		undecoded: undecoded,
+		edition:   l.edition,
 	})
 	l.warnings = append(l.warnings, l.unexpanded.Unique().Of(obj.Key())...)
 	if src.module, ok = obj.(*resource.Module); ok && src.path != "" {
@@ -253,8 +270,9 @@ func (l *loader) readPayloadFile(kind *resource.Kind, node *yaml.Node, fields []
 			return nil, src, false
 		}
 		src = payloadFile{path: path, code: data, field: name, file: l.file, line: lineOfKey(node, name)}
-		// item sets the rest, which is slow to pass through JSON
-		m.name, m.value = f.Name, jsonOf(data[:min(len(data), 1)])
+		// The field gets only the first byte. loadResource sets the whole code, which is slow to pass through JSON.
+		m.name = f.Name
+		m.value = jsonOf(data[:min(len(data), 1)])
 	}
 	return fields, src, true
 }

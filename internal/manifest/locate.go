@@ -34,7 +34,8 @@ func (rs Resources) Locate(err error) error {
 		switch n := len(errs); {
 		case key != "" && (n == 0 || before == ""):
 			file, line := lines.placeOfProblem(byKey[key], problem)
-			errs = append(errs, &Error{file, line, &resourceError{key, problem + rs.suggestion(key, problem)}})
+			resourceErr := &resourceError{key: key, problem: problem + rs.suggestion(key, problem)}
+			errs = append(errs, &Error{File: file, Line: line, Err: resourceErr})
 			if n == 0 {
 				prefix += before
 			}
@@ -59,11 +60,11 @@ func (rs Resources) Locate(err error) error {
 	}
 	if len(rs) == 1 && len(errs) == 0 {
 		file, line := lines.placeOfProblem(rs[0], text)
-		single := &Error{file, line, errors.New(text)}
+		single := &Error{File: file, Line: line, Err: errors.New(text)}
 		text = single.Error()
 		grouped = []error{single}
 	}
-	return &locatedError{text, grouped, err}
+	return &locatedError{text: text, parts: grouped, cause: err}
 }
 
 var notFoundMessage = regexp.MustCompile(`^(\w+) not found: (\S+)$`)
@@ -158,30 +159,37 @@ type Places struct {
 }
 
 // Places is for mistakes and warnings about these resources.
-func (rs Resources) Places() Places { return Places{rs, fieldLines{}, map[resource.Key]Resource{}} }
+func (rs Resources) Places() Places {
+	return Places{resources: rs, lines: fieldLines{}, byKey: map[resource.Key]Resource{}}
+}
 
 // InCode finds the place in the code of a module that an error names. The file is "" if there is none.
 func (p Places) InCode(text string) (file string, line, column int) {
-	if m := codePosition.FindStringSubmatch(text); m != nil {
-		for _, r := range p.resources {
-			key := r.Key()
-			found := r.File != "" && (key.Name == m[1] || key.Name == strings.TrimSuffix(m[1], path.Ext(m[1])))
-			// others can have the name elsewhere
-			if found && (file == "" || strings.Contains(text, key.String()+": ")) {
-				file = r.File
-			}
-			if bundled := r.bundledFile(m[1], text); bundled != "" {
-				file = bundled
-				break
-			}
+	match := codePosition.FindStringSubmatch(text)
+	if match == nil {
+		return "", 0, 0
+	}
+
+	name := match[1]
+	for _, r := range p.resources {
+		key := r.Key()
+		hasName := r.File != "" && (key.Name == name || key.Name == strings.TrimSuffix(name, path.Ext(name)))
+		// Modules in several namespaces can have the name, so prefer one whose key is in the text.
+		if hasName && (file == "" || strings.Contains(text, key.String()+": ")) {
+			file = r.File
 		}
-		if file != "" {
-			line, _ = strconv.Atoi(m[2]) // they are digits
-			column, _ = strconv.Atoi(m[3])
-			return file, line, column
+		if bundled := r.bundledFile(name, text); bundled != "" {
+			file = bundled
+			break
 		}
 	}
-	return "", 0, 0
+	if file == "" {
+		return "", 0, 0
+	}
+
+	line, _ = strconv.Atoi(match[2]) // they are digits
+	column, _ = strconv.Atoi(match[3])
+	return file, line, column
 }
 
 // Named finds the resource that a logged error begins with, as in "route orders has no service". The file is "" unless
@@ -223,7 +231,7 @@ func (p Places) Of(f lint.Finding) (file string, line, column int) {
 // Located returns a warning with its place in front of the message, if that is a field or a resource in a file.
 func (p Places) Located(f lint.Finding) lint.Finding {
 	if file, line, column := p.Of(f); file != "" && column == 0 {
-		f.Message = (&Error{file, line, errors.New(f.Message)}).Error()
+		f.Message = (&Error{File: file, Line: line, Err: errors.New(f.Message)}).Error()
 	}
 	return f
 }

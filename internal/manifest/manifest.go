@@ -136,10 +136,17 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	})
 	origin := l.warnOfLeftBehind()
 	return Files{
-		Project: soleProject(l.project.declared), Projects: projects,
-		Resources: l.resources, Kinds: l.kinds, Unmatched: unmatched, Passed: l.skipped,
-		Missing: slices.Compact(l.missing), Incomplete: incomplete, Warnings: l.warnings.Few(),
-		origin: origin, guarded: l.moved.guarded,
+		Project:    soleProject(l.project.declared),
+		Projects:   projects,
+		Resources:  l.resources,
+		Kinds:      l.kinds,
+		Unmatched:  unmatched,
+		Passed:     l.skipped,
+		Missing:    slices.Compact(l.missing),
+		Incomplete: incomplete,
+		Warnings:   l.warnings.Few(),
+		origin:     origin,
+		guarded:    l.moved.guarded,
 	}, nil
 }
 

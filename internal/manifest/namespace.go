@@ -72,7 +72,9 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	}
 	from := f.origin.Object.(*resource.Namespace)
 	lost := guardsOf(from)
-	hasConditional := slices.ContainsFunc(lost, func(guard string) bool { return strings.HasSuffix(guard, conditionSuffix) })
+	hasConditional := slices.ContainsFunc(lost, func(guard string) bool {
+		return strings.HasSuffix(guard, conditionSuffix)
+	})
 	// The settings keep requests from avoiding a guard, so they protect nothing if there is none to avoid.
 	if f.guarded || hasConditional {
 		lost = append(settingsOf(from), lost...)

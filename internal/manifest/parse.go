@@ -21,8 +21,7 @@ func parse(text []byte) ([]*yaml.Node, error) {
 	if looksLikeJSON {
 		var trees []*yaml.Node
 		trees, jsonErr = parseJSON(text)
-		if jsonErr == nil || errors.Is(jsonErr, errNoNumber) ||
-			errors.Is(jsonErr, errComment) {
+		if jsonErr == nil || errors.Is(jsonErr, errNoNumber) || errors.Is(jsonErr, errComment) {
 			return trees, jsonErr
 		}
 	}

@@ -78,7 +78,7 @@ func replaceMissingValues(kind *resource.Kind, fields []member, withoutValue []*
 	for _, f := range withoutValue {
 		switch {
 		case f.Secret && memberOf(fields, f.Name) != nil:
-			fields = withMember(fields, member{f.Name, jsonOf(resource.Redacted)})
+			fields = withMember(fields, member{name: f.Name, value: jsonOf(resource.Redacted)})
 		case f.Name == "cert" && memberOf(fields, "key") != nil: // without a key it is an error either way
 			fields = withoutMember(withoutMember(fields, "cert"), "key")
 		}
