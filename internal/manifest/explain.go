@@ -10,9 +10,9 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// explainYAMLError says what is wrong with a text that is not YAML, where, and what would be right. The
-// parser says what it had expected, which helps who knows how it works. Errors have no file, and do
-// not repeat the text: it may be a secret.
+// explainYAMLError rewrites an error of the YAML parser so that it says what is wrong, where, and how to correct it.
+// The parser only says what it expected, which helps only those who know how it works. The result has no file, and does
+// not quote the text, which may be a secret.
 func explainYAMLError(text []byte, err error) error {
 	loadErr, ok := errors.AsType[*yaml.LoadError](err)
 	if !ok {
@@ -34,33 +34,33 @@ func explainYAMLError(text []byte, err error) error {
 	return &Error{Line: line, Err: errors.New(message)}
 }
 
-// textPosition is a place in a text.
+// textPosition is a line and column in a text.
 type textPosition struct {
 	text []byte
 	yaml.Mark
 }
 
-// What a line can have that people do not see, or that another format has.
+// These match lines with a character that people cannot see, or with the syntax of another format.
 var (
 	noBreakSpace = regexp.MustCompile(`^\s*\x{a0}|[:-]\x{a0}`)
 	codeFence    = regexp.MustCompile("^\\s*```")
 	slashComment = regexp.MustCompile(`^\s*(//|/\*)`)
-	missingSpace = regexp.MustCompile(`^\s*(- +)?\w+:[^\s/]`) // a key and its value; http://… is none
+	missingSpace = regexp.MustCompile(`^\s*(- +)?\w+:[^\s/]`) // key:value, but not http://…
 )
 
-// lineMatches tells whether the line matches.
+// lineMatches reports whether the line of the position matches re.
 func (p textPosition) lineMatches(re *regexp.Regexp) bool {
 	before, after := p.splitLine()
 	return p.Line > 0 && re.MatchString(before+after)
 }
 
-// lineAbove is the place one line further up.
+// lineAbove returns the position one line further up.
 func lineAbove(p textPosition) textPosition {
 	p.Line--
 	return p
 }
 
-// char is the character there, 0 at the end of a line.
+// char returns the character at the position, or 0 at the end of a line.
 func (p textPosition) char() rune {
 	if _, after := p.splitLine(); after != "" {
 		return []rune(after)[0]
@@ -68,20 +68,23 @@ func (p textPosition) char() rune {
 	return 0
 }
 
-// splitLine gives the line before and behind the place.
+// splitLine returns the parts of the line before the position, and from the position on.
 func (p textPosition) splitLine() (before, after string) {
 	for i := 1; i < p.Line; i++ {
 		_, p.text, _ = bytes.Cut(p.text, []byte("\n"))
 	}
+
 	line, _, _ := bytes.Cut(p.text, []byte("\n"))
 	runes := []rune(strings.TrimRight(string(line), "\r"))
 	n := min(max(p.Column-1, 0), len(runes))
 	return string(runes[:n]), string(runes[n:])
 }
 
-// indicators are the characters that a text cannot begin with unless it has quotes.
+// indicators are the characters that a string can begin with only if it is quoted.
 const indicators = "*&!%@`|>"
 
+// describeYAMLError guesses the cause of a parser error from its message and the text around it. at is where the parser
+// has failed, and from is where the construct that it was reading begins.
 func describeYAMLError(loadErr *yaml.LoadError, at, from textPosition) string {
 	message := loadErr.Message
 	mentions := func(part string) bool { return strings.Contains(message, part) }
@@ -90,6 +93,7 @@ func describeYAMLError(loadErr *yaml.LoadError, at, from textPosition) string {
 	if !strings.ContainsRune(indicators, first) {
 		first = from.char()
 	}
+
 	switch {
 	case at.lineMatches(noBreakSpace) || from.lineMatches(noBreakSpace) || lineAbove(at).lineMatches(noBreakSpace):
 		return "there is a no-break space (U+00A0) on this line or the one above; replace it with a regular space"
@@ -135,7 +139,7 @@ func describeYAMLError(loadErr *yaml.LoadError, at, from textPosition) string {
 	return message
 }
 
-// describeFlowError is about a list [a, b] or a mapping {a: b} on one line.
+// describeFlowError describes an error in a flow list [a, b] or a flow mapping {a: b}.
 func describeFlowError(at, from textPosition) string {
 	open := from.char()
 	if c := at.char(); at.Line == from.Line && strings.ContainsRune("{}[]", c) && c != 0 {
@@ -146,7 +150,7 @@ func describeFlowError(at, from textPosition) string {
 	return fmt.Sprintf("the %c that begins here is not closed, or a comma is missing in it", open)
 }
 
-// lastChar is the last character of a text but for spaces.
+// lastChar returns the last character of text that is not a space, or "".
 func lastChar(text string) string {
 	text = strings.TrimRight(text, " ")
 	return text[max(len(text)-1, 0):]

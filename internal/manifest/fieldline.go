@@ -9,16 +9,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// fieldLines finds the lines of the fields that problems are about. It reads the files again: to keep the lines of all
-// fields would take much memory, and few are asked for.
-type fieldLines map[string][]*yaml.Node // what a file lists, in its order
+// fieldLines finds the lines of the fields that errors and warnings are about. It reads the files again on demand,
+// because keeping the lines of all fields would take much memory, and few are needed.
+type fieldLines map[string][]*yaml.Node // by file, the resources that it lists, in order
 
-// placeOfProblem is where the field is that a problem of a resource is about, or the resource if that is not known.
+// placeOfProblem returns the place of the field that a message about a resource names, or else that of the resource.
 func (l fieldLines) placeOfProblem(r Resource, problem string) (file string, line int) {
 	return l.placeOfField(r, fieldOf(r, problem))
 }
 
-// placeOfField is the place of a field, or of what is nearest to it. That of the field "" is the resource's.
+// placeOfField returns the place of a field, or of its nearest parent that is in the file. For the field "", that is
+// the place of the resource.
 func (l fieldLines) placeOfField(r Resource, field string) (file string, line int) {
 	file, line = splitPlace(r.Place)
 	if field == "" {
@@ -35,7 +36,8 @@ func (l fieldLines) placeOfField(r Resource, field string) (file string, line in
 	return file, line
 }
 
-// readItems has what a file lists. That is nothing if it cannot be read again, as a pipe.
+// readItems returns the nodes of the resources that a file lists. It returns nothing for a file that cannot be read
+// again, such as a pipe.
 func readItems(file string) (items []*yaml.Node) {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return nil
@@ -44,6 +46,7 @@ func readItems(file string) (items []*yaml.Node) {
 	if err != nil {
 		return nil
 	}
+
 	trees, _ := parse(text)
 	for _, tree := range trees {
 		for _, list := range tree.Content {
@@ -55,9 +58,10 @@ func readItems(file string) (items []*yaml.Node) {
 	return items
 }
 
-// fieldOf is the path of the field that a problem of a resource is about, or "".
+// fieldOf returns the path of the field that a message about a resource names, or "".
 func fieldOf(r Resource, problem string) string {
-	for more := true; more; _, problem, more = strings.Cut(problem, ": ") { // the status of a server may be in front
+	// The message may have prefixes, such as the status of a server, so try again after each colon.
+	for more := true; more; _, problem, more = strings.Cut(problem, ": ") {
 		if missing := notFoundMessage.FindStringSubmatch(problem); missing != nil {
 			for _, ref := range r.References() {
 				if ref.Target.Kind == missing[1] && ref.Target.Name == missing[2] {
@@ -65,6 +69,7 @@ func fieldOf(r Resource, problem string) string {
 				}
 			}
 		}
+
 		path, _, _ := strings.Cut(problem, " ")
 		path = strings.TrimSuffix(path, ":")
 		name, _ := cutPath(path)

@@ -14,12 +14,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
+// inputFile is a file to be read.
 type inputFile struct {
 	name          string
-	fromDirectory bool // by a directory, and not by its name or a pattern
+	fromDirectory bool // it was found in a directory, and not by its name or a pattern
 }
 
-// expandPatterns lists the files of the patterns, each once, and the patterns that have none.
+// expandPatterns returns the files that the patterns match, each once, and the patterns that match none.
 func expandPatterns(patterns []string) (files []inputFile, unmatched []string, err error) {
 	for _, pattern := range patterns {
 		found, err := matchPattern(pattern)
@@ -29,6 +30,7 @@ func expandPatterns(patterns []string) (files []inputFile, unmatched []string, e
 		if len(found) == 0 {
 			unmatched = append(unmatched, pattern)
 		}
+
 		for _, f := range found {
 			same := func(g inputFile) bool { return g.name == f.name }
 			if i := slices.IndexFunc(files, same); i < 0 {
@@ -41,7 +43,7 @@ func expandPatterns(patterns []string) (files []inputFile, unmatched []string, e
 	return files, unmatched, nil
 }
 
-// extensions are those of the files that a directory stands for, in whatever case.
+// extensions are those of the files that are read from a directory, in any letter case.
 var extensions = []string{".yaml", ".yml", ".json"}
 
 // Eligible reports whether a file with this base name is read when its directory is.
@@ -49,10 +51,12 @@ func Eligible(name string) bool {
 	return !strings.HasPrefix(name, ".") && slices.Contains(extensions, strings.ToLower(filepath.Ext(name)))
 }
 
+// matchPattern returns the files that a file name, a directory or a glob pattern stands for.
 func matchPattern(pattern string) ([]inputFile, error) {
 	if pattern == Stdin {
 		return []inputFile{{name: Stdin}}, nil
 	}
+
 	info, err := os.Stat(pattern)
 	switch {
 	case err == nil && !info.IsDir():
@@ -60,6 +64,7 @@ func matchPattern(pattern string) ([]inputFile, error) {
 	case err == nil:
 		return filesInDirectory(pattern)
 	}
+
 	found, err := filepath.Glob(pattern)
 	if err == nil && len(found) == 0 && !strings.ContainsAny(pattern, "*?[") {
 		err = errors.New("no such file")
@@ -71,12 +76,13 @@ func matchPattern(pattern string) ([]inputFile, error) {
 	return files, err
 }
 
-// filesInDirectory lists the files in a directory that may be resource files, but not those below it.
+// filesInDirectory lists the files in a directory that may be resource files. It does not descend into subdirectories.
 func filesInDirectory(dir string) ([]inputFile, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
+
 	var files []inputFile
 	for _, e := range entries {
 		if !e.IsDir() && Eligible(e.Name()) {
@@ -105,6 +111,7 @@ func isForeignFile(trees []*yaml.Node) bool {
 		if hasOnlyDeclarations(tree) {
 			return false
 		}
+
 		openAPI := isOpenAPI(tree)
 		for i := 0; i+1 < len(tree.Content); i += 2 {
 			key := tree.Content[i].Value
@@ -113,6 +120,7 @@ func isForeignFile(trees []*yaml.Node) bool {
 			if _, ok := resource.ByName(key); ok && !isNonNullScalar(value) {
 				return false
 			}
+
 			isListOfMappings := value.Kind == yaml.SequenceNode && len(value.Content) > 0 &&
 				resolveAlias(value.Content[0]).Kind == yaml.MappingNode
 			openAPIKey := openAPI && (key == "servers" || key == "security") // they resemble services and secrets

@@ -7,12 +7,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
+// member is one member of a JSON object, such as a field of a resource.
 type member struct {
 	name  string
 	value json.RawMessage
 }
 
-// memberOf finds a member, nil if there is none.
+// memberOf returns the member with a name, or nil.
 func memberOf(members []member, name string) *member {
 	if i := slices.IndexFunc(members, func(m member) bool { return m.name == name }); i >= 0 {
 		return &members[i]
@@ -24,7 +25,7 @@ func withoutMember(members []member, name string) []member {
 	return slices.DeleteFunc(members, func(m member) bool { return m.name == name })
 }
 
-// stringValue is the value if it is a string.
+// stringValue returns the value if it is a JSON string. m may be nil.
 func (m *member) stringValue() (text string, ok bool) {
 	if m == nil || len(m.value) == 0 || m.value[0] != '"' {
 		return "", false
@@ -33,7 +34,7 @@ func (m *member) stringValue() (text string, ok bool) {
 	return text, err == nil
 }
 
-// encodeObject joins members.
+// encodeObject returns the JSON object that has the members.
 func encodeObject(members []member) json.RawMessage {
 	out := []byte{'{'}
 	for i, m := range members {
@@ -47,7 +48,7 @@ func encodeObject(members []member) json.RawMessage {
 	return append(out, '}')
 }
 
-// jsonOf is the JSON of a value that has some, without the escapes that only matter inside HTML.
+// jsonOf encodes a value that cannot fail to encode, without the escapes that only matter inside HTML.
 func jsonOf(value any) json.RawMessage {
 	data, err := resource.PlainJSON(value)
 	if err != nil {

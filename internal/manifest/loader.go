@@ -19,7 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
 )
 
-// loader reads files, one after the other.
+// loader holds the state of one [Reader.Read], which reads files one after the other.
 type loader struct {
 	reader Reader
 
@@ -50,11 +50,12 @@ type loader struct {
 	moved struct{ anything, routes, guarded bool }
 }
 
+// fail records an error at a line of the current file.
 func (l *loader) fail(line int, format string, args ...any) {
 	l.errs = append(l.errs, &Error{File: l.file, Line: line, Err: fmt.Errorf(format, args...)})
 }
 
-// open reads the text of a file.
+// open makes a file the current one, and returns its text.
 func (l *loader) open(file string) ([]byte, error) {
 	l.file = file
 	l.dir = filepath.Dir(file)
@@ -71,15 +72,17 @@ func (l *loader) open(file string) ([]byte, error) {
 	return readAll("it", l.reader.Stdin, limit)
 }
 
-// toolFiles are files that a folder of modules has for others.
+// toolFiles are the files of other tools that a directory with modules usually has. They are skipped silently.
 var toolFiles = [...]string{"package.json", "package-lock.json", "tsconfig.json", schemas.FileName}
 
+// loadFile reads the resources of one file. It skips a file from a directory that belongs to another program.
 func (l *loader) loadFile(f inputFile) {
 	data, err := l.open(f.name)
 	if err != nil {
 		l.addError(0, "", err)
 		return
 	}
+
 	trees, err := parse(data)
 	isForeign := isForeignFile(trees) || (foreignFileName.MatchString(filepath.Base(f.name)) && !hasOnlyLists(trees))
 	if err != nil { // the file cannot be parsed, so judge by its text
@@ -96,6 +99,7 @@ func (l *loader) loadFile(f inputFile) {
 		l.addError(0, "", err)
 		return
 	}
+
 	l.converter = new(converter)
 	l.itemCount = 0
 	errorsBefore := len(l.errs)
@@ -103,13 +107,15 @@ func (l *loader) loadFile(f inputFile) {
 	for _, tree := range trees {
 		l.loadDocument(tree)
 	}
+
 	if l.edition.name != "" && l.itemCount == 0 && len(l.errs) == errorsBefore {
 		l.fail(l.edition.line, "edition holds only for its own file, which lists no resources; "+
 			"remove it here, and write it in each file that does")
 	}
 }
 
-// addError reports a mistake that may have a line of its own, in what is called name.
+// addError records err for the current file. A line in err itself takes precedence over line. name, if not empty, is
+// put in front of the message.
 func (l *loader) addError(line int, name string, err error) {
 	if fileErr, ok := errors.AsType[*Error](err); ok {
 		line = fileErr.Line
@@ -119,13 +125,14 @@ func (l *loader) addError(line int, name string, err error) {
 		line = textErr.Line
 		err = errors.New(textErr.Problem())
 	}
+
 	if name != "" {
 		err = fmt.Errorf("%s: %w", name, err)
 	}
 	l.errs = append(l.errs, &Error{File: l.file, Line: line, Err: err})
 }
 
-// loadDocument reads a mapping from kinds to lists.
+// loadDocument reads one YAML document, which maps kinds to lists of resources.
 func (l *loader) loadDocument(node *yaml.Node) {
 	if isNull(node) {
 		return // a document with nothing but comments
@@ -134,6 +141,7 @@ func (l *loader) loadDocument(node *yaml.Node) {
 		l.fail(node.Line, "expected a mapping from kinds (%s) to lists", strings.Join(kindPlurals(), ", "))
 		return
 	}
+
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := node.Content[i]
 		list := resolveAlias(node.Content[i+1])
@@ -163,22 +171,23 @@ func (l *loader) loadDocument(node *yaml.Node) {
 	}
 }
 
-// fileSuffix is what the name of a field has behind it whose content is in a file.
+// fileSuffix ends the name of a key that gives a field's content as the path of a file.
 const fileSuffix = "File"
 
-// fieldOfKey is the field that a key of a resource is for: payloadFile names the file that has the payload. The
-// original DGate calls it payload_file.
+// fieldOfKey returns the field that a key of a resource sets, such as payload for payloadFile. The original DGate calls
+// that key payload_file.
 func fieldOfKey(key string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(key, fileSuffix), "_file")
 }
 
-// loadResource reads one resource.
+// loadResource decodes and validates one resource, and adds it to l.resources.
 func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	node = resolveAlias(node)
 	if node.Kind != yaml.MappingNode {
 		l.fail(node.Line, "a %s must be a mapping from fields to values", kind.Name)
 		return
 	}
+
 	convertFields, err := l.fields(kind, node)
 	if err != nil {
 		l.addError(node.Line, kind.Name, err)
@@ -188,16 +197,19 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	if !ok {
 		return
 	}
+
 	l.unexpanded = nil
 	l.templates = nil
 	if convertFields, ok = l.expandPlaceholders(kind, node, convertFields); !ok {
 		return
 	}
+
 	convertFields = l.edition.addDefaults(kind, convertFields)
 	var undecoded []byte
 	if l.reader.Env == nil {
 		convertFields, undecoded = withoutVariables(kind, convertFields)
 	}
+
 	obj, err := resource.Decode(kind, encodeObject(convertFields), resource.InFile)
 	if err == nil {
 		if m, ok := obj.(*resource.Module); ok && src.path != "" {
@@ -215,12 +227,14 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 		}
 		return
 	}
+
 	place := fmt.Sprintf("%s:%d", l.file, node.Line)
 	mayShare := l.reader.SeveralProjects && kind.Name == "namespace" // see [loader.shareNamespaces]
 	if first, ok := l.seen[obj.Key()]; ok && !mayShare {
 		l.fail(node.Line, "%s is already defined at %s", obj.Key(), first)
 		return
 	}
+
 	l.seen[obj.Key()] = place
 	l.resources = append(l.resources, Resource{
 		Object:    obj,
@@ -231,25 +245,29 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 		undecoded: undecoded,
 		edition:   l.edition,
 	})
+
 	l.warnings = append(l.warnings, l.unexpanded.Unique().Of(obj.Key())...)
 	if src.module, ok = obj.(*resource.Module); ok && src.path != "" {
 		l.payloadFiles = append(l.payloadFiles, src)
 	}
 }
 
-// readPayloadFile replaces <field>File, a path relative to the file, by the content of that file.
+// readPayloadFile reads the file that a key such as payloadFile names, relative to the resource file, and replaces that
+// key with the field itself. ok is false if it has recorded an error.
 func (l *loader) readPayloadFile(kind *resource.Kind, node *yaml.Node, fields []member) (_ []member, src payloadFile, ok bool) {
 	for _, f := range kind.Fields {
 		i := slices.IndexFunc(fields, func(m member) bool { return m.name != f.Name && fieldOfKey(m.name) == f.Name })
 		if i < 0 || f.Type != "bytes" {
 			continue
 		}
+
 		m := &fields[i]
 		name := fields[i].name
 		path, isString := m.stringValue()
 		if !isString {
 			continue
 		}
+
 		if memberOf(fields, f.Name) != nil {
 			l.fail(lineOfKey(node, name), "%s: %s and %s are given; one is enough", kind.Name, f.Name, name)
 			return nil, src, false
@@ -258,6 +276,7 @@ func (l *loader) readPayloadFile(kind *resource.Kind, node *yaml.Node, fields []
 			l.fail(lineOfKey(node, name), "%s: %s: %w", kind.Name, name, errUploaded)
 			return nil, src, false
 		}
+
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(l.dir, path)
 		}
@@ -269,6 +288,7 @@ func (l *loader) readPayloadFile(kind *resource.Kind, node *yaml.Node, fields []
 			l.fail(lineOfKey(node, name), "%s: %s: %w", kind.Name, name, err)
 			return nil, src, false
 		}
+
 		src = payloadFile{path: path, code: data, field: name, file: l.file, line: lineOfKey(node, name)}
 		// The field gets only the first byte. loadResource sets the whole code, which is slow to pass through JSON.
 		m.name = f.Name
@@ -277,7 +297,7 @@ func (l *loader) readPayloadFile(kind *resource.Kind, node *yaml.Node, fields []
 	return fields, src, true
 }
 
-// withMember sets a field.
+// withMember sets a member, in place of any with the same name.
 func withMember(fields []member, m member) []member {
 	if old := memberOf(fields, m.name); old != nil {
 		*old = m
@@ -286,17 +306,19 @@ func withMember(fields []member, m member) []member {
 	return append(fields, m)
 }
 
-// fields converts a mapping to the fields of a resource. What it does not know is for others to say.
+// convertFields converts a mapping to the fields of a resource. It keeps unknown fields, which decoding reports.
 func (l *loader) fields(kind *resource.Kind, node *yaml.Node) ([]member, error) {
 	entries, err := l.converter.entries(node)
 	if err != nil {
 		return nil, err
 	}
+
 	fields := make([]member, len(entries))
 	for i, e := range entries {
 		if err := json.Unmarshal([]byte(e.name), &fields[i].name); err != nil {
 			return nil, err
 		}
+
 		f, ok := kind.FieldByName(fields[i].name)
 		if !ok {
 			f = new(resource.Field)
@@ -311,7 +333,7 @@ func (l *loader) fields(kind *resource.Kind, node *yaml.Node) ([]member, error) 
 	return fields, nil
 }
 
-// reportInvalid reports what is wrong with a resource, each mistake at the line of its field.
+// reportInvalid records the validation errors of a resource, each at the line of its field.
 func (l *loader) reportInvalid(kind *resource.Kind, node *yaml.Node, err error) {
 	fields := resource.FieldErrors(err)
 	if len(fields) == 0 {
@@ -339,6 +361,7 @@ func readText(path string, limit int64) ([]byte, error) {
 	return readAll(path, f, limit)
 }
 
+// readAll reads and decodes a text of at most limit bytes. name is for the error.
 func readAll(name string, from io.Reader, limit int64) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(from, limit+1))
 	if err != nil {
@@ -350,6 +373,7 @@ func readAll(name string, from io.Reader, limit int64) ([]byte, error) {
 	return text.Decode(data)
 }
 
+// plurals returns the plural names of all kinds, which are the top-level keys of a resource file.
 func kindPlurals() []string {
 	names := make([]string, len(resource.All))
 	for i, k := range resource.All {

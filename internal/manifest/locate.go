@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// Locate puts places into an error about storing the resources, in front of their keys. Equal
-// mistakes of several resources share one place.
+// Locate adds places in the files to an error about storing the resources, in front of their keys. Equal errors of
+// several resources share one place.
 func (rs Resources) Locate(err error) error {
 	switch resource.CodeOf(err) {
 	case resource.BadRequest, resource.ValidationFailed, resource.NotFound, resource.Conflict, resource.InUse,
@@ -21,10 +21,13 @@ func (rs Resources) Locate(err error) error {
 	default: // not about the resources
 		return err
 	}
+
 	byKey := map[string]Resource{}
 	for _, r := range rs {
 		byKey[r.Key().String()] = r
 	}
+
+	// Split the message into one error for each resource, and a prefix that precedes the first.
 	lines := fieldLines{}
 	const separator = "; "
 	var prefix string
@@ -43,11 +46,12 @@ func (rs Resources) Locate(err error) error {
 			prefix += separator + part
 		case n == 0:
 			prefix = part
-		default: // the problem has a semicolon
+		default: // the previous problem contains the separator
 			last := errs[n-1].Err.(*resourceError) //nolint:errorlint,forcetypeassert // it was made above
 			last.problem += separator + part
 		}
 	}
+
 	text := prefix
 	grouped := groupErrors(errs, func(e *Error) string {
 		return e.Err.(*resourceError).problem //nolint:errorlint,forcetypeassert // it was made above
@@ -58,6 +62,8 @@ func (rs Resources) Locate(err error) error {
 		}
 		text += m.Error()
 	}
+
+	// The error about a single resource does not name its key.
 	if len(rs) == 1 && len(errs) == 0 {
 		file, line := lines.placeOfProblem(rs[0], text)
 		single := &Error{File: file, Line: line, Err: errors.New(text)}
@@ -67,14 +73,17 @@ func (rs Resources) Locate(err error) error {
 	return &locatedError{text: text, parts: grouped, cause: err}
 }
 
+// notFoundMessage matches the error about a missing resource. Its groups are the kind and the name.
 var notFoundMessage = regexp.MustCompile(`^(\w+) not found: (\S+)$`)
 
-// suggestion names the resource that the one with the key may have meant by one that there is not.
+// suggestion returns the end of a message about a reference to a missing resource, which names a similar one in the
+// files. It returns "" for other problems. key is that of the referring resource.
 func (rs Resources) suggestion(key, problem string) string {
 	missing := notFoundMessage.FindStringSubmatch(problem)
 	if missing == nil {
 		return ""
 	}
+
 	_, name, _ := strings.Cut(key, " ")
 	namespace, _, _ := strings.Cut(name, "/")
 	var names []string
@@ -83,6 +92,7 @@ func (rs Resources) suggestion(key, problem string) string {
 			names = append(names, k.Name)
 		}
 	}
+
 	if near := resource.Nearest(missing[2], names); near != "" {
 		return "; did you mean " + near + "?"
 	}
@@ -97,7 +107,8 @@ func (k *resourceError) Error() string { return k.key + ": " + k.problem }
 // maxKey is longer than any key, in bytes.
 const maxKey = 1000
 
-// findKey finds the key of a resource, with a colon behind it, and what is around them.
+// findKey finds the first key of a resource in text that starts the text or follows ": ", and is followed by ": ". It
+// also returns the text before and after that. A key can itself contain ": ", as the ID of a document can.
 func findKey(text string, keys map[string]Resource) (before, key, after string) {
 	const colon = ": "
 	for start := 0; ; {
@@ -111,6 +122,7 @@ func findKey(text string, keys map[string]Resource) (before, key, after string) 
 				return text[:start], text[start:end], text[end+len(colon):]
 			}
 		}
+
 		next := strings.Index(text[start:], colon)
 		if next < 0 {
 			return "", "", ""
@@ -119,7 +131,7 @@ func findKey(text string, keys map[string]Resource) (before, key, after string) 
 	}
 }
 
-// splitPlace is the way back from [Resource.Place].
+// splitPlace splits a [Resource.Place] into its file and line.
 func splitPlace(place string) (file string, line int) {
 	i := strings.LastIndexByte(place, ':')
 	line, err := strconv.Atoi(place[i+1:])
@@ -129,10 +141,10 @@ func splitPlace(place string) (file string, line int) {
 	return place[:i], line
 }
 
-// locatedError is an error whose text has been replaced.
+// locatedError is an error whose message has been replaced with one that has places.
 type locatedError struct {
 	text  string
-	parts []error
+	parts []error // one error for each place
 	cause error
 }
 
@@ -140,7 +152,8 @@ func (l *locatedError) Error() string { return l.text }
 
 func (l *locatedError) Unwrap() error { return l.cause }
 
-// Mistakes are those that [Reader.Read] or [Resources.Locate] has found, each as one error; or else err alone.
+// Mistakes splits an error of [Reader.Read] or [Resources.Locate] into the individual errors. It returns any other
+// error as a list of one.
 func Mistakes(err error) []error {
 	if located, ok := errors.AsType[*locatedError](err); ok && len(located.parts) > 0 {
 		return located.parts
@@ -158,7 +171,7 @@ type Places struct {
 	byKey     map[resource.Key]Resource // filled on first use
 }
 
-// Places is for mistakes and warnings about these resources.
+// Places returns a finder for the places of errors and warnings about these resources.
 func (rs Resources) Places() Places {
 	return Places{resources: rs, lines: fieldLines{}, byKey: map[resource.Key]Resource{}}
 }
@@ -198,6 +211,7 @@ func (p Places) Named(text string) (file string, line int) {
 	kind, rest, _ := strings.Cut(text, " ")
 	name, problem, _ := strings.Cut(rest, " ")
 	name = strings.TrimSuffix(name, ":")
+
 	named := slices.DeleteFunc(slices.Clone(p.resources), func(r Resource) bool {
 		return r.Key().Kind != kind || r.Key().Name != name
 	})
@@ -211,12 +225,13 @@ func (p Places) Named(text string) (file string, line int) {
 // resource in a file, without a column. The file is "" if there is no place.
 func (p Places) Of(f lint.Finding) (file string, line, column int) {
 	if problem, ok := strings.CutPrefix(f.Message, "module "+f.Resource.Name+": "); ok {
-		// In the form of an error, which tells modules of different namespaces apart.
+		// Pass it in the form of an error, whose key distinguishes modules of different namespaces.
 		file, line, column = p.InCode(resource.Key(f.Resource).String() + ": payload: " + problem)
 		if file != "" {
 			return file, line, column
 		}
 	}
+
 	if len(p.byKey) == 0 {
 		for _, r := range p.resources {
 			p.byKey[r.Key()] = r
@@ -236,5 +251,5 @@ func (p Places) Located(f lint.Finding) lint.Finding {
 	return f
 }
 
-// codePosition is a place in a module, as the engine writes it.
+// codePosition matches a position in a module as the script engine writes it: name:line:column.
 var codePosition = regexp.MustCompile(`(?:^|[\s(])([^\s:(]+):([0-9]+):([0-9]+)\b`)

@@ -13,9 +13,8 @@
 //	  - name: api-key
 //	    data: "{env.API_KEY}"
 //
-// Every mistake is reported with file, line and field. What the listed resources refer to, and
-// whether modules compile, is not checked here but when they are stored; nor does the package know
-// what is stored. [Write] is the way back.
+// Every error is reported with its file, line and field. The package does not know what is stored. Whether references
+// exist and modules compile is checked only when the resources are stored. [Write] turns resources into a file.
 package manifest
 
 import (
@@ -29,17 +28,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// MaxFile bounds one resource file, in bytes.
+// MaxFile is the maximum size of one resource file, in bytes.
 const MaxFile = 64 << 20
 
-// MaxExport is the bound for commands that apply resources in batches, and so can take any export.
+// MaxExport is the maximum size for commands that apply resources in batches, and so can take any export.
 const MaxExport = 4 << 30
 
 // Stdin is the name of the standard input among files.
 const Stdin = "-"
 
-// Load is [Reader.Read] with variables from env, or as they are without it, for who only wants the
-// resources.
+// Load is a shorthand for [Reader.Read] that returns only the resources. env is [Reader.Env].
 func Load(patterns []string, env func(name string) (value string, ok bool)) (Resources, error) {
 	files, err := Reader{Env: env}.Read(patterns)
 	return files.Resources, err
@@ -47,38 +45,41 @@ func Load(patterns []string, env func(name string) (value string, ok bool)) (Res
 
 // Reader reads resource files. The zero value is ready to use.
 type Reader struct {
-	// Env looks up the variables in {env.NAME}; one that is not set is a mistake. Without Env
-	// placeholders stay as they are, and resources are not validated.
+	// Env looks up the variables in {env.NAME}. One that is not set is an error. Without Env, placeholders stay as they
+	// are, and resources are not validated.
 	Env func(name string) (value string, ok bool)
-	// Listed are the variables that any value may have. Others are for secrets, keys and certificates.
+	// Listed are the variables that any field may use. Others are allowed only in secrets, keys and certificates.
 	Listed []string
 	// WithoutSecrets accepts variables and files that are missing or empty in secrets, keys, tokens and certificates.
 	// The resources are then good for validation only: see [Files.Missing].
 	WithoutSecrets bool
 	// NeedsCertificates exempts certificates from that, because a plan would show their removal.
 	NeedsCertificates bool
+
 	// SeveralProjects allows files to declare different projects: see [Files.Projects].
 	SeveralProjects bool
 	// MaxSize bounds each file, in bytes. Default: [MaxFile].
 	MaxSize int64
-	// Namespace is that of resources that name none, and the name of a namespace that has none.
-	// Default: [resource.DefaultNamespace].
+	// Namespace is the namespace of resources that name none, and the name of a namespace that has none. Default:
+	// [resource.DefaultNamespace].
 	Namespace string
-	// Stdin is what the file [Stdin] is. Default: that file is a mistake.
+
+	// Stdin supplies the file [Stdin]. If it is nil, naming that file is an error.
 	Stdin io.Reader
-	// StdinFile is where the standard input is from: the name of that file is in mistakes, and payload files are
-	// relative to it. Default: "stdin", in the working directory.
+	// StdinFile is the file that the standard input comes from. Errors use its name, and payload files are relative to
+	// it. Default: "stdin", in the working directory.
 	StdinFile string
+
 	// Watch is called with each file that a resource names, and with each path that a bundle depends on, also if
 	// reading fails. Calls may be concurrent. Optional.
 	Watch func(path string)
-	// Bundles spares bundling modules again. Optional, and not for use with Watch.
+	// Bundles caches bundled modules. Optional, and not for use with Watch.
 	Bundles *npm.Cache
 
 	uploaded bool // see [ReadUpload]
 }
 
-// Files is what resource files have.
+// Files is the result of reading resource files.
 type Files struct {
 	// Project is the [resource.ProjectID] that they declare, or "" if they declare none or several.
 	Project string
@@ -86,16 +87,18 @@ type Files struct {
 	Projects map[string][]string
 	// Resources are in dependency order.
 	Resources Resources
-	// Kinds are the names of the kinds that there is a list of, even an empty one.
+	// Kinds are the names of the kinds that the files have a list of, even an empty one.
 	Kinds map[string]bool
-	// Unmatched are the patterns with wildcards that no file has.
+
+	// Unmatched are the patterns with wildcards that match no file.
 	Unmatched []string
-	// Passed are the files of directories that list no resources, but for those that npm and TypeScript have there.
+	// Passed are the files in directories that were skipped because they list no resources. It omits the usual files of
+	// npm and TypeScript.
 	Passed []string
 	// Missing are the placeholders that [Reader.WithoutSecrets] has accepted, sorted. Their secrets and private keys
 	// are [resource.Redacted], their certificates are left out, and their keys and tokens have made-up values.
 	Missing []string
-	// Incomplete is set if one of the patterns yields no resource file, as a volume does that is not mounted.
+	// Incomplete is set if one of the patterns yields no resource file, as when a volume is not mounted.
 	Incomplete bool
 	// Warnings are about what only the files show, so a server cannot report it.
 	Warnings lint.Findings
@@ -104,19 +107,20 @@ type Files struct {
 	guarded bool      // whether a moved resource restricts access
 }
 
-// Read reads the files that the glob patterns name, in the order of their names. A pattern without
-// wildcards must name a file, or a directory: that stands for the files .yaml, .yml and .json in it
-// that list resources, but for hidden ones. The error joins an [Error] for every mistake; equal ones
-// in a file share one.
+// Read reads the files that the glob patterns match, in the order of their names. A pattern without wildcards must name
+// a file or a directory. A directory stands for its .yaml, .yml and .json files that list resources, except for hidden
+// ones. The error joins an [Error] for every problem, and equal problems in one file share one.
 func (r Reader) Read(patterns []string) (Files, error) {
 	files, unmatched, err := expandPatterns(patterns)
 	if err != nil {
 		return Files{}, err
 	}
+
 	l := &loader{reader: r, seen: map[resource.Key]string{}, kinds: map[string]bool{}, foreign: map[string]bool{}}
 	for _, file := range files {
 		l.loadFile(file)
 	}
+
 	l.bundle()
 	projects := l.joinProjects()
 	l.markRequirements()
@@ -125,13 +129,15 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	if err := errors.Join(groupErrors(l.errs, func(e *Error) string { return e.Err.Error() })...); err != nil {
 		return Files{}, err
 	}
+
 	order := func(r Resource) int {
 		return slices.IndexFunc(resource.All, func(k *resource.Kind) bool { return k.Name == r.Key().Kind })
 	}
 	slices.SortStableFunc(l.resources, func(a, b Resource) int { return order(a) - order(b) })
 	slices.Sort(l.missing)
+
 	incomplete := slices.ContainsFunc(patterns, func(pattern string) bool {
-		found, _ := matchPattern(pattern) // expand has returned the error
+		found, _ := matchPattern(pattern) // expandPatterns has already returned any error
 		return !slices.ContainsFunc(found, func(f inputFile) bool { return !l.foreign[f.name] })
 	})
 	origin := l.warnOfLeftBehind()
@@ -154,18 +160,18 @@ func (r Reader) Read(patterns []string) (Files, error) {
 type Resource struct {
 	resource.Object
 	Place string
-	// File is the one that payloadFile names, or "".
+	// File is the path that payloadFile names, or "".
 	File string
 	// Templates are the fields whose variables a plan must not show.
 	Templates []resource.Template
 
-	itemIndex         int     // of those that its file lists, from 0
+	itemIndex         int     // its position among the resources of its file, from 0
 	undecoded         []byte  // the fields that need [Reader.Env], if there is none
 	edition           edition // of its file
 	requiresNamespace bool    // see [Resources.Required]
 }
 
-// Resources are what was listed, in dependency order.
+// Resources are the listed resources, in dependency order.
 type Resources []Resource
 
 // errUploaded is the error for a reference from an uploaded file to anything outside of it.

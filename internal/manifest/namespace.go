@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// assignNamespace puts a resource without a namespace into the reader's. A namespace without a name is that one.
+// assignNamespace puts a resource without a namespace into [Reader.Namespace]. A namespace without a name gets that
+// name.
 func (l *loader) assignNamespace(kind *resource.Kind, obj resource.Object, fields []member) {
 	key := obj.Key()
 	selected := cmp.Or(l.reader.Namespace, resource.DefaultNamespace)
@@ -29,15 +30,18 @@ func (l *loader) assignNamespace(kind *resource.Kind, obj resource.Object, field
 	obj.SetKey(key)
 }
 
-// warnOfLeftBehind warns about the listed namespaces that do not follow their resources to [Reader.Namespace]. It
-// returns the one that the routes were written for, or nil if there is none or the files describe the new one too.
+// warnOfLeftBehind warns about the listed namespaces whose settings do not follow their resources to
+// [Reader.Namespace]. It returns the one that the routes were written for, or nil if there is none, or if the files
+// describe the new namespace too.
 func (l *loader) warnOfLeftBehind() (origin *Resource) {
 	selected := l.reader.Namespace
 	if selected == "" || selected == resource.DefaultNamespace || !l.moved.anything {
 		return nil
 	}
+
 	_, described := l.seen[resource.Key{Kind: "namespace", Name: selected}]
 	undescribedRoutes := l.moved.routes && !described
+
 	inUse := map[string]bool{}
 	var namespaces Resources
 	for _, r := range l.resources {
@@ -46,6 +50,7 @@ func (l *loader) warnOfLeftBehind() (origin *Resource) {
 			namespaces = append(namespaces, r)
 		}
 	}
+
 	for _, r := range namespaces {
 		name := r.Key().Name
 		// Without -n, the routes would be in default. A single, empty namespace is that of another -n.
@@ -64,12 +69,13 @@ func (l *loader) warnOfLeftBehind() (origin *Resource) {
 	return origin
 }
 
-// CheckGuards fails if [Reader.Namespace] moves routes into a namespace that lacks guards which the files show for
-// them. It calls destination for that namespace only if the files do not list it.
+// CheckGuards fails if [Reader.Namespace] moves routes into a namespace that lacks guards which the files have for
+// them. destination returns that namespace, and is called only if the files do not list it.
 func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) error {
 	if f.origin == nil {
 		return nil
 	}
+
 	from := f.origin.Object.(*resource.Namespace)
 	lost := guardsOf(from)
 	hasConditional := slices.ContainsFunc(lost, func(guard string) bool {
@@ -82,6 +88,7 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	if len(lost) == 0 {
 		return nil
 	}
+
 	to, err := destination()
 	if err != nil {
 		return err
@@ -89,6 +96,8 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	if f.Resources.Required().Has(to.Key()) {
 		to, _ = required.Complete(*to)
 	}
+
+	// Remove what the destination has too. A guard without a condition also replaces one with a condition.
 	for _, guard := range append(settingsOf(to), guardsOf(to)...) {
 		i := slices.Index(lost, guard)
 		if i < 0 {
@@ -101,6 +110,7 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	if len(lost) == 0 {
 		return nil
 	}
+
 	file, line := splitPlace(f.origin.Place)
 	return &Error{File: file, Line: line, Err: fmt.Errorf(
 		"-n %s would leave the routes without these guards of the namespace %s: %s; "+
@@ -109,9 +119,11 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	)}
 }
 
+// conditionSuffix ends the name of a guard that has a condition.
 const conditionSuffix = " with a condition"
 
-// neverGuards are the policies that admit any client. Their traits say so too, but dgate-cli does not link those.
+// neverGuards are the policies that admit any client. Their traits say so too, but dgate-cli does not link the
+// policies.
 var neverGuards = []string{"cache", "concurrency", "cors", "headers", "llm", "mirror", "rate-limit", "validate"}
 
 // restrictsAccess reports whether obj is a route that is not public, or has a guard among its steps. A public route can
@@ -120,6 +132,7 @@ func restrictsAccess(obj resource.Object) bool {
 	if route, ok := obj.(*resource.Route); ok && !route.Public {
 		return true
 	}
+
 	holder, ok := obj.(resource.PolicyHolder)
 	if !ok {
 		return false

@@ -11,11 +11,11 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// parse reads the trees in a text: those of JSON, if it is that, and else those of YAML. JSON is
-// nearly YAML, but not where it matters: a parser of YAML refuses some of its escapes. Errors have
-// no file.
+// parse returns the root nodes of the documents in a text. It parses the text as JSON if it is that, and otherwise as
+// YAML. JSON is nearly YAML, but the YAML parser rejects some of its escapes. Errors have no file.
 func parse(text []byte) ([]*yaml.Node, error) {
-	text = bytes.ReplaceAll(text, []byte("\n\ufeff"), []byte("\n")) // of files that were joined
+	text = bytes.ReplaceAll(text, []byte("\n\ufeff"), []byte("\n")) // byte order marks of concatenated files
+
 	looksLikeJSON := objectStart.Match(text)
 	var jsonErr error
 	if looksLikeJSON {
@@ -25,6 +25,8 @@ func parse(text []byte) ([]*yaml.Node, error) {
 			return trees, jsonErr
 		}
 	}
+
+	// What looks like JSON may still be a YAML flow mapping.
 	trees, err := parseYAML(text)
 	if err != nil && looksLikeJSON {
 		return nil, jsonErr
@@ -32,11 +34,11 @@ func parse(text []byte) ([]*yaml.Node, error) {
 	return trees, err
 }
 
-// objectStart is how JSON begins, with the comments that it cannot have.
+// objectStart matches the start of a JSON object, including comments before it, which JSON does not allow.
 var objectStart = regexp.MustCompile(`^\s*((//.*|/\*(?s:.*?)\*/)\s*)*\{`)
 
-// JSON converts a text of one value, YAML or JSON, that lists no resources. The order of keys and the digits
-// of numbers stay. An error is an [Error] without a file if it has a line.
+// JSON converts a YAML or JSON text with one value, which is not a resource file, to JSON. It keeps the order of keys
+// and the digits of numbers. An error that has a line is an [Error] without a file.
 func JSON(text []byte) (json.RawMessage, error) {
 	trees, err := parse(text)
 	if err != nil {
@@ -51,13 +53,13 @@ func JSON(text []byte) (json.RawMessage, error) {
 	return new(converter).toJSON(trees[0])
 }
 
-// parseJSON reads one value after the other.
+// parseJSON parses a sequence of JSON values.
 func parseJSON(text []byte) ([]*yaml.Node, error) {
 	var trees []*yaml.Node
 	lines := &lineCounter{text: text, line: 1}
 	for dec := json.NewDecoder(bytes.NewReader(text)); ; {
 		var value json.RawMessage
-		err := dec.Decode(&value) // which also bounds its depth
+		err := dec.Decode(&value) // also limits the depth
 		if errors.Is(err, io.EOF) {
 			return trees, nil
 		}
@@ -68,6 +70,7 @@ func parseJSON(text []byte) ([]*yaml.Node, error) {
 		if err != nil {
 			return nil, &Error{Line: lines.lineAt(len(text)), Err: errors.New("unexpected end of JSON input")}
 		}
+
 		lines.lineAt(int(dec.InputOffset()) - len(value))
 		tree, err := treeOf(value, lines.line)
 		if err != nil {
@@ -77,17 +80,17 @@ func parseJSON(text []byte) ([]*yaml.Node, error) {
 	}
 }
 
-// What a parser of YAML would take for a text, in a file that is JSON otherwise.
+// These are about things in a JSON file that the YAML parser would silently accept as strings.
 var (
 	errNoNumber = errors.New("NaN and Infinity are not valid JSON numbers; write null or a quoted string")
 	errComment  = errors.New("JSON has no comments; YAML comments begin with #")
 	errFence    = errors.New("``` is a Markdown code fence: remove these lines")
 )
 
-// jsComment is one of JavaScript. A path such as /* is none.
+// jsComment matches a JavaScript comment, but not a path such as /*.
 var jsComment = regexp.MustCompile(`^(//|/\*[^\],]*\*/)`)
 
-// NotJSON says what is wrong with a text that is JSON up to what is behind, where a decoder gave err.
+// NotJSON explains the error err of a JSON decoder. rest is the text from the position of the error on.
 func NotJSON(rest []byte, err error) error {
 	switch {
 	case bytes.HasPrefix(rest, []byte("NaN")), bytes.HasPrefix(rest, []byte("Infinity")):
@@ -100,19 +103,22 @@ func NotJSON(rest []byte, err error) error {
 	return err
 }
 
-// versionDirective finds the directive that says that a document is YAML 1.2, between documents or before
-// the first. The parser reads 1.2 without it, and refuses it.
+// versionDirective matches a directive such as %YAML 1.2, between documents or before the first. The parser reads YAML
+// 1.2, but rejects that directive.
 var versionDirective = regexp.MustCompile(`(?m)((?:\A|^\.\.\..*\n)(?:[%#].*\n|\s*\n)*%YAML 1\.)[0-9]+`)
 
+// parseYAML returns the root nodes of the YAML documents in a text.
 func parseYAML(text []byte) ([]*yaml.Node, error) {
 	source := text
 	if bytes.Contains(text, []byte("%YAML")) { // fast path: the expression is slow on large files
 		source = versionDirective.ReplaceAll(text, []byte("${1}1"))
 	}
+
 	loader, err := yaml.NewLoader(bytes.NewReader(source))
 	if err != nil {
 		return nil, err
 	}
+
 	var trees []*yaml.Node
 	for {
 		var doc yaml.Node
@@ -127,13 +133,14 @@ func parseYAML(text []byte) ([]*yaml.Node, error) {
 	}
 }
 
-// lineCounter counts the lines of a text, forwards.
+// lineCounter converts ascending byte offsets in a text to line numbers.
 type lineCounter struct {
 	text   []byte
-	line   int // of what is at done
+	line   int // the line at offset
 	offset int
 }
 
+// lineAt advances to an offset, and returns its line. It never goes backwards.
 func (l *lineCounter) lineAt(offset int) int {
 	offset = min(offset, len(l.text))
 	if offset > l.offset {

@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// lineOfKey is the line of a field of a mapping, or of the mapping itself.
+// lineOfKey returns the line of a key in a mapping, or that of the mapping itself if it has no such key.
 func lineOfKey(node *yaml.Node, field string) int {
 	if key, _ := child(node, field); key != nil {
 		return key.Line
@@ -17,8 +17,8 @@ func lineOfKey(node *yaml.Node, field string) int {
 	return node.Line
 }
 
-// lineOfPath is the line of what a path in a resource leads to, such as urls[0] or data.items["a b"],
-// or of as much of the path as is in the file.
+// lineOfPath returns the line of the value at a path in a resource, such as urls[0] or data.items["a b"]. If the file
+// has only the beginning of the path, it returns the line of that.
 func lineOfPath(kind *resource.Kind, node *yaml.Node, path string) int {
 	name, rest := cutPath(path)
 	line := node.Line
@@ -31,14 +31,16 @@ func lineOfPath(kind *resource.Kind, node *yaml.Node, path string) int {
 			break
 		}
 	}
+
 	for rest != "" {
 		name, rest = cutPath(rest)
 		if name == "" {
 			return line
 		}
 		if node.Kind == yaml.AliasNode {
-			return line // what it stands for is elsewhere
+			return line // the aliased value is elsewhere in the file
 		}
+
 		key, value := child(node, name)
 		if key == nil {
 			return line
@@ -49,7 +51,7 @@ func lineOfPath(kind *resource.Kind, node *yaml.Node, path string) int {
 	return line
 }
 
-// child finds a member of a mapping, or an item of a list by its number.
+// child returns the key and value of a mapping's member. For a list, name is an index, and both results are the item.
 func child(node *yaml.Node, name string) (key, value *yaml.Node) {
 	switch node.Kind {
 	case yaml.MappingNode:
@@ -66,7 +68,7 @@ func child(node *yaml.Node, name string) (key, value *yaml.Node) {
 	return nil, nil
 }
 
-// cutPath takes the first name off a path: what is up to a dot or a bracket, or inside of brackets.
+// cutPath splits the first name off a path. That name ends at a dot or a bracket, or is inside brackets.
 func cutPath(path string) (name, rest string) {
 	path = strings.TrimPrefix(path, ".")
 	if !strings.HasPrefix(path, "[") {
@@ -75,8 +77,9 @@ func cutPath(path string) (name, rest string) {
 		}
 		return path, ""
 	}
+
 	if quoted, err := strconv.QuotedPrefix(path[1:]); err == nil {
-		name, _ = strconv.Unquote(quoted) // it is a quoted prefix
+		name, _ = strconv.Unquote(quoted) // QuotedPrefix has validated it
 		return name, strings.TrimPrefix(path[1+len(quoted):], "]")
 	}
 	name, rest, _ = strings.Cut(path[1:], "]")

@@ -20,7 +20,7 @@ import (
 // expandPlaceholders replaces the placeholders in a resource's fields: {env.NAME} with the value of a variable, and
 // {file.PATH} with the text of a file. Secrets, keys and certificates, whose values never appear in errors, accept
 // both. Other fields are visible to anyone who may read resources, so they accept only the variables that the operator
-// has listed.
+// has listed. ok is false if it has recorded an error.
 func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields []member) (_ []member, ok bool) {
 	literal := false
 	if m := memberOf(fields, literalKey); m != nil {
@@ -30,12 +30,14 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 		}
 		fields = withoutMember(fields, literalKey)
 	}
+
 	if l.reader.Env == nil {
 		return fields, true
 	}
 	if kind.Credential && !literal {
 		l.notePlainCredentials(kind, node, fields)
 	}
+
 	ok = true
 	var withoutValue []*resource.Field
 	for i := range fields {
@@ -46,6 +48,7 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 		if literal && !takesSecrets(f) {
 			continue
 		}
+
 		missingBefore := len(l.missing)
 		value, err := l.expandField(f, fields[i].value)
 		if err != nil {
@@ -55,6 +58,7 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 		if len(l.missing) > missingBefore {
 			withoutValue = append(withoutValue, f)
 		}
+
 		l.noteTemplate(f, fields[i].value, value)
 		fields[i].value = value
 	}
@@ -67,14 +71,16 @@ const literalKey = "literal"
 
 func takesPlaceholders(f *resource.Field) bool { return f.Type != "bytes" }
 
-// takesSecrets reports whether a field takes any variable, and files.
+// takesSecrets reports whether a field accepts any variable, and also files.
 func takesSecrets(f *resource.Field) bool { return f.Quiet && f.Type == "string" }
 
-// replaceMissingValues makes a resource valid although the values of some fields are unknown.
+// replaceMissingValues makes a resource valid although some of its fields have placeholders without a value. It redacts
+// such a secret, and drops such a certificate together with its key.
 func replaceMissingValues(kind *resource.Kind, fields []member, withoutValue []*resource.Field) []member {
 	if _, hashed := kind.FieldByName("hash"); hashed {
 		return fields // a stand-in is a valid key or token
 	}
+
 	for _, f := range withoutValue {
 		switch {
 		case f.Secret && memberOf(fields, f.Name) != nil:
@@ -86,7 +92,8 @@ func replaceMissingValues(kind *resource.Kind, fields []member, withoutValue []*
 	return fields
 }
 
-// expandField replaces the placeholders in the value of a field. A value of the wrong type is for others to refuse.
+// expandField replaces the placeholders in the value of a field. It leaves a value of the wrong type for decoding to
+// reject.
 func (l *loader) expandField(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
 	switch {
 	case !takesSecrets(f) && !variableStart.Match(value):
@@ -104,7 +111,8 @@ func (l *loader) expandField(f *resource.Field, value json.RawMessage) (json.Raw
 	return l.expandScalar(f, value)
 }
 
-// What we replace: in fields that errors do not repeat, and in others.
+// placeholderPattern matches what is replaced in quiet fields, and variablePattern what is replaced in all others.
+// Their groups are the source and the name.
 var (
 	placeholderPattern = regexp.MustCompile(`\{(env|file)\.([^{}]*)\}`)
 	variablePattern    = regexp.MustCompile(`\{(env)\.([^{}]*)\}`)
@@ -113,9 +121,10 @@ var (
 // variableStart matches JSON that may contain a variable, also as the key of an object: see [stepToken].
 var variableStart = regexp.MustCompile(`\{"?env\.`)
 
-// foreignPlaceholder finds what other programs replace: the shell and Docker, a Caddyfile, Caddy, Helm.
+// foreignPlaceholder matches the placeholders of other programs: the shell and Docker, a Caddyfile, Caddy, and Helm.
 var foreignPlaceholder = regexp.MustCompile(`\$\{\w+\}|\{\$\w+(:[^{}]*)?\}|^\{[a-z_]+\.[^{}\s]+\}$|^\{\{.*\}\}$`)
 
+// expandString replaces the placeholders in one string of the field f. It returns the first error.
 func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 	pattern := variablePattern
 	if f.Quiet {
@@ -126,10 +135,12 @@ func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 			"unsupported placeholder; use {env.NAME} or {file.PATH}, whose values may contain any text",
 		)
 	}
+
 	var firstErr error
 	expanded := pattern.ReplaceAllStringFunc(text, func(placeholder string) string {
 		parts := pattern.FindStringSubmatch(placeholder)
 		value, err := l.resolvePlaceholder(f, parts[1], parts[2])
+
 		neededCertificate := f.Name == "cert" && l.reader.NeedsCertificates
 		optional := f.Quiet && l.reader.WithoutSecrets && !neededCertificate
 		hasNoValue := errors.Is(err, errUnset) || errors.Is(err, errEmpty) || errors.Is(err, fs.ErrNotExist)
@@ -137,6 +148,7 @@ func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 			l.missing = append(l.missing, placeholder)
 			return standIn(err)
 		}
+
 		firstErr = cmp.Or(firstErr, err)
 		return value
 	})
@@ -151,19 +163,22 @@ var (
 	errEmpty = errors.New("is empty")
 )
 
-// standIn returns a value for the variable or file that an error names. Each gets another one, as keys must.
+// standIn returns a made-up value for the variable or file that an error names. Each gets a different one, because keys
+// must be unique.
 func standIn(missing error) string {
 	sum := sha256.Sum256([]byte(missing.Error()))
 	return hex.EncodeToString(sum[:])
 }
 
-// resolvePlaceholder fails if a variable or file is missing or empty. The error has its name only.
+// resolvePlaceholder returns the value of {source.name} in the field f. It fails if the variable or file is missing or
+// empty. The error has only the name, never the value.
 func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (string, error) {
 	var value string
 	subject := "the environment variable " + name
 	isData := f.Type == "json" && f.Name != useField
 	freeText := isData || (!l.reader.uploaded && (f.Name == "tags" || f.Name == useField))
 	bareName, isList := strings.CutSuffix(name, listSuffix)
+
 	switch {
 	case freeText && !isList && !l.allowsVariable(name):
 		l.keepAsText(f, name)
@@ -178,7 +193,8 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 		if l.reader.Watch != nil {
 			l.reader.Watch(name)
 		}
-		data, err := readText(name, resource.MaxSecretSize+2)
+
+		data, err := readText(name, resource.MaxSecretSize+2) // leaves room for a final \r\n
 		if err != nil {
 			return "", err
 		}
@@ -194,6 +210,7 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 			return "", fmt.Errorf("%s %w", subject, errUnset)
 		}
 	}
+
 	if value == "" {
 		return "", fmt.Errorf("%s %w", subject, errEmpty)
 	}
