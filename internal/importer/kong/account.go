@@ -14,7 +14,7 @@ import (
 
 // field describes one field of a Kong entity, from the table fields. With record set, it only contains other fields.
 type field struct {
-	row
+	fieldRow
 	covered []string // the values that need no conversion, in canonical form
 	record  bool
 }
@@ -22,16 +22,16 @@ type field struct {
 // fieldsByKind indexes the table fields by the kind of entity, and then by the path of the field.
 var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
 	all := map[string]map[string]field{}
-	for kind, rows := range fields {
+	for kind, rows := range kongFields {
 		all[kind] = map[string]field{}
 		if !strings.HasPrefix(kind, "plugin ") {
-			rows = append(slices.Clip(rows), row{class: noEffect, names: metadata})
+			rows = append(slices.Clip(rows), fieldRow{class: noEffect, names: metadata})
 		}
 
 		for _, r := range rows {
 			for entry := range strings.FieldsSeq(r.names) {
 				path, covered, _ := strings.Cut(entry, "=")
-				all[kind][path] = field{row: r, covered: strings.Split(covered, "|")}
+				all[kind][path] = field{fieldRow: r, covered: strings.Split(covered, "|")}
 
 				// Each prefix of a dotted path is a record.
 				for i, char := range path {
@@ -63,20 +63,20 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 		case !known || strings.Contains(key.Value, "."):
 			hint := didYouMean(path, slices.Sorted(maps.Keys(schema)))
 			if hint != "" && prefix == "" && !strings.HasPrefix(kind, "plugin ") {
-				o.c.fail(key.Line, "%s: unknown field %.64q%s", o.what, path, hint)
+				o.conv.fail(key.Line, "%s: unknown field %.64q%s", o.label, path, hint)
 			}
-			o.blocks = append(o.blocks, o.c.report(
-				Blocked, key.Line, "%s: %.64s is an unknown field and may restrict requests or responses", o.what, path,
+			o.blocks = append(o.blocks, o.conv.report(
+				Blocked, key.Line, "%s: %.64s is an unknown field and may restrict requests or responses", o.label, path,
 			))
 		case f.record:
 			o.checkRecordFields(kind, record.child(key.Value), path+".")
-		case f.class < omitted || slices.Contains(f.covered, o.c.canonical(value)):
+		case f.class < omitted || slices.Contains(f.covered, o.conv.canonical(value)):
 		case f.class == omitted:
-			o.c.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.what, path, advice)
+			o.conv.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.label, path, advice)
 			o.omitted = append(o.omitted, path)
 		default:
-			o.blocks = append(o.blocks, o.c.report(
-				Blocked, key.Line, "%s: %s has no equivalent and may restrict requests or responses%s", o.what, path,
+			o.blocks = append(o.blocks, o.conv.report(
+				Blocked, key.Line, "%s: %s has no equivalent and may restrict requests or responses%s", o.label, path,
 				advice,
 			))
 		}

@@ -120,7 +120,7 @@ func (ch *chain) convertAuthentication() {
 		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentity})
 		ch.acceptAny(optional, rules, anonymous)
 	case ch.generalPlugins["acl"] != nil:
-		ch.route.c.report(
+		ch.route.conv.report(
 			Differs,
 			ch.generalPlugins["acl"].start,
 			"plugin acl rejects every request on a route without jwt, key-auth or basic-auth",
@@ -178,8 +178,8 @@ func (ch *chain) convertAuthPlugin(p *plugin, rules acl, sole bool) (m authMetho
 
 	ch.blocks = append(ch.blocks, result.blocks...)
 	if m.verify == nil && result.blocks == nil {
-		p.c.report(
-			Differs, p.start, "%s has no usable credentials of a permitted consumer, so it admits nobody", p.what,
+		p.conv.report(
+			Differs, p.start, "%s has no usable credentials of a permitted consumer, so it admits nobody", p.label,
 		)
 	}
 	return m
@@ -233,12 +233,12 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 	for _, p := range plugins {
 		m := ch.convertAuthPlugin(p, rules, false)
 		if m.unknown {
-			ch.block(p.start, "%s: anonymous with a key_claim_name other than iss has no equivalent", p.what)
+			ch.block(p.start, "%s: anonymous with a key_claim_name other than iss has no equivalent", p.label)
 		}
 		if !admitsGuests && !p.config.flag("run_on_preflight", true) && ch.generalPlugins["acl"] == nil {
-			p.c.report(
+			p.conv.report(
 				Omitted, p.config.line("run_on_preflight"),
-				"%s: run_on_preflight together with anonymous; OPTIONS needs credentials", p.what,
+				"%s: run_on_preflight together with anonymous; OPTIONS needs credentials", p.label,
 			)
 		}
 
@@ -280,9 +280,9 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 
 	guest := directives("request_header "+identityHeader+" "+anonymous.name, "request_header X-Anonymous-Consumer true")
 	ch.steps = append(ch.steps, guest.only(headerPlaceholder+" == ''"))
-	ch.route.c.report(
+	ch.route.conv.report(
 		Omitted, plugins[0].config.line("anonymous"),
-		"%s: only requests without credentials are anonymous; invalid ones get 401", plugins[0].what,
+		"%s: only requests without credentials are anonymous; invalid ones get 401", plugins[0].label,
 	)
 }
 
@@ -302,8 +302,8 @@ func convertKeyAuth(p *plugin, rules acl) authMethod {
 	if config.flag("key_in_query", true) {
 		opts.set("key_query", names[0])
 		if len(names) > 1 {
-			p.c.report(
-				Omitted, config.line("key_names"), "%s: in the query, only the first of key_names is read", p.what,
+			p.conv.report(
+				Omitted, config.line("key_names"), "%s: in the query, only the first of key_names is read", p.label,
 			)
 		}
 	}

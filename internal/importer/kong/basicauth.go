@@ -45,14 +45,14 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 	}
 
 	var logins []login
-	for _, cons := range p.c.owners[basicList] {
+	for _, cons := range p.conv.owners[basicList] {
 		for _, cred := range cons.credentials[basicList] {
 			if !rules.admits(cons) {
 				continue
 			}
 			if len(logins) == maxPasswords {
-				result.blocks = append(result.blocks, p.c.report(
-					Blocked, p.start, "%s has more than %d users; use key-auth or oidc", p.what, maxPasswords,
+				result.blocks = append(result.blocks, p.conv.report(
+					Blocked, p.start, "%s has more than %d users; use key-auth or oidc", p.label, maxPasswords,
 				))
 				return authMethod{}
 			}
@@ -61,7 +61,7 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 			if slices.ContainsFunc(logins, func(l login) bool { return l.name == name }) {
 				cred.invalid("username", "is already used by another credential")
 			}
-			if hash := p.c.passwordHash(cons, cred); hash != "" {
+			if hash := p.conv.passwordHash(cons, cred); hash != "" {
 				lines = append(lines, "  "+name+" "+hash)
 				logins = append(logins, login{name, cons})
 			}
@@ -88,7 +88,7 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 		return hash
 	}
 
-	c.rejectReference(cred.line("password"), cred.what+": password", cred.credential("password"))
+	c.rejectReference(cred.line("password"), cred.label+": password", cred.credential("password"))
 	problem := ""
 	switch {
 	case !userName.MatchString(name) || name == "import":
@@ -127,7 +127,7 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 	if err != nil {
-		c.fail(cred.start, "%s: %v", cred.what, err)
+		c.fail(cred.start, "%s: %v", cred.label, err)
 	}
 	c.hashes[key] = string(hash)
 	return string(hash)

@@ -29,8 +29,8 @@ func convertCache(p *plugin, result *conversion) {
 	for _, media := range types {
 		switch {
 		case !mediaRange.MatchString(media):
-			p.c.report(
-				Omitted, config.line("content_type"), "%s: content_type has an unsupported entry; %s", p.what,
+			p.conv.report(
+				Omitted, config.line("content_type"), "%s: content_type has an unsupported entry; %s", p.label,
 				nothingCached,
 			)
 			return
@@ -69,9 +69,9 @@ func convertCache(p *plugin, result *conversion) {
 	addRule(skip, "Cache-Control", "*private*", "*no-store*", "*no-cache*")
 	slices.Reverse(rules) // deferred directives run from last to first
 
-	p.c.report(
+	p.conv.report(
 		Differs, p.start,
-		"%s: requests with Authorization or a cookie and private responses are not cached, and %s is removed", p.what,
+		"%s: requests with Authorization or a cookie and private responses are not cached, and %s is removed", p.label,
 		cacheRule,
 	)
 	result.steps = []step{

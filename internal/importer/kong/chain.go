@@ -154,7 +154,7 @@ func (ch *chain) requireTLS(protocols []string) {
 // selectPlugins finds the plugin of each name that Kong would run.
 func (ch *chain) selectPlugins() {
 	r := ch.route
-	all := ch.route.c.plugins
+	all := ch.route.conv.plugins
 	candidates := slices.Concat(all[scope{route: r}], all[scope{}])
 	if r.service != nil {
 		candidates = slices.Concat(all[scope{route: r, service: r.service}], all[scope{service: r.service}], candidates)
@@ -202,7 +202,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		ch.blocks = append(ch.blocks, result.blocks...)
 		changesRoute := result.uri != nil || result.preserveHost
 		if (len(result.steps) > 0 && indistinguishable) || changesRoute {
-			ch.block(p.start, "%s cannot be limited to one consumer on this route", p.what)
+			ch.block(p.start, "%s cannot be limited to one consumer on this route", p.label)
 			continue
 		}
 
@@ -215,7 +215,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		overriding = append(overriding, p.consumer)
 		ch.changesIdentity = ch.changesIdentity || result.changesIdentity
 		if ch.changesIdentity && ch.identity.placeholder == headerPlaceholder {
-			ch.block(p.start, "%s depends on the header %s, which a transformer changes", p.what, identityHeader)
+			ch.block(p.start, "%s depends on the header %s, which a transformer changes", p.label, identityHeader)
 		}
 	}
 
@@ -240,7 +240,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	if overriding != nil {
 		others = not(ch.identity.isOneOf(overriding))
 		if result.uri != nil || result.preserveHost {
-			ch.block(p.start, "%s changes the path or the host, but not for all consumers", p.what)
+			ch.block(p.start, "%s changes the path or the host, but not for all consumers", p.label)
 		}
 	}
 
@@ -264,7 +264,7 @@ func (ch *chain) addSteps(steps []step, condition string, local bool) {
 
 // block reports a problem for which the route must be closed.
 func (ch *chain) block(line int, format string, args ...any) {
-	ch.blocks = append(ch.blocks, ch.route.c.report(Blocked, line, format, args...))
+	ch.blocks = append(ch.blocks, ch.route.conv.report(Blocked, line, format, args...))
 }
 
 // convert runs a converter on the plugin, and returns its result.
@@ -284,11 +284,11 @@ func (p *plugin) convert(convert func(*plugin, *conversion)) *conversion {
 func (p *plugin) unsupported(result *conversion, guard bool, name string) {
 	o := p.config
 	if guard {
-		result.blocks = append(result.blocks, p.c.report(
-			Blocked, o.line(name), "%s: %.64s has no equivalent and may restrict requests or responses", o.what, name,
+		result.blocks = append(result.blocks, p.conv.report(
+			Blocked, o.line(name), "%s: %.64s has no equivalent and may restrict requests or responses", o.label, name,
 		))
 	} else {
-		p.c.report(Omitted, o.line(name), "%s: %.64s has no equivalent", o.what, name)
+		p.conv.report(Omitted, o.line(name), "%s: %.64s has no equivalent", o.label, name)
 	}
 }
 
@@ -312,9 +312,9 @@ var serverPlugins = map[string]string{
 func convertOther(p *plugin) *conversion {
 	result := &conversion{blocks: p.blocks}
 	if advice, ok := serverPlugins[p.name]; ok {
-		p.c.report(Differs, p.start, "%s belongs in the Caddyfile; %s", p.what, advice)
+		p.conv.report(Differs, p.start, "%s belongs in the Caddyfile; %s", p.label, advice)
 	} else if result.blocks == nil {
-		result.blocks = []*Finding{p.c.report(Blocked, p.start, "%s has no equivalent and may be a guard", p.what)}
+		result.blocks = []*Finding{p.conv.report(Blocked, p.start, "%s has no equivalent and may be a guard", p.label)}
 	}
 	return result
 }

@@ -40,14 +40,14 @@ func (c *converter) loadConsumers(file *object) {
 		}
 
 		cons := &consumer{object: o, name: c.consumerName(o, wanted), credentials: map[string][]*object{}}
-		o.what = "consumer " + cons.name
+		o.label = "consumer " + cons.name
 		cons.headerValue = cons.name
 		c.Usernames[cons.name] = wanted
 
 		o.checkFields("consumer")
 		c.register("consumer", cons, o, "username")
 		for _, list := range credentialLists {
-			cons.credentials[list] = o.children(list, o.what+": "+list)
+			cons.credentials[list] = o.children(list, o.label+": "+list)
 		}
 		c.consumers = append(c.consumers, cons)
 	}
@@ -55,7 +55,7 @@ func (c *converter) loadConsumers(file *object) {
 	for _, list := range credentialLists {
 		for _, o := range file.children(list, list) {
 			if cons, ok := resolveRef[*consumer](o, "consumer", true); ok {
-				o.what = cons.what + ": " + list
+				o.label = cons.label + ": " + list
 				cons.credentials[list] = append(cons.credentials[list], o)
 			}
 		}
@@ -81,7 +81,7 @@ func (cons *consumer) checkCredentialFields() {
 	}
 
 	if cons.blocks != nil {
-		cons.c.report(Omitted, cons.start, "the credentials of %s are left out, because of an unknown field", cons.what)
+		cons.conv.report(Omitted, cons.start, "the credentials of %s are left out, because of an unknown field", cons.label)
 		cons.credentials = map[string][]*object{aclList: cons.credentials[aclList]}
 	}
 }
@@ -101,7 +101,7 @@ func (c *converter) convertConsumers() {
 
 		c.add(cons.start, &resource.Consumer{Name: cons.name, Namespace: c.Namespace, Tags: slices.Clone(cons.groups)})
 		for _, o := range cons.credentials[keyList] {
-			c.rejectReference(o.line("key"), o.what+": key", o.credential("key"))
+			c.rejectReference(o.line("key"), o.label+": key", o.credential("key"))
 			c.convertKey(cons, o, o.credential("key"), keyLines)
 		}
 	}
@@ -146,7 +146,7 @@ func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines
 	case key.text == "":
 		c.report(Omitted, o.start, "a key of consumer %s is left out, because it is empty", cons.name)
 	case keyLines[key.text] > 0:
-		c.fail(o.start, "%s: the same key is at %s", o.what, c.where(keyLines[key.text]))
+		c.fail(o.start, "%s: the same key is at %s", o.label, c.where(keyLines[key.text]))
 	default:
 		keyLines[key.text] = o.start
 		hash, err := resource.HashValue(key.text)

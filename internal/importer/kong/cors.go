@@ -21,9 +21,9 @@ func convertCORS(p *plugin, result *conversion) {
 	for i, origin := range configured {
 		converted := convertOrigin(origin)
 		if converted == nil {
-			p.c.report(
+			p.conv.report(
 				Omitted, config.line("origins"),
-				"%s: origin %d is not allowed here; write it as https://example.com or https://*.example.com", p.what,
+				"%s: origin %d is not allowed here; write it as https://example.com or https://*.example.com", p.label,
 				i+1,
 			)
 		}
@@ -36,10 +36,10 @@ func convertCORS(p *plugin, result *conversion) {
 	credentials := config.flag("credentials", false)
 	if credentials && slices.Contains(origins, "*") {
 		credentials = false
-		p.c.report(
+		p.conv.report(
 			Omitted, config.line("credentials"),
 			"%s: credentials for any origin would let every site act as your users; list the origins to allow cookies",
-			p.what,
+			p.label,
 		)
 	}
 

@@ -135,7 +135,7 @@ func (c *converter) reportUnusedPlugins() {
 		if !p.used && (s == nil || s.enabled) {
 			c.report(
 				Omitted, p.start,
-				"%s applies to no route; if its routes are in other files, pass all files to one import", p.what,
+				"%s applies to no route; if its routes are in other files, pass all files to one import", p.label,
 			)
 		}
 	}
@@ -176,7 +176,7 @@ func resolveRefField[T any](o *object, field, kind string) (entity T, ok bool) {
 		name = o.text(field)
 	}
 
-	if entity, ok = o.c.byName[[2]string{kind, name}].(T); !ok {
+	if entity, ok = o.conv.byName[[2]string{kind, name}].(T); !ok {
 		o.invalid(field, fmt.Sprintf("refers to %.128q, but the file has no such %s", name, kind))
 	}
 	return entity, ok
@@ -191,12 +191,12 @@ func (c *converter) loadRoute(o *object, parent *service) {
 	}
 
 	if wanted := o.text("name"); wanted == "" && r.service != nil {
-		r.name = c.name("route", r.service.name)
+		r.name = c.uniqueName("route", r.service.name)
 	} else {
-		r.name = c.rename("route", wanted, o.start)
+		r.name = c.uniqueNameReported("route", wanted, o.start)
 	}
 
-	o.what = "route " + r.name
+	o.label = "route " + r.name
 	o.checkFields("route")
 	c.register("route", r, o, "name")
 	c.routes = append(c.routes, r)
@@ -210,9 +210,9 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 			o.invalid("name", "is required")
 		}
 
-		o.what = fmt.Sprintf("plugin %.64s", p.name)
+		o.label = fmt.Sprintf("plugin %.64s", p.name)
 		p.config = o.child("config")
-		p.config.what = o.what
+		p.config.label = o.label
 		if name := o.text("_config"); name != "" {
 			if !c.shared.has(name) {
 				o.invalid("_config", "is not in _plugin_configs")
@@ -226,17 +226,17 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 		}
 
 		o.checkFields("plugin")
-		if fields[o.what] != nil {
-			p.config.checkFields(o.what)
+		if kongFields[o.label] != nil {
+			p.config.checkFields(o.label)
 			p.blocks = append(p.blocks, p.config.blocks...)
 		}
 
-		if owner.what == "consumer group" {
+		if owner.label == "consumer group" {
 			p.blocks = append(p.blocks, c.report(
-				Blocked, o.start, "%s applies to a consumer group, which has no equivalent", o.what,
+				Blocked, o.start, "%s applies to a consumer group, which has no equivalent", o.label,
 			))
 		}
-		if o.has("consumer_group") || owner.what == "consumer group" {
+		if o.has("consumer_group") || owner.label == "consumer group" {
 			p.name += " for a consumer group" // it overrides no other plugin
 		}
 		c.attach(p)
@@ -262,12 +262,12 @@ func (c *converter) attach(p *plugin) {
 	if p.consumer != nil && slices.Contains(beforeIdentity, p.name) {
 		const problem = "%s cannot be applied to a consumer, also in Kong"
 		if p.route == nil && p.service == nil {
-			c.report(Omitted, p.start, problem, p.what)
+			c.report(Omitted, p.start, problem, p.label)
 			return
 		}
 		p.name += " for a consumer"
 		p.consumer = nil
-		p.blocks = append(p.blocks, c.report(Blocked, p.start, problem, p.what))
+		p.blocks = append(p.blocks, c.report(Blocked, p.start, problem, p.label))
 	}
 
 	c.identifiesByHeader = c.identifiesByHeader || p.name == "jwt" || p.name == "basic-auth" ||
@@ -282,7 +282,7 @@ func (c *converter) attach(p *plugin) {
 		hasOwnConfig := !isEmpty(p.node("config")) || !isEmpty(twin.node("config"))
 		if hasOwnConfig || p.has("_config") || twin.has("_config") {
 			c.fail(
-				p.start, "%s is already configured for the same route, service and consumer at %s", p.what,
+				p.start, "%s is already configured for the same route, service and consumer at %s", p.label,
 				c.where(twin.start),
 			)
 		}

@@ -73,7 +73,7 @@ func (c *converter) expressionMatches(ch *chain) (all []*match) {
 		for _, p := range predicates {
 			if !m.require(p) {
 				m.inexact = c.report(
-					Blocked, r.line("expression"), "%s: a part of the expression has no equivalent", r.what,
+					Blocked, r.line("expression"), "%s: a part of the expression has no equivalent", r.label,
 				)
 			}
 		}

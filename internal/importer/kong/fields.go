@@ -1,23 +1,23 @@
 package kong
 
-// class says what becomes of a field of Kong's schema.
-type class int
+// fieldClass says what becomes of a field of Kong's schema.
+type fieldClass int
 
 const (
 	// equivalent fields have a converter, which reports the values that it cannot express.
-	equivalent class = iota
+	equivalent fieldClass = iota
 	// noEffect fields do not change what a client or an upstream gets here.
 	noEffect
 	// omitted fields are not converted.
 	omitted
-	// closes is like omitted for a field that concerns access or privacy. Its routes respond 501.
-	closes
+	// blocking is like omitted for a field that concerns access or privacy. Its routes respond 501.
+	blocking
 )
 
-// row classifies the fields in names, which are separated by spaces. A dot leads into a record. After = come the values
-// that need no conversion, such as Kong's default, separated by | and in the form of [converter.canonical].
-type row struct {
-	class  class
+// fieldRow classifies the fields in names, which are separated by spaces. A dot leads into a record. After = come the
+// values that need no conversion, such as Kong's default, separated by | and in the form of [converter.canonical].
+type fieldRow struct {
+	class  fieldClass
 	names  string
 	advice string
 }
@@ -31,17 +31,17 @@ const (
 	principals = " principals.directory principals.error_on_miss"
 )
 
-// fields has the schemas of Kong Gateway 3.4 to 3.15, older names, and decK's additions. A field that is not listed
+// kongFields has the schemas of Kong Gateway 3.4 to 3.15, older names, and decK's additions. A field that is not listed
 // counts as closes.
-var fields = map[string][]row{
+var kongFields = map[string][]fieldRow{
 	"service": {
 		{
 			equivalent,
 			"name enabled url protocol host port path retries connect_timeout read_timeout write_timeout tls_verify client_certificate routes plugins",
 			"",
 		},
-		{closes, "ca_certificates tls_sans tls_verify_depth", "set proxy.transport.tls"},
-		{closes, "filter_chains", ""},
+		{blocking, "ca_certificates tls_sans tls_verify_depth", "set proxy.transport.tls"},
+		{blocking, "filter_chains", ""},
 	},
 	"route": {
 		{
@@ -51,7 +51,7 @@ var fields = map[string][]row{
 			"",
 		},
 		{noEffect, "request_buffering response_buffering", ""},
-		{closes, "sources destinations filter_chains", ""},
+		{blocking, "sources destinations filter_chains", ""},
 	},
 	"upstream": {
 		{
@@ -110,7 +110,7 @@ var fields = map[string][]row{
 	"plugin": {
 		{equivalent, "name enabled config _config route service consumer protocols", ""},
 		{noEffect, "instance_name run_on", ""},
-		{closes, "condition partials ordering consumer_group", ""},
+		{blocking, "condition partials ordering consumer_group", ""},
 	},
 
 	"plugin key-auth": {
@@ -118,23 +118,23 @@ var fields = map[string][]row{
 		{noEffect, principals, ""},
 		{omitted, "key_in_body=false", "a request with its key in the body gets 401"},
 		{omitted, "realm", ""},
-		{closes, "identity_realms=scope:cp principals.enabled=false", ""},
+		{blocking, "identity_realms=scope:cp principals.enabled=false", ""},
 	},
 	"plugin jwt": {
 		{equivalent, "key_claim_name secret_is_base64 claims_to_verify cookie_names anonymous run_on_preflight", ""},
 		{omitted, "header_names=authorization uri_param_names=jwt", "tokens are read from Authorization"},
 		{omitted, "realm", ""},
-		{closes, "maximum_expiration=0", ""},
+		{blocking, "maximum_expiration=0", ""},
 	},
 	"plugin basic-auth": {
 		{equivalent, "hide_credentials anonymous realm", ""},
 		{noEffect, "brute_force_protection.redis" + principals, ""},
-		{closes, "brute_force_protection.strategy=false principals.enabled=false", ""}, // the default strategy is off
+		{blocking, "brute_force_protection.strategy=false principals.enabled=false", ""}, // the default strategy is off
 	},
 	"plugin acl": {
 		{equivalent, "allow deny whitelist blacklist hide_groups_header", ""},
 		{noEffect, "always_use_authenticated_groups", ""}, // only plugins that close the route set such groups
-		{closes, "include_consumer_groups=false", ""},
+		{blocking, "include_consumer_groups=false", ""},
 	},
 	"plugin ip-restriction": {
 		{equivalent, "allow deny whitelist blacklist", ""},
@@ -173,14 +173,14 @@ var fields = map[string][]row{
 				"remove.querystring rename.querystring replace.querystring add.querystring append.querystring", "",
 		},
 		{omitted, "add.body append.body", ""},
-		{closes, "remove.body rename.body replace.body", ""},
+		{blocking, "remove.body rename.body replace.body", ""},
 	},
 	"plugin response-transformer": {
 		{equivalent, "remove.headers replace.headers add.headers append.headers", ""},
 		{noEffect, "replace.json_types add.json_types append.json_types", ""},
 		{omitted, "rename.headers", "the headers are removed"},
 		{omitted, "add.json append.json", ""},
-		{closes, "remove.json rename.json replace.json", ""},
+		{blocking, "remove.json rename.json replace.json", ""},
 	},
 	"plugin correlation-id": {
 		{equivalent, "header_name echo_downstream", ""},

@@ -47,10 +47,10 @@ func withField(kind, path, value string) []File {
 // access leaves no way in.
 func TestFieldsAreAccountedFor(t *testing.T) {
 	for kind, schema := range fieldsByKind() {
-		classes := map[string]class{"zzzzzzzz": closes}
+		classes := map[string]fieldClass{"zzzzzzzz": blocking}
 		for path, f := range schema {
 			if f.record {
-				classes[path+".zzzzzzzz"] = closes
+				classes[path+".zzzzzzzz"] = blocking
 			} else if f.class != equivalent {
 				classes[path] = f.class
 			}
@@ -73,7 +73,7 @@ func TestFieldsAreAccountedFor(t *testing.T) {
 			all := string(encode(result.Objects))
 			closed := strings.Contains(all, `\" 501`) || (!strings.Contains(all, `"hash"`) && path != "ttl")
 			if named != (class >= omitted) || named != (result.Incomplete() > 0) ||
-				closed != (class == closes && kind != "certificate") {
+				closed != (class == blocking && kind != "certificate") {
 				t.Errorf("%s: %s: named %v, closed %v: %v", kind, path, named, closed, result.Findings)
 			}
 		}

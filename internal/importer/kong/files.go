@@ -20,8 +20,8 @@ type Position struct {
 // position resolves a line. During a conversion, lines are numbered through all files.
 func (c *converter) position(line int) Position {
 	i, _ := slices.BinarySearchFunc(c.offsets, line, func(p Position, line int) int { return p.Line - line })
-	before := c.offsets[max(i-1, 0)]
-	return Position{before.File, line - before.Line}
+	file := c.offsets[max(i-1, 0)]
+	return Position{file.File, line - file.Line}
 }
 
 // where names a line in a message.
@@ -82,9 +82,9 @@ func (c *converter) read(files []File) (*object, error) {
 // inherit fills in the fields that an object lacks, also within its records.
 func (o *object) inherit(defaults *yaml.Node) {
 	isRecord := func(n *yaml.Node) bool { return n != nil && n.Kind == yaml.MappingNode }
-	for name, value := range o.c.object(o.what+": its defaults", defaults).values {
+	for name, value := range o.conv.object(o.label+": its defaults", defaults).values {
 		if own := o.values[name]; isRecord(own) && isRecord(value) {
-			o.values[name] = o.c.inherited(own, value)
+			o.values[name] = o.conv.inherited(own, value)
 		}
 	}
 	o.merge(defaults)

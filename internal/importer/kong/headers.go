@@ -26,22 +26,22 @@ func forwardedSteps() []step {
 // reportDropped reports a field that needs request headers which may not arrive.
 func (o *object) reportDropped(field string, headers ...string) {
 	if strings.ContainsAny(strings.Join(headers, ""), "_.") {
-		o.c.report(
+		o.conv.report(
 			Omitted, o.line(field), "%s: %s has a header that Caddy drops, unless the global option servers lists it "+
-				"in expected_underscore_headers or expected_dot_headers", o.what, field,
+				"in expected_underscore_headers or expected_dot_headers", o.label, field,
 		)
 	}
 }
 
-// maxMapping bounds the directives that set one header for all consumers, in bytes. Each request runs them.
-const maxMapping = 12 << 10
+// maxMappingSize bounds the directives that set one header for all consumers, in bytes. Each request runs them.
+const maxMappingSize = 12 << 10
 
 // consumerHeaders are the steps that describe the consumer to the upstream. They read its name in identityHeader.
 type consumerHeaders struct{ ids, groups, username []step }
 
 // describeConsumer adds those steps.
 func (ch *chain) describeConsumer(rules acl) {
-	c := ch.route.c
+	c := ch.route.conv
 	if ch.identity.placeholder == "" {
 		return
 	}
@@ -68,26 +68,26 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 	var values []string
 	names := map[string][]string{}
 	size := 0
-	for _, u := range c.consumers {
-		text := valueOf(u)
+	for _, cons := range c.consumers {
+		text := valueOf(cons)
 		if text == "" {
 			continue
 		}
 		value, ok := token(strings.ReplaceAll(text, "$", "$$"))
-		size += len(u.name)
+		size += len(cons.name)
 		if names[value] == nil {
 			values = append(values, value)
 			size = size + len("request_header "+header+value)
 		}
-		if !ok || text[0] == '=' || size > maxMapping {
+		if !ok || text[0] == '=' || size > maxMappingSize {
 			c.report(
-				Omitted, u.line(field),
+				Omitted, cons.line(field),
 				"%s: %s has unsupported characters, or too many consumers have it; upstreams do not get Kong's %s",
-				u.what, field, header,
+				cons.label, field, header,
 			)
 			return []step{}
 		}
-		names[value] = append(names[value], literalRegexp(u.name))
+		names[value] = append(names[value], literalRegexp(cons.name))
 	}
 	if values == nil {
 		return []step{}
@@ -107,25 +107,25 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 func (c *converter) restoreUsernames() []step {
 	var lines []string
 	size := 0
-	for _, u := range c.consumers {
-		username := u.text("username")
-		if username == "" || username == u.name {
+	for _, cons := range c.consumers {
+		username := cons.text("username")
+		if username == "" || username == cons.name {
 			continue
 		}
 		value, ok := token(strings.ReplaceAll(username, "$", "$$"))
-		line := "request_header " + identityHeader + " `^" + literalRegexp(u.name) + "$` " + value
+		line := "request_header " + identityHeader + " `^" + literalRegexp(cons.name) + "$` " + value
 		size += len(line)
-		if !ok || size > maxMapping {
+		if !ok || size > maxMappingSize {
 			c.report(
 				Omitted,
-				u.line("username"),
+				cons.line("username"),
 				"a username has unsupported characters, or too many are not valid names; %s has the consumer's name instead",
 				identityHeader,
 			)
 			continue
 		}
 		lines = append(lines, line)
-		u.headerValue = username
+		cons.headerValue = username
 	}
 	if lines == nil {
 		return nil

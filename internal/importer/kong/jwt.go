@@ -12,49 +12,49 @@ import (
 )
 
 // convertJWT returns one jwt step for each credential of the consumers that the rules admit.
-func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m authMethod) {
+func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMethod) {
 	config := p.config
-	c := p.c
+	c := p.conv
 	claim := cmp.Or(config.text("key_claim_name"), "iss")
 	const anyKey = "%s: kid is not compared; a token is accepted if the key of any permitted consumer has signed it"
 	if claim == "kid" && len(rules.allow)+len(rules.deny) > 0 { // consumers may share a key
-		v.blocks = append(v.blocks, c.report(Blocked, config.line("key_claim_name"), anyKey, p.what))
+		result.blocks = append(result.blocks, c.report(Blocked, config.line("key_claim_name"), anyKey, p.label))
 	} else if claim == "kid" {
-		c.report(Omitted, config.line("key_claim_name"), anyKey, p.what)
+		c.report(Omitted, config.line("key_claim_name"), anyKey, p.label)
 	}
 	leeway := "5s" // Kong has none, but it does not check iat either
 	if !slices.Contains(config.texts("claims_to_verify"), "exp") {
 		leeway = ""
 		c.report(
-			Differs, p.start, "%s: a token needs an exp claim that has not passed, which Kong did not check", p.what,
+			Differs, p.start, "%s: a token needs an exp claim that has not passed, which Kong did not check", p.label,
 		)
 	}
 	if config.node("header_names") != nil && !config.has("header_names") {
 		c.report(
 			Omitted, config.line("header_names"),
-			"%s: header_names is empty, but tokens are also read from Authorization", p.what,
+			"%s: header_names is empty, but tokens are also read from Authorization", p.label,
 		)
 	}
 	cookies := append(config.texts("cookie_names"), "")
 	if len(cookies) > 2 {
-		c.report(Omitted, config.line("cookie_names"), "%s: only the first of cookie_names is read", p.what)
+		c.report(Omitted, config.line("cookie_names"), "%s: only the first of cookie_names is read", p.label)
 	}
 	encoded := config.flag("secret_is_base64", false)
 	var logins []login
 	var unusable []*Finding
-	for _, u := range c.owners[jwtList] {
-		for _, o := range u.credentials[jwtList] {
-			if !rules.admits(u) {
+	for _, cons := range c.owners[jwtList] {
+		for _, cred := range cons.credentials[jwtList] {
+			if !rules.admits(cons) {
 				continue
 			}
-			name := o.text("key")
-			key, problem := c.jwtKey(u, o, encoded)
+			name := cred.text("key")
+			key, problem := c.jwtKey(cons, cred, encoded)
 			if _, ok := token(literalRegexp(name)); problem == "" && (name == "" || !ok) {
 				problem = "has no usable key, the value that the claim " + claim + " must have"
 			}
 			if problem != "" {
 				unusable = append(unusable, c.report(
-					Omitted, o.start, "the JWT credential of consumer %s %s", u.name, problem,
+					Omitted, cred.start, "the JWT credential of consumer %s %s", cons.name, problem,
 				))
 				continue
 			}
@@ -69,7 +69,7 @@ func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m authMethod) {
 			m.verify = append(m.verify, step{
 				policy: "jwt", options: append(required, key()).with("cookie", cookies[0]).with("leeway", leeway),
 			})
-			logins = append(logins, login{name, u})
+			logins = append(logins, login{name, cons})
 		}
 	}
 	switch {
@@ -77,11 +77,11 @@ func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m authMethod) {
 		for _, f := range unusable {
 			f.Severity = Blocked
 		}
-		v.blocks = append(v.blocks, unusable...)
+		result.blocks = append(result.blocks, unusable...)
 	case m.verify == nil:
 	case len(m.verify) >= resource.MaxSteps:
-		v.blocks = append(v.blocks, c.report(
-			Blocked, p.start, "%s has more than %d credentials; use one issuer with a JWKS", p.what,
+		result.blocks = append(result.blocks, c.report(
+			Blocked, p.start, "%s has more than %d credentials; use one issuer with a JWKS", p.label,
 			resource.MaxSteps-1,
 		))
 		m.verify = m.verify[:1]
@@ -93,7 +93,7 @@ func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m authMethod) {
 	default:
 		m.unknown = true
 		c.report(
-			Omitted, config.line("key_claim_name"), "%s: %s is not sent, and limits count by the claim sub", p.what,
+			Omitted, config.line("key_claim_name"), "%s: %s is not sent, and limits count by the claim sub", p.label,
 			identityHeader,
 		)
 	}
@@ -102,20 +102,20 @@ func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m authMethod) {
 
 // jwtKey returns a function that stores a credential's secret if it has one, and returns the option that verifies
 // its tokens.
-func (c *converter) jwtKey(u *consumer, o *object, encoded bool) (key func() option, problem string) {
-	algorithm := cmp.Or(o.text("algorithm"), "HS256")
+func (c *converter) jwtKey(cons *consumer, cred *object, encoded bool) (key func() option, problem string) {
+	algorithm := cmp.Or(cred.text("algorithm"), "HS256")
 	minimum, symmetric := map[string]int{"HS256": 32, "HS384": 48, "HS512": 64}[algorithm]
 	if !symmetric {
-		public := strings.TrimSpace(o.text("rsa_public_key")) + "\n"
+		public := strings.TrimSpace(cred.text("rsa_public_key")) + "\n"
 		if _, err := pemfile.PublicKey(public); err != nil || strings.Contains(public, "PRIVATE") {
 			return nil, "has no valid public key in rsa_public_key"
 		}
 		return func() option { return option{"key", public} }, ""
 	}
 	var secret expanded
-	if node := o.scalar("secret"); node != nil {
+	if node := cred.scalar("secret"); node != nil {
 		secret = c.require(node)
-		c.rejectReference(node.Line, o.what+": secret", secret)
+		c.rejectReference(node.Line, cred.label+": secret", secret)
 	}
 	if encoded {
 		text := strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(secret.text)
@@ -129,5 +129,7 @@ func (c *converter) jwtKey(u *consumer, o *object, encoded bool) (key func() opt
 		return nil, "has a secret that is shorter than the hash of " + algorithm +
 			", which RFC 7518 forbids; replace it here and at the issuer"
 	}
-	return func() option { return option{"secret", c.secret(o.start, u.name+"-jwt", secret.text, secret.variable)} }, ""
+	return func() option {
+		return option{"secret", c.addSecret(cred.start, cons.name+"-jwt", secret.text, secret.variable)}
+	}, ""
 }

@@ -67,7 +67,7 @@ type Finding struct {
 
 // String describes the finding, without its line.
 func (f *Finding) String() string {
-	const named = 5
+	const maxNamed = 5
 	switch n := len(f.Routes); {
 	case f.Severity == Differs:
 		return f.Problem
@@ -75,10 +75,10 @@ func (f *Finding) String() string {
 		return "not converted: " + f.Problem
 	case n == 1:
 		return fmt.Sprintf("not converted: %s; route %s responds 501", f.Problem, f.Routes[0])
-	case n > named:
+	case n > maxNamed:
 		return fmt.Sprintf(
-			"not converted: %s; routes %s and %d more respond 501", f.Problem, strings.Join(f.Routes[:named], ", "),
-			n-named,
+			"not converted: %s; routes %s and %d more respond 501", f.Problem, strings.Join(f.Routes[:maxNamed], ", "),
+			n-maxNamed,
 		)
 	}
 	return fmt.Sprintf("not converted: %s; routes %s respond 501", f.Problem, strings.Join(f.Routes, ", "))
@@ -131,17 +131,17 @@ type converter struct {
 	renderedLines map[int]bool
 	headers       *consumerHeaders
 
-	errs    []*manifest.Error
-	failed  map[place]bool
-	found   map[place]*Finding
-	names   map[resource.Key]int // how often each name was requested
-	secrets map[string]string    // names by value
-	modules map[string]string    // names by source
-	hashes  map[[2]string]string // by user name and password
+	errs         []*manifest.Error
+	seenErrors   map[messageKey]bool
+	seenFindings map[messageKey]*Finding
+	names        map[resource.Key]int // how often each name was requested
+	secrets      map[string]string    // names by value
+	modules      map[string]string    // names by source
+	hashes       map[[2]string]string // by user name and password
 }
 
-// place identifies an error or a finding, which is reported once however many routes it affects.
-type place struct {
+// messageKey identifies an error or a finding, which is reported once however many routes it affects.
+type messageKey struct {
 	line int
 	text string
 }
@@ -169,7 +169,7 @@ func newConverter(options Options) *converter {
 			UnsetKeys: map[string]string{},
 			sources:   map[resource.Key]string{},
 		},
-		failed: map[place]bool{}, found: map[place]*Finding{}, names: map[resource.Key]int{},
+		seenErrors: map[messageKey]bool{}, seenFindings: map[messageKey]*Finding{}, names: map[resource.Key]int{},
 		rendered: map[string]string{}, renderedLines: map[int]bool{},
 		secrets: map[string]string{}, modules: map[string]string{}, hashes: map[[2]string]string{},
 	}
@@ -217,35 +217,35 @@ func (c *converter) validate() {
 }
 
 func (c *converter) joinErrors() error {
-	const shown = 20
+	const maxShown = 20
 	slices.SortStableFunc(c.errs, func(a, b *manifest.Error) int { return cmp.Compare(a.Line, b.Line) })
 	var errs []error
-	for _, err := range c.errs[:min(len(c.errs), shown)] {
+	for _, err := range c.errs[:min(len(c.errs), maxShown)] {
 		at := c.position(err.Line)
 		errs = append(errs, &manifest.Error{File: at.File, Line: at.Line, Err: err.Err})
 	}
-	if len(c.errs) > shown {
-		errs = append(errs, fmt.Errorf("and %d more errors", len(c.errs)-shown))
+	if len(c.errs) > maxShown {
+		errs = append(errs, fmt.Errorf("and %d more errors", len(c.errs)-maxShown))
 	}
 	return errors.Join(errs...)
 }
 
 // fail records an error in the file.
 func (c *converter) fail(line int, format string, args ...any) {
-	if at := (place{line, fmt.Sprintf(format, args...)}); !c.failed[at] {
-		c.failed[at] = true
+	if at := (messageKey{line, fmt.Sprintf(format, args...)}); !c.seenErrors[at] {
+		c.seenErrors[at] = true
 		c.errs = append(c.errs, &manifest.Error{Line: line, Err: errors.New(at.text)})
 	}
 }
 
 // report records a finding. The caller attaches one that is [Blocked] to the routes that it affects.
 func (c *converter) report(severity Severity, line int, format string, args ...any) *Finding {
-	at := place{line, fmt.Sprintf(format, args...)}
-	if c.found[at] == nil {
-		c.found[at] = &Finding{Position: Position{Line: line}, Severity: severity, Problem: at.text}
-		c.Findings = append(c.Findings, c.found[at])
+	key := messageKey{line, fmt.Sprintf(format, args...)}
+	if c.seenFindings[key] == nil {
+		c.seenFindings[key] = &Finding{Position: Position{Line: line}, Severity: severity, Problem: key.text}
+		c.Findings = append(c.Findings, c.seenFindings[key])
 	}
-	return c.found[at]
+	return c.seenFindings[key]
 }
 
 func (c *converter) add(line int, obj resource.Object) {
@@ -261,8 +261,8 @@ func validName(kind, wanted string) string {
 	return name[:min(len(name), resource.MaxNameLength-16)]
 }
 
-// name returns a valid, unused name for a resource that is as close as possible to the wanted one.
-func (c *converter) name(kind, wanted string) string {
+// uniqueName returns a valid, unused name for a resource that is as close as possible to the wanted one.
+func (c *converter) uniqueName(kind, wanted string) string {
 	key := resource.Key{Kind: kind, Name: validName(kind, wanted)}
 	c.names[key]++
 	if n := c.names[key]; n > 1 {
@@ -278,19 +278,19 @@ func (c *converter) name(kind, wanted string) string {
 	return key.Name
 }
 
-// rename is like name for a name that the file has, and reports if it changes.
-func (c *converter) rename(kind, wanted string, line int) string {
-	name := c.name(kind, wanted)
+// uniqueNameReported is like name for a name that the file has, and reports if it changes.
+func (c *converter) uniqueNameReported(kind, wanted string, line int) string {
+	name := c.uniqueName(kind, wanted)
 	if wanted != "" && name != wanted {
 		c.report(Differs, line, "%s %.128q is named %s here", kind, wanted, name)
 	}
 	return name
 }
 
-// secret stores a value once, and returns the name of its secret.
-func (c *converter) secret(line int, name, value, variable string) string {
+// addSecret stores a value once, and returns the name of its secret.
+func (c *converter) addSecret(line int, name, value, variable string) string {
 	if c.secrets[value] == "" {
-		s := &resource.Secret{Name: c.name("secret", name), Namespace: c.Namespace, Data: value}
+		s := &resource.Secret{Name: c.uniqueName("secret", name), Namespace: c.Namespace, Data: value}
 		c.add(line, s)
 		c.secrets[value], c.sources[s.Key()] = s.Name, variable
 	}

@@ -84,7 +84,7 @@ func (c *converter) matches(ch *chain) (all []*match) {
 
 func (m *match) readPath(path string) {
 	r := m.route
-	c := m.route.c
+	c := m.route.conv
 	expr, isRegexp := strings.CutPrefix(path, "~")
 	switch {
 	case isRegexp || (c.legacyPaths && !legacyPrefix.MatchString(path)):
@@ -92,7 +92,7 @@ func (m *match) readPath(path string) {
 		if m.path, ok = regexpRule(expr); !ok {
 			m.inexact = c.report(
 				Blocked, r.line("paths"),
-				"%s: the regular expression of a path is invalid in RE2, too complex, or has a percent-escape", r.what,
+				"%s: the regular expression of a path is invalid in RE2, too complex, or has a percent-escape", r.label,
 			)
 		}
 		m.rank.regexp, m.rank.priority = 1, r.integer("regex_priority", 0)
@@ -104,7 +104,7 @@ func (m *match) readPath(path string) {
 		if strings.ContainsAny(path, "*{([") {
 			c.report(
 				Differs, r.line("paths"),
-				"%s: the path %.128s is a literal prefix, as in Kong; a regular expression begins with ~", r.what, path,
+				"%s: the path %.128s is a literal prefix, as in Kong; a regular expression begins with ~", r.label, path,
 			)
 		}
 	}
@@ -117,8 +117,8 @@ func (m *match) readHosts() {
 			r.invalid("hosts", "must be host names, such as api.example.com or *.example.com")
 		}
 		if hostPort.MatchString(host) {
-			r.c.report(
-				Omitted, r.line("hosts"), "%s: a port in hosts has no equivalent; they match on every port", r.what,
+			r.conv.report(
+				Omitted, r.line("hosts"), "%s: a port in hosts has no equivalent; they match on every port", r.label,
 			)
 		}
 		host = strings.ToLower(hostPort.ReplaceAllString(host, ""))
@@ -170,14 +170,14 @@ func (m *match) readHeaders() {
 		expr, ok := braceless("(?i)" + strings.Join(alternatives, "|"))
 		switch {
 		case sensitiveName.MatchString(key.Value):
-			m.inexact = r.c.report(
+			m.inexact = r.conv.report(
 				Blocked, key.Line,
 				"%s matches the header %.64s, whose value may be a secret that a condition would show; use key-auth",
-				r.what, key.Value,
+				r.label, key.Value,
 			)
 		case !ok || !headerName.MatchString(key.Value):
-			m.inexact = r.c.report(
-				Blocked, key.Line, "%s: the match on the header %.64s has no equivalent", r.what, key.Value,
+			m.inexact = r.conv.report(
+				Blocked, key.Line, "%s: the match on the header %.64s has no equivalent", r.label, key.Value,
 			)
 		default:
 			m.conditions = append(m.conditions, "header_regexp("+quoteAll([]string{key.Value, expr})+")")

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// readerSource throws for a missing secret, which would otherwise equal a missing header.
-const readerSource = `import { getSecret } from "dgate/secret";
+// secretReaderSource throws for a missing secret, which would otherwise equal a missing header.
+const secretReaderSource = `import { getSecret } from "dgate/secret";
 
 function secret(name: string): string {
   const value = getSecret(name);
@@ -24,7 +24,7 @@ function secret(name: string): string {
 const repairQuery = `ctx.request().query = query.toString().replace(/^\?|;|%(?![0-9a-f]{2})/gi, encodeURIComponent);`
 
 // transformerModule adds a step with a generated module that applies edits to a request.
-func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
+func (c *converter) transformerModule(p *plugin, result *conversion, edits []edit) {
 	owner := "global" // the names must not collide with those that another file brings into the namespace
 	switch {
 	case p.route != nil:
@@ -45,9 +45,9 @@ func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
 		if e.action != "remove" && e.action != "rename" {
 			code, ok := c.compileTemplate(owner, e)
 			if !ok {
-				v.blocks = append(v.blocks, c.report(
+				result.blocks = append(result.blocks, c.report(
 					Blocked, e.value.line, "%s: the Lua template for %.64s is too complex; rewrite it as a module",
-					p.what, e.name,
+					p.label, e.name,
 				))
 				continue
 			}
@@ -76,7 +76,7 @@ func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
 	}
 	source := "// Converted from Kong's request-transformer.\n"
 	if strings.Contains(body, "secret(") {
-		source += readerSource
+		source += secretReaderSource
 	}
 	parts := slices.DeleteFunc([]string{"headers", "query"}, func(part string) bool {
 		return !strings.Contains(body, part+".")
@@ -85,7 +85,7 @@ func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
 		strings.Join(parts, ", ") + " } = ctx.request();\n  " + body + "\n};\n"
 	if c.modules[source] == "" {
 		m := &resource.Module{
-			Name:      c.name("module", owner+"-transformer"),
+			Name:      c.uniqueName("module", owner+"-transformer"),
 			Namespace: c.Namespace,
 			Payload:   []byte(source),
 			Type:      resource.TypeScript,
@@ -93,7 +93,7 @@ func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
 		c.add(p.start, m)
 		c.modules[source] = m.Name
 	}
-	v.steps = append(v.steps, step{policy: "module", options: c.modules[source], local: true})
+	result.steps = append(result.steps, step{policy: "module", options: c.modules[source], local: true})
 }
 
 var (
@@ -103,16 +103,16 @@ var (
 	publicLiteral = regexp.MustCompile(`^((Bearer|Basic|Token)( \w{0,3})?)?$`)
 )
 
-// lua compiles the expressions of a template to TypeScript. It knows headers, query_params, strings, nil, comparisons,
-// and, or, not, concatenation, and the methods sub, lower and upper.
-type lua struct {
+// luaCompiler compiles the expressions of a template to TypeScript. It knows headers, query_params, strings, nil,
+// comparisons, and, or, not, concatenation, and the methods sub, lower and upper.
+type luaCompiler struct {
 	exprParser
 	literal func(string) string
 }
 
 // compileTemplate returns an expression for a value in which $(…) is Lua.
 func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool) {
-	l := &lua{literal: func(text string) string { return string(encode(text)) }}
+	l := &luaCompiler{literal: func(text string) string { return string(encode(text)) }}
 	if code, ok = l.template(e.value.text); !ok || !e.secret() {
 		return code, ok
 	}
@@ -124,12 +124,12 @@ func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool)
 		if publicLiteral.MatchString(text) {
 			return string(encode(text))
 		}
-		return "secret(" + string(encode(c.secret(e.value.line, owner+"-"+strings.ToLower(e.name), text, ""))) + ")"
+		return "secret(" + string(encode(c.addSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, ""))) + ")"
 	}
 	return l.template(e.value.text)
 }
 
-func (l *lua) template(text string) (code string, ok bool) {
+func (l *luaCompiler) template(text string) (code string, ok bool) {
 	var parts []string
 	for {
 		before, rest, found := strings.Cut(text, "$(")
@@ -154,7 +154,7 @@ func (l *lua) template(text string) (code string, ok bool) {
 // luaOperators are in ascending order of precedence.
 var luaOperators = [][][2]string{{{"or", "||"}}, {{"and", "&&"}}, {{"==", "==="}, {"~=", "!=="}}, {{"..", "+"}}}
 
-func (l *lua) binary(level int) string {
+func (l *luaCompiler) binary(level int) string {
 	if level == len(luaOperators) {
 		return l.operand()
 	}
@@ -176,7 +176,7 @@ func (l *lua) binary(level int) string {
 	}
 }
 
-func (l *lua) operand() (code string) {
+func (l *luaCompiler) operand() (code string) {
 	defer l.nest()()
 	switch first := l.next(); {
 	case l.failed:
@@ -211,7 +211,7 @@ func (l *lua) operand() (code string) {
 func isLuaString(token string) bool { return len(token) > 1 && (token[0] == '"' || token[0] == '\'') }
 
 // field parses .name or ["name"].
-func (l *lua) field() string {
+func (l *luaCompiler) field() string {
 	if l.accept(".") {
 		name := l.next()
 		l.failed = l.failed || !luaName.MatchString(name)
@@ -227,7 +227,7 @@ func (l *lua) field() string {
 	return name[1 : len(name)-1]
 }
 
-func (l *lua) method() (code string) {
+func (l *luaCompiler) method() (code string) {
 	name := l.next()
 	l.expect("(")
 	position := func() int {

@@ -12,8 +12,8 @@ import (
 
 // object reads a mapping. A field that is null counts as absent.
 type object struct {
-	c      *converter
-	what   string // names it in messages
+	conv   *converter
+	label  string // names it in messages
 	start  int
 	keys   []*yaml.Node
 	values map[string]*yaml.Node
@@ -35,15 +35,15 @@ func resolve(node *yaml.Node) *yaml.Node {
 }
 
 // object reads a mapping, which may be nil.
-func (c *converter) object(what string, node *yaml.Node) *object {
-	o := &object{c: c, what: what, values: map[string]*yaml.Node{}, lines: map[string]int{}}
+func (c *converter) object(label string, node *yaml.Node) *object {
+	o := &object{conv: c, label: label, values: map[string]*yaml.Node{}, lines: map[string]int{}}
 	node = resolve(node)
 	if node == nil {
 		return o
 	}
 	o.start = node.Line
 	if node.Kind != yaml.MappingNode && !isEmpty(node) {
-		c.fail(node.Line, "%s must be a mapping", what)
+		c.fail(node.Line, "%s must be a mapping", label)
 	}
 	o.merge(node)
 	return o
@@ -102,7 +102,7 @@ func (o *object) line(name string) int {
 }
 
 func (o *object) invalid(name, problem string) {
-	o.c.fail(o.line(name), "%s: %s %s", o.what, name, problem)
+	o.conv.fail(o.line(name), "%s: %s %s", o.label, name, problem)
 }
 
 func (o *object) scalar(name string) *yaml.Node {
@@ -116,7 +116,7 @@ func (o *object) scalar(name string) *yaml.Node {
 
 func (o *object) text(name string) string {
 	if node := o.scalar(name); node != nil {
-		return o.c.require(node).text
+		return o.conv.require(node).text
 	}
 	return ""
 }
@@ -124,7 +124,7 @@ func (o *object) text(name string) string {
 // credential reads a field whose variable may be unset.
 func (o *object) credential(name string) expanded {
 	if node := o.scalar(name); node != nil {
-		return o.c.expand(node)
+		return o.conv.expand(node)
 	}
 	return expanded{}
 }
@@ -181,7 +181,7 @@ func (o *object) items(name string) (all []*yaml.Node) {
 	for _, item := range node.Content {
 		item = resolve(item)
 		if item != nil {
-			all = append(all, o.c.spread(node, item)...)
+			all = append(all, o.conv.spread(node, item)...)
 		}
 	}
 	return all
@@ -191,7 +191,7 @@ func (o *object) items(name string) (all []*yaml.Node) {
 func (o *object) scalars(name string) []*yaml.Node {
 	return slices.DeleteFunc(o.items(name), func(item *yaml.Node) bool {
 		if item.Kind != yaml.ScalarNode {
-			o.c.fail(item.Line, "%s: %s must be a list of strings; put a value with a colon in quotes", o.what, name)
+			o.conv.fail(item.Line, "%s: %s must be a list of strings; put a value with a colon in quotes", o.label, name)
 		}
 		return item.Kind != yaml.ScalarNode
 	})
@@ -200,13 +200,13 @@ func (o *object) scalars(name string) []*yaml.Node {
 // texts reads a list of strings. A variable may stand for the whole list.
 func (o *object) texts(name string) (all []string) {
 	if node := o.node(name); node != nil && marker.MatchString(node.Value) {
-		if yaml.Unmarshal([]byte(o.c.require(node).text), &all) != nil {
+		if yaml.Unmarshal([]byte(o.conv.require(node).text), &all) != nil {
 			o.invalid(name, "must be a list")
 		}
 		return all
 	}
 	for _, item := range o.scalars(name) {
-		all = append(all, o.c.require(item).text)
+		all = append(all, o.conv.require(item).text)
 	}
 	return all
 }
@@ -223,14 +223,14 @@ func (o *object) integers(name string) (all []int) {
 }
 
 func (o *object) child(name string) *object {
-	child := o.c.object(o.what+": "+name, o.node(name))
+	child := o.conv.object(o.label+": "+name, o.node(name))
 	child.start = cmp.Or(child.start, o.start)
 	return child
 }
 
-func (o *object) children(name, what string) (all []*object) {
+func (o *object) children(name, label string) (all []*object) {
 	for _, item := range o.items(name) {
-		all = append(all, o.c.object(what, item))
+		all = append(all, o.conv.object(label, item))
 	}
 	return all
 }

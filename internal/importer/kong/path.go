@@ -81,15 +81,15 @@ var leadingLiteral = regexp.MustCompile(`^(?:/[\w-]+)*/`)
 // prefix that matches at least the same paths.
 func regexpRule(expr string) (rule pathRule, ok bool) {
 	expr = strings.TrimPrefix(expr, "^")
-	whole := "^" + expr
+	anchoredExpr := "^" + expr
 	if strings.Contains(expr, "|") {
-		whole = "^(?:" + expr + ")"
+		anchoredExpr = "^(?:" + expr + ")"
 	}
 	if strings.Contains(strings.ReplaceAll(expr, `\.`, ""), ".") {
-		whole = "(?s)" + whole // the decoded path can have a line feed
+		anchoredExpr = "(?s)" + anchoredExpr // the decoded path can have a line feed
 	}
-	whole = matchDelimiters(whole)
-	source, ok := braceless(whole)
+	anchoredExpr = matchDelimiters(anchoredExpr)
+	source, ok := braceless(anchoredExpr)
 	if !ok || percentEscape.MatchString(expr) { // a condition sees the decoded path
 		prefix := leadingLiteral.FindString(expr)
 		if strings.Contains(expr, "|") || strings.IndexAny(expr[len(prefix):], "?*{") == 0 {
@@ -97,7 +97,7 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 		}
 		return prefixRule(cmp.Or(prefix, "/")), false
 	}
-	re, _ := syntax.Parse(whole, syntax.Perl)
+	re, _ := syntax.Parse(anchoredExpr, syntax.Perl)
 	parts := re.Sub[min(1, len(re.Sub)):] // after the anchor
 	rule = prefixRule("/")
 	if len(parts) > 0 && isLiteral(parts[0]) && parts[0].Rune[0] == '/' {
@@ -196,8 +196,8 @@ func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 	pattern := ""
 	params := map[string]string{}
 	consumes := false
-	closed := len(parts) > 0 && parts[len(parts)-1].Op == syntax.OpEndText
-	if closed {
+	anchoredAtEnd := len(parts) > 0 && parts[len(parts)-1].Op == syntax.OpEndText
+	if anchoredAtEnd {
 		parts = parts[:len(parts)-1]
 	}
 	for i, part := range parts {
@@ -213,10 +213,10 @@ func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 			continue
 		case last && inner.Op == syntax.OpStar && inner.Sub[0].Op == syntax.OpAnyChar:
 			name = "*"
-			closed = false
+			anchoredAtEnd = false
 			consumes = true
 		case !strings.HasSuffix(pattern, "/") || !isSegment(inner),
-			last && !closed, !last && (!isLiteral(parts[i+1]) || parts[i+1].Rune[0] != '/'):
+			last && !anchoredAtEnd, !last && (!isLiteral(parts[i+1]) || parts[i+1].Rune[0] != '/'):
 			return false
 		case inner.String() == `[^/]+`:
 			pattern += "{" + name + "}"
@@ -229,7 +229,7 @@ func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 			params[strconv.Itoa(part.Cap)], params[part.Name] = name, name
 		}
 	}
-	if !closed {
+	if !anchoredAtEnd {
 		pattern += "*"
 	}
 	probe := resource.Route{Name: "probe", Namespace: resource.DefaultNamespace, Paths: []string{pattern}}

@@ -82,14 +82,14 @@ func (ch *chain) convertRateLimit(p *plugin, v *conversion) {
 		by = "{http.auth.user.key}"
 	case kind != "consumer" && kind != "credential":
 		by = "{client_ip}"
-		p.c.report(Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.what, kind)
+		p.conv.report(Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.label, kind)
 	case ch.identity.placeholder == headerPlaceholder,
-		ch.identity.placeholder != "" && p.route == nil && p.c.identifiesByHeader:
+		ch.identity.placeholder != "" && p.route == nil && p.conv.identifiesByHeader:
 		by = headerPlaceholder
 		if kind == "credential" {
-			p.c.report(
+			p.conv.report(
 				Omitted, config.line("limit_by"),
-				"%s: limit_by credential needs key-auth alone; requests count by consumer", p.what,
+				"%s: limit_by credential needs key-auth alone; requests count by consumer", p.label,
 			)
 		}
 	}
@@ -134,9 +134,9 @@ func convertTermination(p *plugin, v *conversion) {
 	}
 	quotedType, ok := token(cmp.Or(contentType, "application/json"))
 	if !ok || placeholderLike.MatchString(body) {
-		p.c.report(
+		p.conv.report(
 			Omitted, p.start, "%s: the body has braces that Caddy reads as a placeholder; only the status is sent",
-			p.what,
+			p.label,
 		)
 		body = ""
 	}
@@ -214,10 +214,10 @@ func convertFunction(p *plugin, v *conversion) {
 				)
 			case key.Value == "log",
 				key.Value == "header_filter" && !mayReject.MatchString(code) && !marker.MatchString(code):
-				p.c.report(Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.what, key.Value)
+				p.conv.report(Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.label, key.Value)
 			default:
-				v.blocks = append(v.blocks, p.c.report(
-					Blocked, node.Line, "%s: Lua in the phase %.64s may be a guard; rewrite it as a module", p.what,
+				v.blocks = append(v.blocks, p.conv.report(
+					Blocked, node.Line, "%s: Lua in the phase %.64s may be a guard; rewrite it as a module", p.label,
 					key.Value,
 				))
 			}

@@ -59,7 +59,7 @@ func (c *converter) prioritize(matches []*match) {
 			c.fail(
 				m.route.start,
 				"%s overlaps too many routes that take precedence in Kong; give it more specific paths or hosts",
-				m.route.what,
+				m.route.label,
 			)
 		}
 	}
@@ -215,7 +215,7 @@ func (c *converter) yield(m, winner *match) {
 	case winner.inexact != nil && tests == nil && winner.methods == nil:
 		m.shadowed = true
 		c.report(
-			Omitted, m.route.start, "%s is left out for %s, because route %s may take its requests", m.route.what,
+			Omitted, m.route.start, "%s is left out for %s, because route %s may take its requests", m.route.label,
 			m.path.pattern, winner.route.name,
 		)
 		return
@@ -236,24 +236,24 @@ func (c *converter) yield(m, winner *match) {
 	case m.chain == winner.chain:
 	case m.shadowed && m.rank.expression == demoted:
 		c.report(
-			Omitted, m.route.start, "%s is left out for %s; route %s gets its requests", m.route.what, m.path.pattern,
+			Omitted, m.route.start, "%s is left out for %s; route %s gets its requests", m.route.label, m.path.pattern,
 			winner.route.name,
 		)
 	case m.shadowed && winner.rank == m.rank:
 		c.report(
 			Differs, m.route.start,
-			"%s is left out for %s, because route %s matches the same requests; Kong would use either", m.route.what,
+			"%s is left out for %s, because route %s matches the same requests; Kong would use either", m.route.label,
 			m.path.pattern, winner.route.name,
 		)
 	case m.shadowed:
 		c.report(
 			Differs, m.route.start, "%s is left out for %s, because route %s takes all its requests in Kong",
-			m.route.what, m.path.pattern, winner.route.name,
+			m.route.label, m.path.pattern, winner.route.name,
 		)
 	case m.guarded && !winner.guarded && patternsOverlap(m, winner):
 		c.report(
 			Differs, m.route.start, "route %s has no guard and takes requests from the guarded %s, as in Kong",
-			winner.route.name, m.route.what,
+			winner.route.name, m.route.label,
 		)
 	}
 }

@@ -15,11 +15,11 @@ import (
 func (c *converter) consumerName(o *object, wanted string) string {
 	hasValidName := o.text("username") == validName("consumer", wanted)
 	if !c.Project || hasValidName {
-		return c.rename("consumer", wanted, o.start)
+		return c.uniqueNameReported("consumer", wanted, o.start)
 	}
 	// A custom ID may equal the username of another consumer.
 	name := withDigest(validName("consumer", wanted), cmp.Or(o.text("username"), "\x00"+wanted))
-	if c.name("consumer", name) != name {
+	if c.uniqueName("consumer", name) != name {
 		o.invalid("custom_id", "or username is already used by another consumer")
 	}
 	c.report(Differs, o.start, "consumer %.128q is named %s here", wanted, name)
@@ -30,9 +30,9 @@ func (c *converter) consumerName(o *object, wanted string) string {
 // which the project would replace. The name of a key from a variable reveals nothing about its value.
 func (c *converter) keyName(u *consumer, key expanded, hash string) string {
 	if c.Project {
-		return c.name("key", withDigest(u.name, cmp.Or(key.variable, hash)))
+		return c.uniqueName("key", withDigest(u.name, cmp.Or(key.variable, hash)))
 	}
-	return c.name("key", u.name)
+	return c.uniqueName("key", u.name)
 }
 
 func withDigest(name, identity string) string {

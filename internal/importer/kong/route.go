@@ -26,10 +26,10 @@ func (c *converter) convertRoutes() {
 		case r.service != nil && !r.service.enabled:
 			c.report(
 				Differs, r.service.line("enabled"), "%s and its routes are left out, because it is disabled",
-				r.service.what,
+				r.service.label,
 			)
 		case !servesHTTP(r.texts("protocols")) || (r.service != nil && r.service.scheme == ""):
-			c.report(Omitted, r.start, "%s is for TCP or UDP; only HTTP is proxied", r.what)
+			c.report(Omitted, r.start, "%s is for TCP or UDP; only HTTP is proxied", r.label)
 		default:
 			ch := c.newChain(r)
 			chains = append(chains, ch)
@@ -58,7 +58,7 @@ func (c *converter) convertRoutes() {
 		out.Name = m.route.name
 		out.Paths = []string{m.path.pattern}
 		if named[m.route] {
-			out.Name = c.name("route", m.route.name)
+			out.Name = c.uniqueName("route", m.route.name)
 		}
 		merged[key], named[m.route], outputs = out, true, append(outputs, out)
 		for _, f := range blocks {
@@ -109,12 +109,12 @@ func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*F
 			out.PreserveHost = resource.Off
 		}
 	case !m.responds:
-		c.report(Differs, r.start, "%s has no upstream and responds 503, as in Kong", r.what)
+		c.report(Differs, r.start, "%s has no upstream and responds 503, as in Kong", r.label)
 		out.steps = append(out.steps, guardStep("error 503"))
 	}
 	if len(out.steps) >= resource.MaxSteps || len(encode(out.steps)) > resource.MaxUseSize-1024 {
 		blocks = append(
-			blocks, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.what),
+			blocks, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.label),
 		)
 		out.steps = nil
 	}
@@ -164,7 +164,7 @@ func (out *output) forward(m *match) (servicePath string, problem *Finding) {
 	switch {
 	case m.uri != nil:
 		if !out.replaceURI(rule, m.uri.text) {
-			return base, r.c.report(
+			return base, r.conv.report(
 				Blocked,
 				m.uri.line,
 				"plugin request-transformer: replace.uri can use only fixed text and the route's uri_captures, and no query",
@@ -173,8 +173,8 @@ func (out *output) forward(m *match) (servicePath string, problem *Finding) {
 		return "", nil
 	case m.concatenates && base != "" && !strings.HasSuffix(base, "/"):
 		if !rule.isPrefix() {
-			return base, r.c.report(
-				Blocked, r.line("path_handling"), "%s: path_handling v1 is converted only for prefixes", r.what,
+			return base, r.conv.report(
+				Blocked, r.line("path_handling"), "%s: path_handling v1 is converted only for prefixes", r.label,
 			)
 		}
 		if !strips {
@@ -186,8 +186,8 @@ func (out *output) forward(m *match) (servicePath string, problem *Finding) {
 		return base, nil
 	case rule.partial:
 		if !out.replacePath(rule, "/?", "/") {
-			return base, r.c.report(
-				Blocked, r.line("paths"), "%s: strip_path cannot be converted for this regular expression", r.what,
+			return base, r.conv.report(
+				Blocked, r.line("paths"), "%s: strip_path cannot be converted for this regular expression", r.label,
 			)
 		}
 	case rule.consumes:

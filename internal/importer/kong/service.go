@@ -42,8 +42,8 @@ var schemes = map[string]string{
 func (c *converter) loadService(o *object) {
 	o.inherit(c.defaults.node("service"))
 	s := &service{object: o}
-	s.name = c.rename("service", o.text("name"), o.start)
-	o.what = "service " + s.name
+	s.name = c.uniqueNameReported("service", o.text("name"), o.start)
+	o.label = "service " + s.name
 	s.enabled = o.flag("enabled", true)
 	o.checkFields("service")
 	s.readAddress()
@@ -60,16 +60,16 @@ func (s *service) readAddress() {
 	protocol := cmp.Or(s.text("protocol"), "http")
 	s.host, s.port, s.path = s.text("host"), s.integer("port", 80), s.text("path")
 	if s.has("url") {
-		errs := len(s.c.errs)
+		errs := len(s.conv.errs)
 		u, err := url.Parse(s.text("url"))
 		if err != nil || u.Hostname() == "" {
-			if len(s.c.errs) == errs {
+			if len(s.conv.errs) == errs {
 				s.invalid("url", "must be an absolute URL such as http://orders:8080")
 			}
 			return
 		}
 		if u.User != nil || u.RawQuery != "" {
-			s.c.report(Differs, s.line("url"), "%s: the user and the query of url are left out, as in Kong", s.what)
+			s.conv.report(Differs, s.line("url"), "%s: the user and the query of url are left out, as in Kong", s.label)
 		}
 		protocol, s.host, s.path = u.Scheme, u.Hostname(), u.EscapedPath()
 		if s.port, err = strconv.Atoi(u.Port()); err != nil {
@@ -108,30 +108,30 @@ func (s *service) readSettings() {
 	s.settings.Retries = s.integer("retries", 5)
 	if s.settings.Retries > resource.MaxRetries {
 		s.settings.Retries = resource.MaxRetries
-		s.c.report(Omitted, s.line("retries"), "%s: retries above %d", s.what, resource.MaxRetries)
+		s.conv.report(Omitted, s.line("retries"), "%s: retries above %d", s.label, resource.MaxRetries)
 	}
 	s.settings.RequestTimeout = milliseconds(s.integer("read_timeout", defaultTimeout))
 	s.settings.ConnectTimeout = milliseconds(s.integer("connect_timeout", defaultTimeout))
 	if n := s.integer("write_timeout", defaultTimeout); n != defaultTimeout &&
 		milliseconds(n) != s.settings.RequestTimeout {
-		s.c.report(
+		s.conv.report(
 			Omitted, s.line("write_timeout"),
-			"%s: write_timeout differs from read_timeout, which also limits uploads here", s.what,
+			"%s: write_timeout differs from read_timeout, which also limits uploads here", s.label,
 		)
 	}
 	s.settings.TLSSkipVerify = !s.flag("tls_verify", true) && s.scheme == "https"
-	if u := s.c.upstreams[s.host]; u != nil {
+	if u := s.conv.upstreams[s.host]; u != nil {
 		s.blocks = append(s.blocks, u.blocks...)
 	}
 	if cert, ok := resolveRefField[*object](s.object, "client_certificate", "certificate"); ok {
 		pair := strings.TrimSpace(cert.text("cert")) + "\n" + strings.TrimSpace(cert.text("key"))
-		s.settings.ClientCertificate = s.c.secret(cert.start, s.name+"-client", pair, "")
+		s.settings.ClientCertificate = s.conv.addSecret(cert.start, s.name+"-client", pair, "")
 	}
 }
 
 // addresses returns the hosts and ports of the upstreams.
 func (s *service) addresses() []string {
-	if u := s.c.upstreams[s.host]; u != nil {
+	if u := s.conv.upstreams[s.host]; u != nil {
 		return u.addresses
 	}
 	return []string{net.JoinHostPort(s.host, strconv.Itoa(s.port))}
@@ -139,7 +139,7 @@ func (s *service) addresses() []string {
 
 // variant returns the resource whose URLs have a path. With preserveHost, it lacks the upstream's host_header.
 func (s *service) variant(path string, preserveHost bool) *variant {
-	u := s.c.upstreams[s.host]
+	u := s.conv.upstreams[s.host]
 	preserveHost = preserveHost && u != nil && u.has("host_header")
 	if i := slices.IndexFunc(s.variants, func(v *variant) bool {
 		return v.path == path && v.preserveHost == preserveHost
@@ -148,9 +148,9 @@ func (s *service) variant(path string, preserveHost bool) *variant {
 	}
 	v := &variant{Service: new(s.settings), path: path, preserveHost: preserveHost}
 	v.Name = s.name
-	v.Namespace = s.c.Namespace
+	v.Namespace = s.conv.Namespace
 	if len(s.variants) > 0 {
-		v.Name = s.c.name("service", s.name)
+		v.Name = s.conv.uniqueName("service", s.name)
 	}
 	for _, address := range s.addresses() {
 		v.URLs = append(
@@ -161,6 +161,6 @@ func (s *service) variant(path string, preserveHost bool) *variant {
 		v.Proxy = u.proxy(s.scheme, preserveHost)
 	}
 	s.variants = append(s.variants, v)
-	s.c.add(s.start, v.Service)
+	s.conv.add(s.start, v.Service)
 	return v
 }

@@ -32,8 +32,8 @@ func readEdits(p *plugin, v *conversion, targets ...string) (edits []edit) {
 		section := p.config.child(action)
 		for _, target := range targets {
 			for _, node := range section.scalars(target) {
-				e := edit{action: action, target: target, value: template{p.c.require(node), node.Line}}
-				e.value.external = e.value.external || p.c.hasRendered(node)
+				e := edit{action: action, target: target, value: template{p.conv.require(node), node.Line}}
+				e.value.external = e.value.external || p.conv.hasRendered(node)
 				name, value, _ := strings.Cut(e.value.text, ":")
 				e.name, e.value.text = strings.TrimSpace(name), strings.TrimLeft(value, ":")
 				if target == "headers" || action == "rename" {
@@ -43,15 +43,15 @@ func readEdits(p *plugin, v *conversion, targets ...string) (edits []edit) {
 					(action != "rename" || headerName.MatchString(e.value.text))
 				switch {
 				case target == "headers" && !validNames:
-					v.blocks = append(v.blocks, p.c.report(
-						Blocked, node.Line, "%s: a header name has unsupported characters", section.what,
+					v.blocks = append(v.blocks, p.conv.report(
+						Blocked, node.Line, "%s: a header name has unsupported characters", section.label,
 					))
 				case action == "remove" || e.value.text != "":
 					edits = append(edits, e)
 				// Kong adds no header without a value
 				case (action != "add" && action != "append") || target != "headers":
 					v.blocks = append(
-						v.blocks, p.c.report(Blocked, node.Line, "%s: an entry has no value", section.what),
+						v.blocks, p.conv.report(Blocked, node.Line, "%s: an entry has no value", section.label),
 					)
 				}
 			}
@@ -68,12 +68,12 @@ func readURI(p *plugin, v *conversion, section *object) {
 	if node == nil {
 		return
 	}
-	if unset := p.c.expand(node).unset; unset != strings.ToUpper(unset) { // a common misspelling of a capture
-		v.blocks = append(v.blocks, p.c.report(
+	if unset := p.conv.expand(node).unset; unset != strings.ToUpper(unset) { // a common misspelling of a capture
+		v.blocks = append(v.blocks, p.conv.report(
 			Blocked, node.Line, "%s: uri has ${%s}, which Kong does not replace; write $(uri_captures.%[2]s)",
-			section.what, unset,
+			section.label, unset,
 		))
-	} else if uri := p.c.require(node); uri.text != "" {
+	} else if uri := p.conv.require(node); uri.text != "" {
 		v.uri = &template{uri, node.Line}
 	}
 }
@@ -100,8 +100,8 @@ func convertRequestTransformer(p *plugin, v *conversion) {
 			v.steps = append(v.steps, directives("request_header Host "+host))
 			v.preserveHost = true
 		} else if e.action == "replace" || e.action == "append" {
-			v.blocks = append(v.blocks, p.c.report(
-				Blocked, e.value.line, "%s: Host can only be replaced by a fixed value", p.what,
+			v.blocks = append(v.blocks, p.conv.report(
+				Blocked, e.value.line, "%s: Host can only be replaced by a fixed value", p.label,
 			))
 		}
 		return true
@@ -112,7 +112,7 @@ func convertRequestTransformer(p *plugin, v *conversion) {
 		plainValue := ok && !e.secret() && !strings.Contains(e.value.text, "$(")
 		return !hasDirective || !plainValue
 	}) {
-		p.c.transformerModule(p, v, edits)
+		p.conv.transformerModule(p, v, edits)
 		return
 	}
 	var lines []string
@@ -161,7 +161,7 @@ func convertResponseTransformer(p *plugin, v *conversion) {
 		case e.action == "remove" || e.action == "rename":
 			lines = append(lines, "header -"+e.name)
 		case !ok:
-			p.c.report(Omitted, e.value.line, "%s: this entry for the header %s has no equivalent", p.what, e.name)
+			p.conv.report(Omitted, e.value.line, "%s: this entry for the header %s has no equivalent", p.label, e.name)
 			if e.action == "replace" { // the upstream's value stays hidden
 				lines = append(lines, "header -"+e.name)
 			}

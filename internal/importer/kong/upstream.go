@@ -22,17 +22,17 @@ func (c *converter) loadUpstream(o *object) {
 	if name == "" {
 		o.invalid("name", "is required")
 	}
-	o.what = "upstream " + name
+	o.label = "upstream " + name
 	o.checkFields("upstream")
 	c.register("upstream", u, o, "name")
 	c.upstreams[name] = u
-	for _, target := range o.children("targets", o.what+": target") {
+	for _, target := range o.children("targets", o.label+": target") {
 		u.addTarget(target)
 	}
 }
 
 func (u *upstream) addTarget(o *object) {
-	o.inherit(u.c.defaults.node("target"))
+	o.inherit(u.conv.defaults.node("target"))
 	address := o.text("target")
 	weight := o.integer("weight", 100)
 	if address == "" {
@@ -57,7 +57,7 @@ func (u *upstream) proxy(scheme string, preserveHost bool) json.RawMessage {
 		if selection == nil {
 			selection = u.weighted()
 		} else {
-			u.c.report(Omitted, u.line("targets"), "%s: the weight of targets counts only for round-robin", u.what)
+			u.conv.report(Omitted, u.line("targets"), "%s: the weight of targets counts only for round-robin", u.label)
 		}
 	}
 	proxy.set("load_balancing", options{}.with("selection_policy", selection))
@@ -86,7 +86,7 @@ func (u *upstream) selection() options {
 	case algorithm == "least-connections":
 		return options{{"policy", "least_conn"}}
 	case algorithm == "latency":
-		u.c.report(Omitted, u.line("algorithm"), "%s: the algorithm latency becomes least_conn", u.what)
+		u.conv.report(Omitted, u.line("algorithm"), "%s: the algorithm latency becomes least_conn", u.label)
 		return options{{"policy", "least_conn"}}
 	case algorithm == "sticky-sessions":
 		return options{{"policy", "cookie"}}.with("name", u.text("sticky_sessions_cookie"))
@@ -98,17 +98,17 @@ func (u *upstream) selection() options {
 	case hashOn == "consumer":
 		return options{{"policy", "header"}, {"field", identityHeader}}
 	case hashOn == "cookie":
-		u.c.report(
+		u.conv.report(
 			Omitted, u.line("hash_on"),
-			"%s: hash_on cookie; clients stay with an upstream by the cookie lb, which the gateway sets", u.what,
+			"%s: hash_on cookie; clients stay with an upstream by the cookie lb, which the gateway sets", u.label,
 		)
 		return options{{"policy", "cookie"}} // with Kong's name, it would overwrite the application's cookie
 	case hashOn == "query_arg":
 		return options{{"policy", "query"}, {"key", u.text("hash_on_query_arg")}}
 	case hashOn != "none":
-		u.c.report(
+		u.conv.report(
 			Omitted, u.line("hash_on"), "%s: hash_on %s becomes uri_hash, which hashes the whole path and the query",
-			u.what, hashOn,
+			u.label, hashOn,
 		)
 		return options{{"policy", "uri_hash"}}
 	}
@@ -144,22 +144,22 @@ func (u *upstream) activeChecks(scheme string) options {
 		}):
 		return nil
 	case cmp.Or(o.text("type"), "http") != scheme || fails <= 0:
-		u.c.report(
-			Omitted, o.line("type"), "%s needs http_failures, and the service's protocol as its type; %s", o.what,
+		u.conv.report(
+			Omitted, o.line("type"), "%s needs http_failures, and the service's protocol as its type; %s", o.label,
 			noActiveChecks,
 		)
 		return nil
 	}
 	for i, name := range []string{"interval", "tcp_failures", "timeouts"} {
 		if n, used := unhealthy.number(name, 0), []float64{interval, float64(fails)}[min(i, 1)]; n != 0 && n != used {
-			u.c.report(
+			u.conv.report(
 				Omitted, unhealthy.line(name),
-				"%s: %s is %v here, because there is one interval and one limit of failures", unhealthy.what, name,
+				"%s: %s is %v here, because there is one interval and one limit of failures", unhealthy.label, name,
 				used,
 			)
 		}
 	}
-	u.c.report(Differs, o.start, "%s: a check fails unless http_path responds with 2xx", o.what)
+	u.conv.report(Differs, o.start, "%s: a check fails unless http_path responds with 2xx", o.label)
 	return options{
 		{"uri", cmp.Or(o.text("http_path"), "/")},
 		{"interval", seconds(max(interval, 0.1))},
