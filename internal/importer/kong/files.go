@@ -21,7 +21,7 @@ type Position struct {
 func (c *converter) position(line int) Position {
 	i, _ := slices.BinarySearchFunc(c.offsets, line, func(p Position, line int) int { return p.Line - line })
 	file := c.offsets[max(i-1, 0)]
-	return Position{file.File, line - file.Line}
+	return Position{File: file.File, Line: line - file.Line}
 }
 
 // where names a line in a message.
@@ -36,7 +36,7 @@ func (c *converter) read(files []File) (*object, error) {
 	offset := 0
 	known := strings.Fields(topLevel)
 	for _, f := range files {
-		c.offsets = append(c.offsets, Position{f.Name, offset})
+		c.offsets = append(c.offsets, Position{File: f.Name, Line: offset})
 		if len(files) > 1 && !hasContent.Match(f.Content) {
 			continue
 		}
@@ -58,7 +58,8 @@ func (c *converter) read(files []File) (*object, error) {
 			case !slices.Contains(known, name):
 				c.fail(key.Line, "the file: unknown field %.64q%s", name, didYouMean(name, known))
 			case isEmpty(earlier) || name == "_comment":
-				all.values[name], all.lines[name] = new(*value), key.Line
+				all.values[name] = new(*value)
+				all.lines[name] = key.Line
 			case earlier.Kind == yaml.SequenceNode:
 				earlier.Content = append(slices.Clip(earlier.Content), file.items(name)...)
 			case earlier.Kind == yaml.MappingNode && name != "_konnect":

@@ -77,7 +77,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 		size += len(cons.name)
 		if names[value] == nil {
 			values = append(values, value)
-			size = size + len("request_header "+header+value)
+			size += len("request_header " + header + value)
 		}
 		if !ok || text[0] == '=' || size > maxMappingSize {
 			c.report(

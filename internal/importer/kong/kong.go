@@ -169,9 +169,14 @@ func newConverter(options Options) *converter {
 			UnsetKeys: map[string]string{},
 			sources:   map[resource.Key]string{},
 		},
-		seenErrors: map[messageKey]bool{}, seenFindings: map[messageKey]*Finding{}, names: map[resource.Key]int{},
-		rendered: map[string]string{}, renderedLines: map[int]bool{},
-		secrets: map[string]string{}, modules: map[string]string{}, hashes: map[[2]string]string{},
+		seenErrors:    map[messageKey]bool{},
+		seenFindings:  map[messageKey]*Finding{},
+		names:         map[resource.Key]int{},
+		rendered:      map[string]string{},
+		renderedLines: map[int]bool{},
+		secrets:       map[string]string{},
+		modules:       map[string]string{},
+		hashes:        map[[2]string]string{},
 	}
 }
 
@@ -232,9 +237,10 @@ func (c *converter) joinErrors() error {
 
 // fail records an error in the file.
 func (c *converter) fail(line int, format string, args ...any) {
-	if at := (messageKey{line, fmt.Sprintf(format, args...)}); !c.seenErrors[at] {
-		c.seenErrors[at] = true
-		c.errs = append(c.errs, &manifest.Error{Line: line, Err: errors.New(at.text)})
+	key := messageKey{line: line, text: fmt.Sprintf(format, args...)}
+	if !c.seenErrors[key] {
+		c.seenErrors[key] = true
+		c.errs = append(c.errs, &manifest.Error{Line: line, Err: errors.New(key.text)})
 	}
 }
 
@@ -292,7 +298,8 @@ func (c *converter) addSecret(line int, name, value, variable string) string {
 	if c.secrets[value] == "" {
 		s := &resource.Secret{Name: c.uniqueName("secret", name), Namespace: c.Namespace, Data: value}
 		c.add(line, s)
-		c.secrets[value], c.sources[s.Key()] = s.Name, variable
+		c.secrets[value] = s.Name
+		c.sources[s.Key()] = variable
 	}
 	return c.secrets[value]
 }

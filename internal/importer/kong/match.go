@@ -95,7 +95,8 @@ func (m *match) readPath(path string) {
 				"%s: the regular expression of a path is invalid in RE2, too complex, or has a percent-escape", r.label,
 			)
 		}
-		m.rank.regexp, m.rank.priority = 1, r.integer("regex_priority", 0)
+		m.rank.regexp = 1
+		m.rank.priority = r.integer("regex_priority", 0)
 	case !strings.HasPrefix(path, "/"):
 		r.invalid("paths", "must begin with / or, for a regular expression, with ~/")
 	default:
@@ -130,7 +131,8 @@ func (m *match) readHosts() {
 		m.rank.plainHosts = 1
 	}
 	if m.hosts != nil && !validHosts(m.hosts) { // such as example.*
-		m.hosts, m.conditions = nil, append(m.conditions, hostTest("{host}", m.hosts))
+		m.conditions = append(m.conditions, hostTest("{host}", m.hosts))
+		m.hosts = nil
 	}
 }
 

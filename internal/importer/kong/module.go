@@ -164,7 +164,8 @@ func (l *luaCompiler) binary(level int) string {
 		if i < 0 {
 			return code
 		}
-		operator, right := luaOperators[level][i][1], l.binary(level+1)
+		operator := luaOperators[level][i][1]
+		right := l.binary(level + 1)
 		switch {
 		case operator == "+": // like Lua, these throw for nil
 			code += "!.concat(" + right + "!.toString())"

@@ -57,7 +57,8 @@ func (o *object) merge(node *yaml.Node) {
 	}
 	var merged []*yaml.Node
 	for i := 0; i+1 < len(node.Content); i += 2 {
-		key, value := node.Content[i], resolve(node.Content[i+1])
+		key := node.Content[i]
+		value := resolve(node.Content[i+1])
 		if key.Kind == yaml.AliasNode {
 			key = key.Alias
 		}
@@ -67,7 +68,9 @@ func (o *object) merge(node *yaml.Node) {
 		case key.Tag == "!!merge":
 			merged = append(merged, value)
 		case !known:
-			o.keys, o.values[key.Value], o.lines[key.Value] = append(o.keys, key), value, key.Line
+			o.keys = append(o.keys, key)
+			o.values[key.Value] = value
+			o.lines[key.Value] = key.Line
 		}
 	}
 	for _, m := range merged {

@@ -103,7 +103,8 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 	if len(parts) > 0 && isLiteral(parts[0]) && parts[0].Rune[0] == '/' {
 		rule = prefixRule(string(parts[0].Rune))
 	}
-	rule.regexp, rule.test = source, "{path}.matches("+quote(source)+")"
+	rule.regexp = source
+	rule.test = "{path}.matches(" + quote(source) + ")"
 	rule.partial = !rule.toPattern(parts)
 	for _, r := range "/!*'();:@&=+$,[]" {
 		if matchesOnlyEncoded(re, r) != nil {
@@ -205,7 +206,8 @@ func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 		inner := part
 		name := "p" + strconv.Itoa(i)
 		if part.Op == syntax.OpCapture {
-			inner, name = part.Sub[0], cmp.Or(part.Name, name)
+			inner = part.Sub[0]
+			name = cmp.Or(part.Name, name)
 		}
 		switch {
 		case isLiteral(part):
@@ -226,7 +228,8 @@ func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 			pattern += "{" + name + ":" + inner.String() + "}"
 		}
 		if part.Op == syntax.OpCapture {
-			params[strconv.Itoa(part.Cap)], params[part.Name] = name, name
+			params[strconv.Itoa(part.Cap)] = name
+			params[part.Name] = name
 		}
 	}
 	if !anchoredAtEnd {
