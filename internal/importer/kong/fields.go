@@ -1,6 +1,6 @@
 package kong
 
-// fieldClass says what becomes of a field of Kong's schema.
+// fieldClass says what the conversion does with a field of Kong's schema.
 type fieldClass int
 
 const (
@@ -10,12 +10,13 @@ const (
 	noEffect
 	// omitted fields are not converted.
 	omitted
-	// blocking is like omitted for a field that concerns access or privacy. Its routes respond 501.
+	// blocking is like omitted, for a field that concerns access or privacy. Its routes respond 501.
 	blocking
 )
 
-// fieldRow classifies the fields in names, which are separated by spaces. A dot leads into a record. After = come the
-// values that need no conversion, such as Kong's default, separated by | and in the form of [converter.canonical].
+// fieldRow classifies the fields in names, which are separated by spaces. A dot leads into a nested record. A name may
+// be followed by = and the values that need no conversion, such as Kong's default. Those are separated by |, and are in
+// the form of [converter.canonical]. advice is appended to the finding for such a field.
 type fieldRow struct {
 	class  fieldClass
 	names  string
@@ -25,14 +26,15 @@ type fieldRow struct {
 // metadata are the fields that every entity can have.
 const metadata = "id tags created_at updated_at ws_id _comment _ignore"
 
+// These are parts of the names in kongFields. Each begins with the space that separates names.
 const (
 	active     = " healthchecks.active."
 	passive    = " healthchecks.passive."
 	principals = " principals.directory principals.error_on_miss"
 )
 
-// kongFields has the schemas of Kong Gateway 3.4 to 3.15, older names, and decK's additions. A field that is not listed
-// counts as closes.
+// kongFields has the schemas of Kong Gateway 3.4 to 3.15, with older names and decK's additions, by the kind of entity.
+// A field that is not listed counts as blocking.
 var kongFields = map[string][]fieldRow{
 	"service": {
 		{
@@ -203,7 +205,8 @@ const (
 	serverCertificates = "Caddy obtains certificates for a site or domain, or a domain takes cert and key"
 )
 
-// topLevel are the fields of a file. Those after plugins have no effect: only settings that are reported refer to them.
+// topLevel lists the fields of a file. Those after plugins have no effect, because only settings that are reported
+// refer to them.
 const topLevel = "_format_version _transform _info _plugin_configs services routes upstreams targets certificates snis consumers " +
 	"consumer_groups filter_chains acls keyauth_credentials jwt_secrets basicauth_credentials plugins " +
 	"_comment _ignore _workspace _konnect vaults parameters licenses workspaces ca_certificates rbac_roles keys key_sets partials " +

@@ -17,7 +17,8 @@ type Position struct {
 	Line int
 }
 
-// position resolves a line. During a conversion, lines are numbered through all files.
+// position returns the file and line for a line number. During a conversion, lines are numbered consecutively through
+// all files.
 func (c *converter) position(line int) Position {
 	i, _ := slices.BinarySearchFunc(c.offsets, line, func(p Position, line int) int { return p.Line - line })
 	file := c.offsets[max(i-1, 0)]
@@ -35,11 +36,13 @@ func (c *converter) read(files []File) (*object, error) {
 	all := c.object("the file", nil)
 	offset := 0
 	known := strings.Fields(topLevel)
+
 	for _, f := range files {
 		c.offsets = append(c.offsets, Position{File: f.Name, Line: offset})
 		if len(files) > 1 && !hasContent.Match(f.Content) {
 			continue
 		}
+
 		root, lines, err := c.parse(f.Content, offset)
 		if err != nil {
 			located, ok := errors.AsType[*manifest.Error](err)
@@ -50,6 +53,7 @@ func (c *converter) read(files []File) (*object, error) {
 			return nil, located
 		}
 		offset += lines
+
 		file := c.object("the file", root)
 		for _, key := range file.keys {
 			name := key.Value
@@ -91,7 +95,7 @@ func (o *object) inherit(defaults *yaml.Node) {
 	o.merge(defaults)
 }
 
-// inherited returns a copy of a mapping with its defaults.
+// inherited returns a copy of a mapping in which defaults fill in the missing fields.
 func (c *converter) inherited(own, defaults *yaml.Node) *yaml.Node {
 	o := c.object("the file", own)
 	merged := &yaml.Node{Kind: yaml.MappingNode, Line: own.Line}

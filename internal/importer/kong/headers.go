@@ -14,7 +14,7 @@ request_header X-Forwarded-Path [?].* ""
 // trustedProxy is the condition that the peer is one of trusted_proxies, which correspond to Kong's trusted_ips.
 const trustedProxy = "{vars.trusted_proxy} == true"
 
-// forwardedSteps set those headers, and the port unless a trusted proxy has sent it.
+// forwardedSteps returns the steps that set forwardedHeaders, and X-Forwarded-Port unless a trusted proxy has sent it.
 func forwardedSteps() []step {
 	port := directives("request_header X-Forwarded-Port {http.request.local.port}")
 	return []step{
@@ -23,7 +23,8 @@ func forwardedSteps() []step {
 	}
 }
 
-// reportDropped reports a field that needs request headers which may not arrive.
+// reportDropped reports a field that relies on request headers which Caddy drops, because of an underscore or a dot in
+// their names.
 func (o *object) reportDropped(field string, headers ...string) {
 	if strings.ContainsAny(strings.Join(headers, ""), "_.") {
 		o.conv.report(
@@ -39,19 +40,21 @@ const maxMappingSize = 12 << 10
 // consumerHeaders are the steps that describe the consumer to the upstream. They read its name in identityHeader.
 type consumerHeaders struct{ ids, groups, username []step }
 
-// describeConsumer adds those steps.
+// describeConsumer adds the steps of [consumerHeaders] to the chain. They are built once for all routes.
 func (ch *chain) describeConsumer(rules acl) {
 	c := ch.route.conv
 	if ch.identity.placeholder == "" {
 		return
 	}
+
 	if c.headers == nil {
 		c.headers = &consumerHeaders{username: c.restoreUsernames(), ids: slices.Concat(
 			c.mapHeader("X-Consumer-ID", "id", func(u *consumer) string { return u.text("id") }),
 			c.mapHeader("X-Consumer-Custom-ID", "custom_id", func(u *consumer) string { return u.text("custom_id") }),
 		)}
 	}
-	// otherwise key-auth sends the tags
+
+	// In the remaining case, key-auth itself sends the tags as the groups.
 	if rules.sendGroups && (c.groupsDiffer || ch.identity.placeholder != userPlaceholder) {
 		if c.headers.groups == nil {
 			c.headers.groups = c.mapHeader("X-Consumer-Groups", aclList, func(u *consumer) string {
@@ -68,6 +71,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 	var values []string
 	names := map[string][]string{}
 	size := 0
+
 	for _, cons := range c.consumers {
 		text := valueOf(cons)
 		if text == "" {
@@ -79,6 +83,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 			values = append(values, value)
 			size += len("request_header " + header + value)
 		}
+
 		if !ok || text[0] == '=' || size > maxMappingSize {
 			c.report(
 				Omitted, cons.line(field),
@@ -89,10 +94,13 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 		}
 		names[value] = append(names[value], literalRegexp(cons.name))
 	}
+
 	if values == nil {
 		return []step{}
 	}
-	// no value begins with =, so only one replacement applies
+
+	// The header first gets = and the consumer's name, which is then replaced by the value. No value begins with =, so
+	// only one replacement applies. If none has, the last step removes the header.
 	lines := []string{"request_header " + header + " =" + headerPlaceholder}
 	for _, value := range values {
 		lines = append(lines, "request_header "+header+" `^=("+strings.Join(names[value], "|")+")$` "+value)
@@ -107,6 +115,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 func (c *converter) restoreUsernames() []step {
 	var lines []string
 	size := 0
+
 	for _, cons := range c.consumers {
 		username := cons.text("username")
 		if username == "" || username == cons.name {
@@ -127,6 +136,7 @@ func (c *converter) restoreUsernames() []step {
 		lines = append(lines, line)
 		cons.headerValue = username
 	}
+
 	if lines == nil {
 		return nil
 	}

@@ -22,6 +22,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 	} else if claim == "kid" {
 		c.report(Omitted, config.line("key_claim_name"), anyKey, p.label)
 	}
+
 	leeway := "5s" // Kong has none, but it does not check iat either
 	if !slices.Contains(config.texts("claims_to_verify"), "exp") {
 		leeway = ""
@@ -29,16 +30,19 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 			Differs, p.start, "%s: a token needs an exp claim that has not passed, which Kong did not check", p.label,
 		)
 	}
+
 	if config.node("header_names") != nil && !config.has("header_names") {
 		c.report(
 			Omitted, config.line("header_names"),
 			"%s: header_names is empty, but tokens are also read from Authorization", p.label,
 		)
 	}
-	cookies := append(config.texts("cookie_names"), "")
+
+	cookies := append(config.texts("cookie_names"), "") // so that cookies[0] exists
 	if len(cookies) > 2 {
 		c.report(Omitted, config.line("cookie_names"), "%s: only the first of cookie_names is read", p.label)
 	}
+
 	encoded := config.flag("secret_is_base64", false)
 	var logins []login
 	var unusable []*Finding
@@ -47,6 +51,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 			if !rules.admits(cons) {
 				continue
 			}
+
 			name := cred.text("key")
 			key, problem := c.jwtKey(cons, cred, encoded)
 			if _, ok := token(literalRegexp(name)); problem == "" && (name == "" || !ok) {
@@ -58,20 +63,23 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 				))
 				continue
 			}
+
 			var required options
 			switch claim {
 			case "iss":
 				required = options{{"issuer", name}}
-			case "kid":
+			case "kid": // it is not compared
 			default:
 				required = options{{"claims", options{{claim, name}}}}
 			}
+
 			m.verify = append(m.verify, step{
 				policy: "jwt", options: append(required, key()).with("cookie", cookies[0]).with("leeway", leeway),
 			})
 			logins = append(logins, login{name, cons})
 		}
 	}
+
 	switch {
 	case m.verify == nil && unusable != nil && sole:
 		for _, f := range unusable {
@@ -100,8 +108,8 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 	return m
 }
 
-// jwtKey returns a function that stores a credential's secret if it has one, and returns the option that verifies
-// its tokens.
+// jwtKey checks the key of a JWT credential, or returns why it is unusable. The function that it returns stores the
+// secret, if there is one, and returns the option that verifies the credential's tokens.
 func (c *converter) jwtKey(cons *consumer, cred *object, encoded bool) (key func() option, problem string) {
 	algorithm := cmp.Or(cred.text("algorithm"), "HS256")
 	minimum, symmetric := map[string]int{"HS256": 32, "HS384": 48, "HS512": 64}[algorithm]
@@ -112,6 +120,7 @@ func (c *converter) jwtKey(cons *consumer, cred *object, encoded bool) (key func
 		}
 		return func() option { return option{"key", public} }, ""
 	}
+
 	var secret expanded
 	if node := cred.scalar("secret"); node != nil {
 		secret = c.require(node)
@@ -125,6 +134,7 @@ func (c *converter) jwtKey(cons *consumer, cred *object, encoded bool) (key func
 		}
 		secret = expanded{text: string(decoded)}
 	}
+
 	if len(secret.text) < minimum {
 		return nil, "has a secret that is shorter than the hash of " + algorithm +
 			", which RFC 7518 forbids; replace it here and at the issuer"

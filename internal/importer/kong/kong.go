@@ -3,6 +3,14 @@
 // The conversion fails closed. A setting that may restrict access and has no equivalent makes its routes respond 501,
 // and everything that is not converted is a [Finding] with its line. No finding or error contains a configured value
 // that could be a credential.
+//
+// [Convert] in kong.go runs the stages in order:
+//
+//   - Reading: files.go and object.go read the YAML. entities.go and consumers.go load the entities, and checkfields.go
+//     checks them against Kong's schema in fields.go.
+//   - Plugins: chain.go converts the plugins of each route to steps. Authentication is in auth.go, basicauth.go and
+//     jwt.go, and other plugins are in files such as cors.go and cache.go.
+//   - Matching: match.go, path.go and expression.go convert how routes match requests.
 package kong
 
 import (
@@ -120,6 +128,7 @@ func (r *Result) Incomplete() (n int) {
 	return n
 }
 
+// converter holds the state of one call of [Convert].
 type converter struct {
 	Options
 	*Result
@@ -153,6 +162,7 @@ func Detect(text []byte) bool {
 	if !bytes.Contains(text, []byte("_format_version")) {
 		return false
 	}
+
 	c := newConverter(Options{Getenv: func(string) string { return "" }})
 	root, _, err := c.parse(text, 0)
 	if err != nil {
@@ -187,6 +197,7 @@ func Convert(files []File, options Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c.load(all)
 	if c.errs == nil {
 		c.convertConsumers()
@@ -200,6 +211,7 @@ func Convert(files []File, options Options) (*Result, error) {
 	if c.errs != nil {
 		return nil, c.joinErrors()
 	}
+
 	slices.SortStableFunc(c.Findings, func(a, b *Finding) int { return cmp.Compare(a.Line, b.Line) })
 	for _, f := range c.Findings {
 		f.Position = c.position(f.Line)
@@ -210,6 +222,7 @@ func Convert(files []File, options Options) (*Result, error) {
 	return c.Result, nil
 }
 
+// validate records an error for each converted resource that is invalid.
 func (c *converter) validate() {
 	for _, obj := range c.Objects {
 		if err := obj.Validate(); err != nil {
@@ -221,6 +234,7 @@ func (c *converter) validate() {
 	}
 }
 
+// joinErrors returns the first errors, in the order of their lines.
 func (c *converter) joinErrors() error {
 	const maxShown = 20
 	slices.SortStableFunc(c.errs, func(a, b *manifest.Error) int { return cmp.Compare(a.Line, b.Line) })
@@ -229,6 +243,7 @@ func (c *converter) joinErrors() error {
 		at := c.position(err.Line)
 		errs = append(errs, &manifest.Error{File: at.File, Line: at.Line, Err: err.Err})
 	}
+
 	if len(c.errs) > maxShown {
 		errs = append(errs, fmt.Errorf("and %d more errors", len(c.errs)-maxShown))
 	}
@@ -254,6 +269,7 @@ func (c *converter) report(severity Severity, line int, format string, args ...a
 	return c.seenFindings[key]
 }
 
+// add adds a converted resource, with the line that it comes from.
 func (c *converter) add(line int, obj resource.Object) {
 	c.Objects = append(c.Objects, obj)
 	c.Positions[obj] = Position{Line: line}
@@ -284,7 +300,7 @@ func (c *converter) uniqueName(kind, wanted string) string {
 	return key.Name
 }
 
-// uniqueNameReported is like name for a name that the file has, and reports if it changes.
+// uniqueNameReported is like uniqueName for a name that the file has, and adds a finding if the name changes.
 func (c *converter) uniqueNameReported(kind, wanted string, line int) string {
 	name := c.uniqueName(kind, wanted)
 	if wanted != "" && name != wanted {

@@ -21,7 +21,7 @@ type match struct {
 	inexact *Finding
 
 	exclusions []string // conditions that leave requests to matches with a higher rank
-	shadowed   bool
+	shadowed   bool     // a match with a higher rank takes all its requests
 }
 
 // rank orders matches as Kong's default router does. Higher elements win, from left to right.
@@ -42,12 +42,13 @@ var (
 	methodName   = regexp.MustCompile(`^[A-Z][A-Z-]*$`)
 )
 
-// matches reads the matching fields of a route.
+// matches returns the ways in which the route of a chain matches requests.
 func (c *converter) matches(ch *chain) (all []*match) {
 	r := ch.route
 	if r.has("expression") {
 		return c.expressionMatches(ch)
 	}
+
 	base := match{chain: ch, path: prefixRule("/")}
 	for _, method := range r.texts("methods") {
 		method = strings.ToUpper(method)
@@ -56,6 +57,7 @@ func (c *converter) matches(ch *chain) (all []*match) {
 		}
 		base.methods = append(base.methods, method)
 	}
+
 	base.readHosts()
 	base.readHeaders()
 	if names := r.texts("snis"); names != nil {
@@ -63,6 +65,7 @@ func (c *converter) matches(ch *chain) (all []*match) {
 			not("protocol('https')"), hostTest("{http.request.tls.server_name}", names),
 		))
 	}
+
 	for _, name := range []string{"methods", "hosts", "headers", "snis", "paths"} {
 		if r.has(name) {
 			base.rank.criteria++
@@ -71,6 +74,7 @@ func (c *converter) matches(ch *chain) (all []*match) {
 	if base.rank.criteria == 0 {
 		r.invalid("paths", "or one of hosts, methods, headers and snis is required")
 	}
+
 	for _, path := range r.texts("paths") {
 		m := base
 		m.readPath(path)
@@ -82,6 +86,7 @@ func (c *converter) matches(ch *chain) (all []*match) {
 	return all
 }
 
+// readPath sets the path of the match, and its rank, from one of the route's paths.
 func (m *match) readPath(path string) {
 	r := m.route
 	c := m.route.conv
@@ -111,6 +116,7 @@ func (m *match) readPath(path string) {
 	}
 }
 
+// readHosts sets the hosts of the match, or adds a condition for those that a route cannot list.
 func (m *match) readHosts() {
 	r := m.route
 	for _, host := range r.texts("hosts") {
@@ -127,6 +133,7 @@ func (m *match) readHosts() {
 			m.hosts = append(m.hosts, host)
 		}
 	}
+
 	if m.hosts != nil && !strings.Contains(strings.Join(m.hosts, ""), "*") {
 		m.rank.plainHosts = 1
 	}
@@ -136,6 +143,7 @@ func (m *match) readHosts() {
 	}
 }
 
+// validHosts reports whether a route can have the given hosts.
 func validHosts(hosts []string) bool {
 	probe := resource.Route{
 		Name: "probe", Namespace: resource.DefaultNamespace, Paths: []string{"/"}, Hosts: slices.Clone(hosts),
@@ -143,7 +151,7 @@ func validHosts(hosts []string) bool {
 	return probe.Validate() == nil
 }
 
-// hostTest returns a condition that a placeholder has one of some host names, in which * stands for any labels.
+// hostTest returns a condition that a placeholder has one of the host names, in which * stands for any labels.
 func hostTest(placeholder string, hosts []string) string {
 	alternatives := make([]string, len(hosts))
 	for i, host := range hosts {
@@ -152,6 +160,7 @@ func hostTest(placeholder string, hosts []string) string {
 	return placeholder + ".matches(" + quote(`(?i)^(`+strings.Join(alternatives, "|")+`)\.?$`) + ")"
 }
 
+// readHeaders adds a condition for each header that the route matches.
 func (m *match) readHeaders() {
 	r := m.route
 	headers := r.child("headers")
@@ -164,9 +173,11 @@ func (m *match) readHeaders() {
 			}
 			alternatives = append(alternatives, expr)
 		}
+
 		if alternatives == nil {
 			continue
 		}
+
 		m.rank.headers++
 		r.reportDropped("headers", key.Value)
 		expr, ok := braceless("(?i)" + strings.Join(alternatives, "|"))

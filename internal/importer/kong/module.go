@@ -10,7 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// secretReaderSource throws for a missing secret, which would otherwise equal a missing header.
+// secretReaderSource defines the function with which a generated module reads secrets. It throws for a missing secret,
+// which would otherwise compare equal to a missing header.
 const secretReaderSource = `import { getSecret } from "dgate/secret";
 
 function secret(name: string): string {
@@ -20,7 +21,8 @@ function secret(name: string): string {
 }
 `
 
-// repairQuery encodes what would hide a parameter from the edits. Kong encodes the whole query again.
+// repairQuery is a statement that encodes the characters which would hide a parameter from the edits. Kong encodes the
+// whole query again.
 const repairQuery = `ctx.request().query = query.toString().replace(/^\?|;|%(?![0-9a-f]{2})/gi, encodeURIComponent);`
 
 // transformerModule adds a step with a generated module that applies edits to a request.
@@ -34,6 +36,7 @@ func (c *converter) transformerModule(p *plugin, result *conversion, edits []edi
 	case p.consumer != nil:
 		owner = p.consumer.name
 	}
+
 	var values, statements []string
 	for _, e := range edits {
 		target := "headers"
@@ -41,6 +44,7 @@ func (c *converter) transformerModule(p *plugin, result *conversion, edits []edi
 		if e.target == "querystring" {
 			target = "query"
 		}
+
 		value := string(encode(e.value.text))
 		if e.action != "remove" && e.action != "rename" {
 			code, ok := c.compileTemplate(owner, e)
@@ -56,6 +60,8 @@ func (c *converter) transformerModule(p *plugin, result *conversion, edits []edi
 			}
 			value = "value" + strconv.Itoa(slices.Index(values, code)+1)
 		}
+
+		// The arguments of the format are the object to edit, the name, and the value or the new name.
 		statements = append(statements, fmt.Sprintf(map[string]string{
 			"remove":  "%[1]s.del(%[2]s);",
 			"rename":  "if (%[1]s.has(%[2]s)) { const all = %[1]s.values(%[2]s); %[1]s.del(%[2]s); %[1]s.del(%[3]s); for (const v of all) %[1]s.add(%[3]s, v); }",
@@ -67,6 +73,7 @@ func (c *converter) transformerModule(p *plugin, result *conversion, edits []edi
 	if statements == nil {
 		return
 	}
+
 	for i, code := range values { // all templates see the request as it arrives
 		values[i] = fmt.Sprintf("const value%d = %s;", i+1, code)
 	}
@@ -74,6 +81,7 @@ func (c *converter) transformerModule(p *plugin, result *conversion, edits []edi
 	if slices.ContainsFunc(edits, func(e edit) bool { return e.target == "querystring" }) {
 		body = repairQuery + "\n  " + body
 	}
+
 	source := "// Converted from Kong's request-transformer.\n"
 	if strings.Contains(body, "secret(") {
 		source += secretReaderSource
@@ -83,6 +91,7 @@ func (c *converter) transformerModule(p *plugin, result *conversion, edits []edi
 	})
 	source += "\nexport const requestModifier: DGate.RequestModifier = (ctx) => {\n  const { " +
 		strings.Join(parts, ", ") + " } = ctx.request();\n  " + body + "\n};\n"
+
 	if c.modules[source] == "" {
 		m := &resource.Module{
 			Name:      c.uniqueName("module", owner+"-transformer"),
@@ -116,6 +125,7 @@ func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool)
 	if code, ok = l.template(e.value.text); !ok || !e.secret() {
 		return code, ok
 	}
+
 	if !strings.Contains(e.value.text, "$(") { // which is Lua here
 		c.rejectReference(e.value.line, "the value of "+e.name, e.value.expanded)
 	}
@@ -129,6 +139,7 @@ func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool)
 	return l.template(e.value.text)
 }
 
+// template compiles a text with $(…) expressions to a concatenation.
 func (l *luaCompiler) template(text string) (code string, ok bool) {
 	var parts []string
 	for {
@@ -139,6 +150,7 @@ func (l *luaCompiler) template(text string) (code string, ok bool) {
 		if !found {
 			return strings.Join(parts, " + "), !l.failed
 		}
+
 		l.rest = luaToken.FindAllString(rest, -1)
 		positions := luaToken.FindAllStringIndex(rest, -1)
 		expr := l.binary(0)
@@ -146,14 +158,17 @@ func (l *luaCompiler) template(text string) (code string, ok bool) {
 		if l.failed || len(parts) > maxNesting {
 			return "", false
 		}
+
 		parts = append(parts, "String(("+expr+`) || "")`) // nil and false are empty
+		// Continue after the last token that was consumed, which is the closing parenthesis.
 		text = rest[positions[len(positions)-len(l.rest)-1][1]:]
 	}
 }
 
-// luaOperators are in ascending order of precedence.
+// luaOperators pairs each operator of Lua with that of TypeScript, in levels of ascending precedence.
 var luaOperators = [][][2]string{{{"or", "||"}}, {{"and", "&&"}}, {{"==", "==="}, {"~=", "!=="}}, {{"..", "+"}}}
 
+// binary compiles an expression whose operators have at least the given level in luaOperators.
 func (l *luaCompiler) binary(level int) string {
 	if level == len(luaOperators) {
 		return l.operand()
@@ -177,6 +192,7 @@ func (l *luaCompiler) binary(level int) string {
 	}
 }
 
+// operand compiles a value with its method calls, or its negation.
 func (l *luaCompiler) operand() (code string) {
 	defer l.nest()()
 	switch first := l.next(); {
@@ -203,6 +219,7 @@ func (l *luaCompiler) operand() (code string) {
 	default:
 		l.failed = true
 	}
+
 	for l.accept(":") {
 		code += "!" + l.method()
 	}
@@ -218,6 +235,7 @@ func (l *luaCompiler) field() string {
 		l.failed = l.failed || !luaName.MatchString(name)
 		return name
 	}
+
 	l.expect("[")
 	name := l.next()
 	l.expect("]")
@@ -228,6 +246,7 @@ func (l *luaCompiler) field() string {
 	return name[1 : len(name)-1]
 }
 
+// method compiles a call such as sub(1, 2), after the colon.
 func (l *luaCompiler) method() (code string) {
 	name := l.next()
 	l.expect("(")
@@ -236,13 +255,14 @@ func (l *luaCompiler) method() (code string) {
 		l.failed = l.failed || err != nil || n < 1
 		return n
 	}
+
 	switch name {
 	case "lower":
 		code = ".toLowerCase()"
 	case "upper":
 		code = ".toUpperCase()"
 	case "sub":
-		code = ".slice(" + strconv.Itoa(position()-1)
+		code = ".slice(" + strconv.Itoa(position()-1) // Lua counts from 1
 		if l.accept(",") {
 			code += ", " + strconv.Itoa(position())
 		}

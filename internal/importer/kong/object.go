@@ -10,20 +10,22 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// object reads a mapping. A field that is null counts as absent.
+// object reads the fields of a YAML mapping. A field that is null counts as absent. Its methods record an error in the
+// converter if a field has the wrong type, and then return a default.
 type object struct {
 	conv   *converter
-	label  string // names it in messages
-	start  int
+	label  string // names the object in messages
+	start  int    // the line on which it begins
 	keys   []*yaml.Node
 	values map[string]*yaml.Node
 	lines  map[string]int
 
-	// These are set by account.
+	// These are set by checkFields.
 	blocks  []*Finding
 	omitted []string // paths of fields
 }
 
+// resolve follows aliases, and returns nil for null.
 func resolve(node *yaml.Node) *yaml.Node {
 	for node != nil && node.Kind == yaml.AliasNode {
 		node = node.Alias
@@ -41,6 +43,7 @@ func (c *converter) object(label string, node *yaml.Node) *object {
 	if node == nil {
 		return o
 	}
+
 	o.start = node.Line
 	if node.Kind != yaml.MappingNode && !isEmpty(node) {
 		c.fail(node.Line, "%s must be a mapping", label)
@@ -55,6 +58,7 @@ func (o *object) merge(node *yaml.Node) {
 	if node == nil || node.Kind != yaml.MappingNode {
 		return
 	}
+
 	var merged []*yaml.Node
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := node.Content[i]
@@ -73,6 +77,8 @@ func (o *object) merge(node *yaml.Node) {
 			o.lines[key.Value] = key.Line
 		}
 	}
+
+	// The mappings of << come last, because the object's own fields take precedence.
 	for _, m := range merged {
 		o.merge(m)
 	}
@@ -104,10 +110,12 @@ func (o *object) line(name string) int {
 	return o.start
 }
 
+// invalid records an error about a field. problem continues a sentence that begins with the field's name.
 func (o *object) invalid(name, problem string) {
 	o.conv.fail(o.line(name), "%s: %s %s", o.label, name, problem)
 }
 
+// scalar returns a field that must be a single value, or nil.
 func (o *object) scalar(name string) *yaml.Node {
 	node := o.node(name)
 	if node != nil && node.Kind != yaml.ScalarNode {
@@ -117,6 +125,7 @@ func (o *object) scalar(name string) *yaml.Node {
 	return node
 }
 
+// text reads a string, with its variables expanded. They must be set.
 func (o *object) text(name string) string {
 	if node := o.scalar(name); node != nil {
 		return o.conv.require(node).text
@@ -160,7 +169,7 @@ func (o *object) number(name string, fallback float64) float64 {
 		return fallback
 	}
 	n, err := strconv.ParseFloat(o.text(name), 64)
-	if err != nil || !(math.Abs(n) < 1<<47) {
+	if err != nil || !(math.Abs(n) < 1<<47) { // also rejects NaN
 		o.invalid(name, "must be a number")
 		return fallback
 	}
@@ -181,6 +190,7 @@ func (o *object) items(name string) (all []*yaml.Node) {
 		o.invalid(name, "must be a list")
 		return nil
 	}
+
 	for _, item := range node.Content {
 		item = resolve(item)
 		if item != nil {
@@ -225,12 +235,14 @@ func (o *object) integers(name string) (all []int) {
 	return all
 }
 
+// child returns a nested mapping, which is empty if the field is absent.
 func (o *object) child(name string) *object {
 	child := o.conv.object(o.label+": "+name, o.node(name))
 	child.start = cmp.Or(child.start, o.start)
 	return child
 }
 
+// children returns the mappings in a list. label names each of them in messages.
 func (o *object) children(name, label string) (all []*object) {
 	for _, item := range o.items(name) {
 		all = append(all, o.conv.object(label, item))

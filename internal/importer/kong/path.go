@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
+// pathRule is how a Kong route matches paths, expressed as a route's pattern and, if that is not enough, a condition.
 type pathRule struct {
 	literal string // what every matching path begins with
 	pattern string
@@ -35,6 +36,7 @@ var (
 	patternEscape = strings.NewReplacer("{", "%7B", "}", "%7D", "*", "%2A")
 )
 
+// prefixRule returns the rule for paths that begin with prefix.
 func prefixRule(prefix string) pathRule {
 	literal := urlpath.Normalize(slashes.ReplaceAllString(prefix, "/"))
 	rule := pathRule{literal: literal, pattern: patternEscape.Replace(literal) + "*"}
@@ -44,6 +46,7 @@ func prefixRule(prefix string) pathRule {
 	return rule
 }
 
+// exactRule returns the rule for exactly one path.
 func exactRule(path string) pathRule {
 	literal := urlpath.Normalize(path)
 	return pathRule{
@@ -89,6 +92,7 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 		anchoredExpr = "(?s)" + anchoredExpr // the decoded path can have a line feed
 	}
 	anchoredExpr = matchDelimiters(anchoredExpr)
+
 	source, ok := braceless(anchoredExpr)
 	if !ok || percentEscape.MatchString(expr) { // a condition sees the decoded path
 		prefix := leadingLiteral.FindString(expr)
@@ -97,6 +101,7 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 		}
 		return prefixRule(cmp.Or(prefix, "/")), false
 	}
+
 	re, _ := syntax.Parse(anchoredExpr, syntax.Perl)
 	parts := re.Sub[min(1, len(re.Sub)):] // after the anchor
 	rule = prefixRule("/")
@@ -106,6 +111,7 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 	rule.regexp = source
 	rule.test = "{path}.matches(" + quote(source) + ")"
 	rule.partial = !rule.toPattern(parts)
+
 	for _, r := range "/!*'();:@&=+$,[]" {
 		if matchesOnlyEncoded(re, r) != nil {
 			rule.missed += string(r)
@@ -121,6 +127,8 @@ func (p pathRule) encodedTest() (condition string, ok bool) {
 		re, _ := syntax.Parse(expr, syntax.Perl) // regexpRule has checked it
 		return re
 	}
+
+	// confine keeps an expression from matching a question mark, and lets $ match before one.
 	var confine func(re *syntax.Regexp)
 	confine = func(re *syntax.Regexp) {
 		for _, sub := range re.Sub {
@@ -144,6 +152,7 @@ func (p pathRule) encodedTest() (condition string, ok bool) {
 			re.Rune = ranges
 		}
 	}
+
 	re := parse(p.regexp)
 	confine(re)
 	expr, ok := braceless(re.String())
@@ -171,6 +180,7 @@ func matchDelimiters(expr string) string {
 	if len(classes) == 0 {
 		return expr
 	}
+
 	for _, class := range classes {
 		if wider, err := syntax.Parse(class.String()+"|[#?]", syntax.Perl); err == nil {
 			*class = *wider
@@ -179,6 +189,7 @@ func matchDelimiters(expr string) string {
 	return re.String()
 }
 
+// inClass reports whether a character class contains r.
 func inClass(class *syntax.Regexp, r rune) bool {
 	for i := 0; i < len(class.Rune); i += 2 {
 		if class.Rune[i] <= r && r <= class.Rune[i+1] {
@@ -192,7 +203,8 @@ func isLiteral(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpLiteral && re.Flags&syntax.FoldCase == 0
 }
 
-// toPattern sets the pattern if each variable part of the expression is a whole segment, or the rest of the path.
+// toPattern sets the pattern from the parts of a regular expression, and reports whether that was possible. It is if
+// each variable part is a whole segment, or the rest of the path.
 func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 	pattern := ""
 	params := map[string]string{}
@@ -201,6 +213,7 @@ func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 	if anchoredAtEnd {
 		parts = parts[:len(parts)-1]
 	}
+
 	for i, part := range parts {
 		last := i == len(parts)-1
 		inner := part
@@ -209,6 +222,7 @@ func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 			inner = part.Sub[0]
 			name = cmp.Or(part.Name, name)
 		}
+
 		switch {
 		case isLiteral(part):
 			pattern += patternEscape.Replace(string(part.Rune))
@@ -227,18 +241,22 @@ func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 		default:
 			pattern += "{" + name + ":" + inner.String() + "}"
 		}
+
 		if part.Op == syntax.OpCapture {
 			params[strconv.Itoa(part.Cap)] = name
 			params[part.Name] = name
 		}
 	}
+
 	if !anchoredAtEnd {
 		pattern += "*"
 	}
+
 	probe := resource.Route{Name: "probe", Namespace: resource.DefaultNamespace, Paths: []string{pattern}}
 	if probe.Validate() != nil {
 		return false
 	}
+
 	p.pattern = pattern
 	p.params = params
 	p.consumes = consumes
