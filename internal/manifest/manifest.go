@@ -122,7 +122,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	}
 
 	l.bundle()
-	projects := l.joinProjects()
+	projects := l.assignProjects()
 	l.markRequirements()
 	l.shareNamespaces()
 	l.checkEditions()

@@ -72,7 +72,7 @@ func parseJSON(text []byte) ([]*yaml.Node, error) {
 		}
 
 		lines.lineAt(int(dec.InputOffset()) - len(value))
-		tree, err := treeOf(value, lines.line)
+		tree, err := nodeFromJSON(value, lines.line)
 		if err != nil {
 			return nil, err
 		}

@@ -181,7 +181,7 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 
 	switch {
 	case freeText && !isList && !l.allowsVariable(name):
-		l.keepAsText(f, name)
+		l.noteUnexpanded(f, name)
 		return "{env." + name + "}", nil
 	case l.reader.uploaded:
 		return "", fmt.Errorf("{%s.%s}: %w", source, name, errUploaded)

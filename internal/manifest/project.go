@@ -74,16 +74,16 @@ func (l *loader) notePlainCredentials(kind *resource.Kind, node *yaml.Node, fiel
 	}
 }
 
-// joinProjects makes each resource a member of the project of its file, and returns [Files.Projects].
-func (l *loader) joinProjects() map[string][]string {
+// assignProjects makes each resource a member of the project of its file, and returns [Files.Projects].
+func (l *loader) assignProjects() map[string][]string {
 	if l.project.declared == nil {
 		return nil
 	}
 	l.errs = append(l.errs, l.project.plainCredentials...)
 	projectOf := map[string]string{}
-	files := map[string][]string{}
+	filesOf := map[string][]string{}
 	for _, d := range l.project.declared {
-		projectOf[d.file], files[d.id] = d.id, slices.Compact(append(files[d.id], d.file))
+		projectOf[d.file], filesOf[d.id] = d.id, slices.Compact(append(filesOf[d.id], d.file))
 	}
 	for _, r := range l.resources {
 		file, _ := splitPlace(r.Place)
@@ -93,11 +93,11 @@ func (l *loader) joinProjects() map[string][]string {
 			if id == "" {
 				l.failAt(r, `the files declare several projects; add the line "project: NAME" to this one too`)
 			}
-			projectOf[file], files[id] = id, append(files[id], file)
+			projectOf[file], filesOf[id] = id, append(filesOf[id], file)
 		}
 		r.Metadata().Project = id
 	}
-	return files
+	return filesOf
 }
 
 // inheritedBy returns the project of a file that declares none, or "" if that is ambiguous.
@@ -140,17 +140,17 @@ func (l *loader) shareNamespaces() {
 		return
 	}
 	kept := l.resources[:0]
-	index := map[resource.Key]int{}
+	indexInKept := map[resource.Key]int{}
 	for _, r := range l.resources {
-		switch i, repeated := index[r.Key()]; {
+		switch i, repeated := indexInKept[r.Key()]; {
 		case !repeated:
 			if r.Key().Kind == "namespace" {
-				index[r.Key()] = len(kept)
+				indexInKept[r.Key()] = len(kept)
 			}
 			kept = append(kept, r)
 		case kept[i].Metadata().Project == r.Metadata().Project:
 			l.failAt(r, "%s is already defined at %s", r.Key(), kept[i].Place)
-		case !alike(kept[i].Object, r.Object):
+		case !equalExceptProject(kept[i].Object, r.Object):
 			l.failAt(r, "%s has other settings at %s; make them equal, or remove one entry", r.Key(), kept[i].Place)
 		case kept[i].Metadata().Project == resource.PackagedProject:
 			kept[i] = r
@@ -159,8 +159,8 @@ func (l *loader) shareNamespaces() {
 	l.resources = kept
 }
 
-// alike reports whether two resources differ in nothing but their projects.
-func alike(a, b resource.Object) bool {
+// equalExceptProject reports whether two resources differ in nothing but their projects.
+func equalExceptProject(a, b resource.Object) bool {
 	first, errA := resource.Encode(resource.InProject(a, ""))
 	second, errB := resource.Encode(resource.InProject(b, ""))
 	return errA == nil && errB == nil && bytes.Equal(first, second)

@@ -23,7 +23,7 @@ func isPlainScalar(node *yaml.Node) bool { return node.Style == 0 && node.Tag !=
 func scalarJSON(node *yaml.Node) (json.RawMessage, error) {
 	tag := node.ShortTag()
 	if node.Style&yaml.TaggedStyle != 0 {
-		return tagged(node, tag)
+		return taggedScalarJSON(node, tag)
 	}
 	switch tag {
 	case "!!null":
@@ -31,20 +31,20 @@ func scalarJSON(node *yaml.Node) (json.RawMessage, error) {
 	case "!!bool":
 		return json.RawMessage(strings.ToLower(node.Value)), nil
 	case "!!float":
-		if infinite.MatchString(node.Value) {
+		if nonFinite.MatchString(node.Value) {
 			return nil, errorAtNode(node, "%s is not a number in JSON; a string needs quotes", node.Value)
 		}
 	}
 	if isPlainScalar(node) {
-		if number := numberOf(node.Value); number != nil { // the parser takes the largest for texts
+		if number := jsonNumber(node.Value); number != nil { // the parser takes the largest for texts
 			return number, nil
 		}
 	}
 	return jsonOf(node.Value), nil
 }
 
-// tagged converts a scalar that says itself what it is.
-func tagged(node *yaml.Node, tag string) (json.RawMessage, error) {
+// taggedScalarJSON converts a scalar that says itself what it is.
+func taggedScalarJSON(node *yaml.Node, tag string) (json.RawMessage, error) {
 	switch tag {
 	case "!!str", "!!timestamp", "!":
 		return jsonOf(node.Value), nil
@@ -56,7 +56,7 @@ func tagged(node *yaml.Node, tag string) (json.RawMessage, error) {
 		}
 		return nil, errorAtNode(node, "a value with the tag !!bool must be true or false")
 	case "!!int", "!!float":
-		if number := numberOf(node.Value); number != nil {
+		if number := jsonNumber(node.Value); number != nil {
 			return number, nil
 		}
 		return nil, errorAtNode(node, "a value with the tag %s must be a valid JSON number, without leading zeros", tag)
@@ -82,18 +82,18 @@ func withoutSpace(text string) string { return strings.Join(strings.Fields(text)
 
 // The numbers of YAML that JSON writes in another way.
 var (
-	infinite  = regexp.MustCompile(`^[-+]?\.(inf|Inf|INF|nan|NaN|NAN)$`)
-	based     = regexp.MustCompile(`^[-+]?0(x[0-9a-fA-F]+|o[0-7]+|b[01]+)$`)
-	grouped   = regexp.MustCompile(`^[-+]?[1-9][0-9]{0,2}(_[0-9]{3})+(\.[0-9]*)?$`)
-	telephone = regexp.MustCompile(`^\+[0-9]{7,15}$`)
-	decimal   = regexp.MustCompile(`^([-+]?)([0-9]*)(\.?)([0-9]*)([eE][-+]?[0-9]+)?$`)
+	nonFinite       = regexp.MustCompile(`^[-+]?\.(inf|Inf|INF|nan|NaN|NAN)$`)
+	prefixedInteger = regexp.MustCompile(`^[-+]?0(x[0-9a-fA-F]+|o[0-7]+|b[01]+)$`)
+	groupedDigits   = regexp.MustCompile(`^[-+]?[1-9][0-9]{0,2}(_[0-9]{3})+(\.[0-9]*)?$`)
+	phoneNumber     = regexp.MustCompile(`^\+[0-9]{7,15}$`)
+	decimal         = regexp.MustCompile(`^([-+]?)([0-9]*)(\.?)([0-9]*)([eE][-+]?[0-9]+)?$`)
 )
 
-// numberOf writes a number as JSON does, with the digits that it has; nil if it is none. What has
+// jsonNumber writes a number as JSON does, with the digits that it has; nil if it is none. What has
 // leading zeros is none: a postcode, a telephone number or the mode of a file, but not octal. Nor is a
 // telephone number with its country.
-func numberOf(text string) json.RawMessage {
-	if telephone.MatchString(text) {
+func jsonNumber(text string) json.RawMessage {
+	if phoneNumber.MatchString(text) {
 		return nil
 	}
 	if start := strings.TrimLeft(text, "+-."); start == "" || start[0] < '0' || start[0] > '9' {
@@ -102,14 +102,14 @@ func numberOf(text string) json.RawMessage {
 	if isNumber(text) {
 		return json.RawMessage(text)
 	}
-	if based.MatchString(text) {
+	if prefixedInteger.MatchString(text) {
 		n, ok := new(big.Int).SetString(text, 0)
 		if !ok {
 			return nil
 		}
 		return json.RawMessage(n.String())
 	}
-	if grouped.MatchString(text) {
+	if groupedDigits.MatchString(text) {
 		text = strings.ReplaceAll(text, "_", "")
 	}
 	parts := decimal.FindStringSubmatch(text)

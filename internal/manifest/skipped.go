@@ -19,11 +19,11 @@ const (
 
 // Unread warns about the resource files that a directory, or a pattern such as dir/*.yaml, seems to include but does
 // not: those in subdirectories, and those with another extension.
-func Unread(patterns []string) (found lint.Findings) {
+func Unread(patterns []string) (warnings lint.Findings) {
 	seen := realPaths{}
 	for _, pattern := range patterns {
-		read, _ := matchPattern(pattern) // Read reports the error
-		for _, f := range read {
+		files, _ := matchPattern(pattern) // Read reports the error
+		for _, f := range files {
 			seen.add(f.name)
 		}
 	}
@@ -44,16 +44,16 @@ func Unread(patterns []string) (found lint.Findings) {
 			name := filepath.Join(dirs[i], e.Name())
 			switch info, err := os.Stat(name); { // a ConfigMap consists of links
 			case len(seen) > limit:
-				return found.Few()
+				return warnings.Few()
 			case err != nil || !seen.add(name):
 			case info.IsDir():
 				dirs = append(dirs, name)
 			case info.Mode().IsRegular() && Eligible(e.Name()) && listsResources(name):
-				found.Add(lint.SkippedFile, "", "%s lists resources, but %s", name, reason)
+				warnings.Add(lint.SkippedFile, "", "%s lists resources, but %s", name, reason)
 			}
 		}
 	}
-	return found.Few()
+	return warnings.Few()
 }
 
 // directoriesOf returns the directories that patterns name, or of which they take all files with one extension.
@@ -98,7 +98,7 @@ func listsResources(name string) bool {
 var foreignFileName = regexp.MustCompile(`^((docker-)?compose([.-].+)?\.ya?ml|(vercel|wrangler)\.json)$`)
 
 // hasOnlyLists reports whether a file has lists of resources, and nothing else but their project and edition.
-func hasOnlyLists(trees []*yaml.Node) (found bool) {
+func hasOnlyLists(trees []*yaml.Node) (hasList bool) {
 	for _, tree := range trees {
 		for pair := range slices.Chunk(tree.Content, 2) {
 			if pair[0].Value == projectKey || pair[0].Value == editionKey {
@@ -108,8 +108,8 @@ func hasOnlyLists(trees []*yaml.Node) (found bool) {
 				resolveAlias(pair[1]).Kind == yaml.MappingNode {
 				return false
 			}
-			found = true
+			hasList = true
 		}
 	}
-	return found
+	return hasList
 }

@@ -19,33 +19,33 @@ var stepToken = regexp.MustCompile(`\{"env\.([^"\\{}]*)":null\}|"(?:[^"\\]|\\.)*
 
 // expandJSON expands the allowed variables in steps, data or a list. Everything else keeps its order and spelling.
 func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
-	var out, open []byte // open has the brackets around the token
+	var out, brackets []byte // open has the brackets around the token
 	end := 0
-	for _, at := range stepToken.FindAllIndex(value, -1) {
-		out = append(out, value[end:at[0]]...)
-		token := value[at[0]:at[1]]
-		end = at[1]
+	for _, bounds := range stepToken.FindAllIndex(value, -1) {
+		out = append(out, value[end:bounds[0]]...)
+		token := value[bounds[0]:bounds[1]]
+		end = bounds[1]
 		name, isList := strings.CutSuffix(variableName(token), listSuffix)
 		isKey := bytes.HasPrefix(value[end:], []byte(":"))
-		isWeight := f.Name == "split" && string(open) == "[{" && bytes.HasSuffix(out, []byte(`"weight":`))
+		isWeight := f.Name == "split" && string(brackets) == "[{" && bytes.HasSuffix(out, []byte(`"weight":`))
 		var err error
 		switch {
 		case isWeight && name != "":
 			token, err = l.expandScalar(&resource.Field{Name: "weight", Type: "int"}, token)
 		case string(token) == "{", string(token) == "[":
-			open = append(open, token[0])
+			brackets = append(brackets, token[0])
 		case len(token) == 1:
-			open, out = open[:len(open)-1], bytes.TrimSuffix(out, []byte(",")) // An empty list may have come last.
+			brackets, out = brackets[:len(brackets)-1], bytes.TrimSuffix(out, []byte(",")) // An empty list may have come last.
 		case isList && !isKey && l.allowsVariable(name):
-			token, err = l.itemsOf(f, name, token[0] == '{' || f.Type == "ints")
-			if !bytes.HasSuffix(open, []byte("[")) {
+			token, err = l.listVariableItems(f, name, token[0] == '{' || f.Type == "ints")
+			if !bytes.HasSuffix(brackets, []byte("[")) {
 				token = fmt.Appendf(nil, "[%s]", token)
 			} else if len(token) == 0 && value[end] == ',' {
 				end++
 			}
 		default:
-			inStep := (f.Name == useField && string(open) == "[{") || (f.Name == "split" && string(open) == "[{[{")
-			token, err = l.fillToken(f, token, inStep && bytes.HasSuffix(out, []byte(`"when":`)))
+			inStep := (f.Name == useField && string(brackets) == "[{") || (f.Name == "split" && string(brackets) == "[{[{")
+			token, err = l.expandToken(f, token, inStep && bytes.HasSuffix(out, []byte(`"when":`)))
 		}
 		if err != nil {
 			return nil, err
@@ -55,15 +55,15 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 	return append(out, value[end:]...), nil
 }
 
-// fillToken expands a string, or a variable without quotes, whose value decides its type.
-func (l *loader) fillToken(f *resource.Field, token json.RawMessage, condition bool) (json.RawMessage, error) {
+// expandToken expands a string, or a variable without quotes, whose value decides its type.
+func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isCondition bool) (json.RawMessage, error) {
 	if name := variableName(token); token[0] == '{' || (name != "" && f.Type == "ints") {
 		text, err := l.resolvePlaceholder(f, "env", name)
 		switch {
-		case condition:
+		case isCondition:
 			return jsonOf(text), err
 		case f.Name == useField, f.Name == "split": // Modules get JSON in a variable as text, and may parse it.
-			return literal(text), err
+			return typedScalar(text), err
 		case !l.allowsVariable(name):
 			return token, err
 		case json.Valid([]byte(text)):
@@ -75,19 +75,19 @@ func (l *loader) fillToken(f *resource.Field, token json.RawMessage, condition b
 	if !variablePattern.Match(token) || json.Unmarshal(token, &text) != nil {
 		return token, nil
 	}
-	fill := l.expandString
-	if condition && variablePattern.FindString(text) != text {
-		fill = l.fillCondition
+	expand := l.expandString
+	if isCondition && variablePattern.FindString(text) != text {
+		expand = l.expandCondition
 	}
-	filled, err := fill(f, text)
-	if filled == text {
+	expanded, err := expand(f, text)
+	if expanded == text {
 		return token, err
 	}
-	return jsonOf(filled), err
+	return jsonOf(expanded), err
 }
 
-// literal returns a value as a number, a boolean or a string. The syntax is valid in JSON and in CEL.
-func literal(value string) json.RawMessage {
+// typedScalar returns a value as a number, a boolean or a string. The syntax is valid in JSON and in CEL.
+func typedScalar(value string) json.RawMessage {
 	if isNumber(value) || value == "true" || value == "false" {
 		return json.RawMessage(value)
 	}
@@ -99,17 +99,17 @@ var conditionToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|` +
 
 var celEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, `'`, `\'`, "\n", `\n`, "\r", `\r`)
 
-// fillCondition expands variables in a CEL expression as values, never as code.
-func (l *loader) fillCondition(f *resource.Field, expression string) (filled string, err error) {
-	filled = conditionToken.ReplaceAllStringFunc(expression, func(token string) string {
-		return variablePattern.ReplaceAllStringFunc(token, func(found string) string {
-			value, failure := l.expandString(f, found)
-			err = cmp.Or(err, failure)
-			if found == token && value != found {
-				return string(literal(value))
+// expandCondition expands variables in a CEL expression as values, never as code.
+func (l *loader) expandCondition(f *resource.Field, expression string) (expanded string, err error) {
+	expanded = conditionToken.ReplaceAllStringFunc(expression, func(token string) string {
+		return variablePattern.ReplaceAllStringFunc(token, func(variable string) string {
+			value, expandErr := l.expandString(f, variable)
+			err = cmp.Or(err, expandErr)
+			if variable == token && value != variable {
+				return string(typedScalar(value))
 			}
 			return celEscaper.Replace(value)
 		})
 	})
-	return filled, err
+	return expanded, err
 }

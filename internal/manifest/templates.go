@@ -19,13 +19,13 @@ var (
 )
 
 // noteTemplate records a field as it is written, if its variables may have put a credential into it.
-func (l *loader) noteTemplate(f *resource.Field, written, filled json.RawMessage) {
+func (l *loader) noteTemplate(f *resource.Field, written, expanded json.RawMessage) {
 	switch {
-	case bytes.Equal(written, filled):
+	case bytes.Equal(written, expanded):
 		return
 	case f.Name == "urls":
-		isFilled := func(tail [][]byte) bool { return !bytes.Contains(written, tail[1]) }
-		if !slices.ContainsFunc(urlTail.FindAllSubmatch(filled, -1), isFilled) {
+		hasVariable := func(tail [][]byte) bool { return !bytes.Contains(written, tail[1]) }
+		if !slices.ContainsFunc(urlTail.FindAllSubmatch(expanded, -1), hasVariable) {
 			return
 		}
 	case f.Type != "json":
@@ -38,7 +38,7 @@ func (l *loader) noteTemplate(f *resource.Field, written, filled json.RawMessage
 			text = "{env." + name + "}"
 		}
 		if unquoted := use[1] == '"'; unquoted {
-			return literal(text)
+			return typedScalar(text)
 		}
 		return []byte(text)
 	})

@@ -22,8 +22,8 @@ var wholeVariable = regexp.MustCompile(`^(?:"\{env\.([^"\\{}]*)\}"|\{"env\.([^"\
 
 // variableName returns the name, with any [listSuffix], of the variable that makes up a JSON value, or "".
 func variableName(value []byte) string {
-	if found := wholeVariable.FindSubmatch(value); found != nil {
-		return string(found[1]) + string(found[2])
+	if match := wholeVariable.FindSubmatch(value); match != nil {
+		return string(match[1]) + string(match[2])
 	}
 	return ""
 }
@@ -48,11 +48,11 @@ func (l *loader) expandScalar(f *resource.Field, value json.RawMessage) (json.Ra
 	if name := variableName(value); name != "" {
 		text = "{env." + name + "}"
 	}
-	filled, err := l.expandString(f, text)
-	if err != nil || filled == text {
+	expanded, err := l.expandString(f, text)
+	if err != nil || expanded == text {
 		return value, err // It keeps its own spelling.
 	}
-	return l.converter.fieldToJSON(f, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: filled})
+	return l.converter.fieldToJSON(f, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: expanded})
 }
 
 // expandList expands a field with a list. A variable may stand for the whole list.
@@ -66,18 +66,18 @@ func (l *loader) expandList(f *resource.Field, value json.RawMessage) (json.RawM
 	return l.expandJSON(f, value)
 }
 
-// itemsOf returns the items of a variable that holds a JSON array, or values with commas between them. The result is
-// JSON without the brackets. Unless typed is set, values with commas between them are all strings.
-func (l *loader) itemsOf(f *resource.Field, name string, typed bool) ([]byte, error) {
+// listVariableItems returns the items of a variable that holds a JSON array, or values with commas between them. The
+// result is JSON without the brackets. Unless typed is set, values with commas between them are all strings.
+func (l *loader) listVariableItems(f *resource.Field, name string, typed bool) ([]byte, error) {
 	value, err := l.resolvePlaceholder(f, "env", name)
 	if err != nil {
 		return nil, err
 	}
-	malformed := fmt.Errorf(`the variable %s must be a list without empty items, such as a,b or ["a","b"]`, name)
+	errMalformed := fmt.Errorf(`the variable %s must be a list without empty items, such as a,b or ["a","b"]`, name)
 	if strings.HasPrefix(strings.TrimSpace(value), "[") {
 		var array bytes.Buffer
 		if json.Compact(&array, []byte(value)) != nil {
-			return nil, malformed
+			return nil, errMalformed
 		}
 		return array.Bytes()[1 : array.Len()-1], nil
 	}
@@ -86,9 +86,9 @@ func (l *loader) itemsOf(f *resource.Field, name string, typed bool) ([]byte, er
 		item = strings.TrimSpace(item)
 		switch {
 		case item == "":
-			return nil, malformed
+			return nil, errMalformed
 		case typed:
-			items = append(items, literal(item))
+			items = append(items, typedScalar(item))
 		default:
 			items = append(items, jsonOf(item))
 		}
@@ -103,8 +103,8 @@ func errNotAllowed(name string) error {
 	)
 }
 
-// keepAsText records that a variable in free text is not expanded. The server reports those in steps.
-func (l *loader) keepAsText(f *resource.Field, name string) {
+// noteUnexpanded records that a variable in free text is not expanded. The server reports those in steps.
+func (l *loader) noteUnexpanded(f *resource.Field, name string) {
 	if f.Name == useField {
 		return
 	}

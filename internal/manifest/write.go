@@ -79,12 +79,12 @@ func (e *Encoder) Encode(obj resource.Object) (err error) {
 		if slices.Index(resource.All, kind) < slices.Index(resource.All, previous) {
 			return fmt.Errorf("%s cannot follow the list of %s", obj.Key(), previous.Plural)
 		}
-		if e.defaults, err = valuesOf(kind.New()); err != nil {
+		if e.defaults, err = fieldValues(kind.New()); err != nil {
 			return err
 		}
 		e.kind = kind
 	}
-	fields, err := e.fields(kind, obj)
+	fieldsToWrite, err := e.fields(kind, obj)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (e *Encoder) Encode(obj resource.Object) (err error) {
 	if e.writer.JSON {
 		render = jsonItem
 	}
-	item, err := render(previous, kind, encodeObject(fields))
+	item, err := render(previous, kind, encodeObject(fieldsToWrite))
 	if err != nil {
 		return err
 	}
@@ -179,16 +179,16 @@ const secretsComment = `# Secret values cannot be exported. ` + resource.Redacte
 
 // fields are the members of a resource that say something.
 func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, error) {
-	given, err := valuesOf(obj)
+	values, err := fieldValues(obj)
 	if err != nil {
 		return nil, err
 	}
 	keys := kind.KeyFields()
 	var fields []member
-	literal := false
-	unnamed := e.writer.Portable && obj.Key() == resource.Key{Kind: "namespace", Name: e.writer.Namespace}
+	needsLiteral := false
+	omitName := e.writer.Portable && obj.Key() == resource.Key{Kind: "namespace", Name: e.writer.Namespace}
 	for _, f := range kind.Fields {
-		m := member{f.Name, given[f.Name]}
+		m := member{f.Name, values[f.Name]}
 		needed := f.Required || slices.Contains(keys, f.Name) || f.Value(obj) == resource.Off
 		if m.value == nil || (!needed && bytes.Equal(m.value, e.defaults[f.Name])) {
 			continue
@@ -196,28 +196,28 @@ func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, er
 		switch {
 		case f.Name == "namespace" && obj.Key().Namespace == e.writer.Namespace:
 			continue
-		case f.Name == "name" && unnamed:
+		case f.Name == "name" && omitName:
 			continue
 		case f.Type == "duration":
-			err = asDuration(&m)
+			err = formatDuration(&m)
 		case f.Type == "bytes" && e.writer.File != nil:
-			err = e.asFile(&m, kind, obj)
+			err = e.moveToFile(&m, kind, obj)
 		case takesPlaceholders(&f) && !takesSecrets(&f):
-			literal = literal || variableStart.Match(m.value)
+			needsLiteral = needsLiteral || variableStart.Match(m.value)
 		}
 		if err != nil {
 			return nil, err
 		}
 		fields = append(fields, m)
 	}
-	if literal {
+	if needsLiteral {
 		fields = append(fields, member{literalKey, jsonOf(true)})
 	}
 	return fields, nil
 }
 
-// valuesOf are the members of a resource as clients see it.
-func valuesOf(obj resource.Object) (values map[string]json.RawMessage, err error) {
+// fieldValues are the members of a resource as clients see it.
+func fieldValues(obj resource.Object) (values map[string]json.RawMessage, err error) {
 	data, err := resource.Marshal(obj)
 	if err != nil {
 		return nil, err
@@ -226,16 +226,16 @@ func valuesOf(obj resource.Object) (values map[string]json.RawMessage, err error
 	return values, err
 }
 
-// asDuration writes nanoseconds for people.
-func asDuration(m *member) error {
+// formatDuration writes nanoseconds for people.
+func formatDuration(m *member) error {
 	var d time.Duration
 	err := json.Unmarshal(m.value, &d)
 	m.value = jsonOf(d.String())
 	return err
 }
 
-// asFile moves the content of a field into a file, if that is text.
-func (e *Encoder) asFile(m *member, kind *resource.Kind, obj resource.Object) error {
+// moveToFile moves the content of a field into a file, if that is text.
+func (e *Encoder) moveToFile(m *member, kind *resource.Kind, obj resource.Object) error {
 	var value string
 	if err := json.Unmarshal(m.value, &value); err != nil {
 		return err
@@ -244,10 +244,10 @@ func (e *Encoder) asFile(m *member, kind *resource.Kind, obj resource.Object) er
 	if err != nil {
 		return err
 	}
-	if read, err := text.Decode(content); err != nil || !bytes.Equal(read, content) {
+	if decoded, err := text.Decode(content); err != nil || !bytes.Equal(decoded, content) {
 		return nil // a file would be read as something else
 	}
-	name := path.Join(append([]string{kind.Plural}, kind.KeyValues(obj.Key())...)...) + extension(obj)
+	name := path.Join(append([]string{kind.Plural}, kind.KeyValues(obj.Key())...)...) + fileExtension(obj)
 	if e.files[strings.ToLower(name)] {
 		return nil // on macOS and Windows, it would replace the other file
 	}
@@ -260,8 +260,8 @@ func (e *Encoder) asFile(m *member, kind *resource.Kind, obj resource.Object) er
 	return e.writer.File(name, content)
 }
 
-// extension is that of the file that a field of an object is in.
-func extension(obj resource.Object) string {
+// fileExtension is that of the file that a field of an object is in.
+func fileExtension(obj resource.Object) string {
 	if m, ok := obj.(*resource.Module); ok && m.Type == resource.JavaScript {
 		return ".js"
 	}

@@ -14,33 +14,33 @@ import (
 )
 
 // YAML converts JSON to a tree of YAML that keeps the order of members and the digits of numbers.
-func YAML(data json.RawMessage) (*yaml.Node, error) { return treeOf(data, 1) }
+func YAML(data json.RawMessage) (*yaml.Node, error) { return nodeFromJSON(data, 1) }
 
 // EncodeYAML writes a tree as text.
 func EncodeYAML(node *yaml.Node) ([]byte, error) {
 	return yaml.Dump(node, yaml.WithIndent(2), yaml.WithCompactSeqIndent(false), yaml.WithLineWidth(-1))
 }
 
-// tree makes a tree of JSON.
-type tree struct {
+// nodeBuilder makes a tree of JSON.
+type nodeBuilder struct {
 	dec   *json.Decoder
 	lines lineCounter
 }
 
-// treeOf converts JSON that begins on a line.
-func treeOf(data json.RawMessage, line int) (*yaml.Node, error) {
-	t := &tree{dec: json.NewDecoder(bytes.NewReader(data)), lines: lineCounter{text: data, line: line}}
-	t.dec.UseNumber()
-	return t.node()
+// nodeFromJSON converts JSON that begins on a line.
+func nodeFromJSON(data json.RawMessage, line int) (*yaml.Node, error) {
+	builder := &nodeBuilder{dec: json.NewDecoder(bytes.NewReader(data)), lines: lineCounter{text: data, line: line}}
+	builder.dec.UseNumber()
+	return builder.nextNode()
 }
 
-func (t *tree) node() (*yaml.Node, error) {
-	before := t.dec.InputOffset()
-	token, err := t.dec.Token()
+func (b *nodeBuilder) nextNode() (*yaml.Node, error) {
+	start := b.dec.InputOffset()
+	token, err := b.dec.Token()
 	if err != nil {
 		return nil, err
 	}
-	line := t.lines.lineAt(int(t.dec.InputOffset()))
+	line := b.lines.lineAt(int(b.dec.InputOffset()))
 	switch v := token.(type) {
 	case json.Delim:
 		node := &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq", Line: line}
@@ -48,8 +48,8 @@ func (t *tree) node() (*yaml.Node, error) {
 			node.Kind = yaml.MappingNode
 			node.Tag = "!!map"
 		}
-		for t.dec.More() { // in an object, names and values take turns
-			child, err := t.node()
+		for b.dec.More() { // in an object, names and values take turns
+			child, err := b.nextNode()
 			if err != nil {
 				return nil, err
 			}
@@ -58,7 +58,7 @@ func (t *tree) node() (*yaml.Node, error) {
 		if len(node.Content) == 0 {
 			node.Style = yaml.FlowStyle
 		}
-		_, err := t.dec.Token()
+		_, err := b.dec.Token()
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
@@ -71,7 +71,7 @@ func (t *tree) node() (*yaml.Node, error) {
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null", Value: "null", Line: line}, nil
 	}
 	text, _ := token.(string)
-	literal := t.lines.text[before:t.dec.InputOffset()]
+	literal := b.lines.text[start:b.dec.InputOffset()]
 	literal = literal[bytes.IndexByte(literal, '"'):]
 	if strings.ContainsRune(text, utf8.RuneError) && bytes.Contains(bytes.ToLower(literal), []byte(`\ud`)) {
 		return &yaml.Node{
@@ -82,35 +82,35 @@ func (t *tree) node() (*yaml.Node, error) {
 			Line:  line,
 		}, nil
 	}
-	return textNode(text, line), nil
+	return stringNode(text, line), nil
 }
 
-// textNode writes a text so that it is read as that text, by readers of YAML 1.1 too.
-func textNode(text string, line int) *yaml.Node {
+// stringNode writes a text so that it is read as that text, by readers of YAML 1.1 too.
+func stringNode(text string, line int) *yaml.Node {
 	node := &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: line}
-	isText := node.ShortTag() == "!!str" // without quotes
+	readsAsString := node.ShortTag() == "!!str" // without quotes
 	node.Tag = "!!str"
 	switch {
-	case strings.Contains(text, "\n") && plainLines(text):
+	case strings.Contains(text, "\n") && hasPlainLines(text):
 		node.Style = yaml.LiteralStyle
-	case text == "", !isText, strings.ContainsFunc(text, unusual), otherwise.MatchString(text), numberOf(text) != nil:
+	case text == "", !readsAsString, strings.ContainsFunc(text, isUnprintable), yaml11NonString.MatchString(text), jsonNumber(text) != nil:
 		node.Style = yaml.DoubleQuotedStyle
 	}
 	return node
 }
 
-// otherwise is what YAML 1.1 takes for a boolean, or for a number with the base 60.
-var otherwise = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|[-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?)$`)
+// yaml11NonString is what YAML 1.1 takes for a boolean, or for a number with the base 60.
+var yaml11NonString = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|[-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?)$`)
 
-// plainLines tells whether no line of a text begins or ends with white space, or is empty, and all
+// hasPlainLines tells whether no line of a text begins or ends with white space, or is empty, and all
 // characters can be seen.
-func plainLines(text string) bool {
+func hasPlainLines(text string) bool {
 	for line := range strings.SplitSeq(strings.TrimSuffix(text, "\n"), "\n") {
-		if line == "" || line != strings.TrimSpace(line) || strings.ContainsFunc(line, unusual) {
+		if line == "" || line != strings.TrimSpace(line) || strings.ContainsFunc(line, isUnprintable) {
 			return false
 		}
 	}
 	return true
 }
 
-func unusual(r rune) bool { return r != ' ' && !unicode.IsGraphic(r) }
+func isUnprintable(r rune) bool { return r != ' ' && !unicode.IsGraphic(r) }

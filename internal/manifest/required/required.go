@@ -29,8 +29,8 @@ type Namespace struct {
 type Namespaces []Namespace
 
 // Has reports whether key is that of a required namespace.
-func (all Namespaces) Has(key resource.Key) bool {
-	return slices.ContainsFunc(all, func(n Namespace) bool { return n.Key() == key })
+func (ns Namespaces) Has(key resource.Key) bool {
+	return slices.ContainsFunc(ns, func(n Namespace) bool { return n.Key() == key })
 }
 
 // Key returns the key of the namespace.
@@ -43,7 +43,7 @@ func (n Namespace) RequiredBy(owner string) bool {
 
 // Complete returns a namespace with the safe defaults turned on, and the settings that it lacked, in YAML. An explicit
 // preserveHost: false is a choice, and stays.
-func Complete(n resource.Namespace) (_ *resource.Namespace, lacked []string) {
+func Complete(n resource.Namespace) (_ *resource.Namespace, missing []string) {
 	for setting, present := range map[string]bool{
 		"denyByDefault: true": n.DenyByDefault,
 		"strictPaths: true":   n.StrictPaths,
@@ -52,15 +52,15 @@ func Complete(n resource.Namespace) (_ *resource.Namespace, lacked []string) {
 		"errors: json":        n.Errors != "",
 	} {
 		if !present {
-			lacked = append(lacked, setting)
+			missing = append(missing, setting)
 		}
 	}
-	slices.Sort(lacked)
+	slices.Sort(missing)
 	n.DenyByDefault = true
 	n.StrictPaths = true
 	n.StrictGuards = true
 	n.PreserveHost, n.Errors = cmp.Or(n.PreserveHost, resource.On), cmp.Or(n.Errors, resource.ErrorsJSON)
-	return &n, lacked
+	return &n, missing
 }
 
 // Owners returns the project of each stored route that will stay in a namespace, by the route's name.
@@ -72,14 +72,14 @@ func (n Namespace) Meet(stored *resource.Namespace, routes Owners) (*resource.Na
 	if stored == nil {
 		return resource.SafeNamespace(n.Name), nil
 	}
-	next, lacked := Complete(*stored)
+	next, missing := Complete(*stored)
 	// Pruning keeps any other namespace while it has resources, but resets this one. If it stayed a member, removing
 	// the line "edition" would turn its settings off.
 	if n.Name == resource.DefaultNamespace && n.RequiredBy(stored.Project) {
 		next.Project = ""
 	}
-	if len(lacked) > 0 {
-		return next, n.checkOwners(stored, lacked, routes)
+	if len(missing) > 0 {
+		return next, n.checkOwners(stored, missing, routes)
 	}
 	if next.Project == stored.Project {
 		return nil, nil
@@ -87,26 +87,26 @@ func (n Namespace) Meet(stored *resource.Namespace, routes Owners) (*resource.Na
 	return next, nil
 }
 
-func (n Namespace) checkOwners(stored *resource.Namespace, lacked []string, routes Owners) error {
+func (n Namespace) checkOwners(stored *resource.Namespace, missing []string, routes Owners) error {
 	owners, err := routes()
 	if err != nil {
 		return err
 	}
-	var others []string
+	var foreignRoutes []string
 	for name, owner := range owners {
 		if !n.Routes[name] && !n.RequiredBy(owner) {
-			others = append(others, name)
+			foreignRoutes = append(foreignRoutes, name)
 		}
 	}
-	if len(others) == 0 {
+	if len(foreignRoutes) == 0 {
 		return nil
 	}
-	example := slices.Min(others)
+	example := slices.Min(foreignRoutes)
 	if owner := owners[example]; owner != "" {
 		example += " of project " + owner
 	}
-	settings := strings.Join(lacked, ", ")
-	fix := fmt.Sprintf(`run "dgate-cli namespace set %s %s"`, n.Name, asArguments.Replace(settings))
+	settings := strings.Join(missing, ", ")
+	fix := fmt.Sprintf(`run "dgate-cli namespace set %s %s"`, n.Name, toArguments.Replace(settings))
 	if stored.Project != "" && !n.RequiredBy(stored.Project) {
 		fix = fmt.Sprintf("add {%s} to its entry in project %s", settings, stored.Project)
 	}
@@ -119,7 +119,7 @@ func (n Namespace) checkOwners(stored *resource.Namespace, lacked []string, rout
 }
 
 var (
-	asArguments = strings.NewReplacer(": ", "=", ", ", " ")
+	toArguments = strings.NewReplacer(": ", "=", ", ", " ")
 	turnedOff   = strings.NewReplacer("preserveHost: true", "preserveHost: null", "true", "false", "json", "null")
 )
 
