@@ -40,7 +40,8 @@ func (l *loader) declareProject(line int, value *yaml.Node) {
 		return
 	}
 	for _, d := range l.project.declared {
-		if mayDiffer := l.reader.SeveralProjects && d.file != l.file; d.id == id || mayDiffer {
+		mayDiffer := l.reader.SeveralProjects && d.file != l.file
+		if d.id == id || mayDiffer {
 			continue
 		}
 		advice := "apply the files of each project separately"
@@ -50,7 +51,8 @@ func (l *loader) declareProject(line int, value *yaml.Node) {
 		l.fail(line, "project %s differs from project %s at %s:%d; %s", id, d.id, d.file, d.line, advice)
 		return
 	}
-	l.project.declared = append(l.project.declared, declaration{id, l.file, line})
+
+	l.project.declared = append(l.project.declared, declaration{id: id, file: l.file, line: line})
 }
 
 // notePlainCredentials records the credentials whose text is in the file. Such text may be a reference that another
@@ -83,7 +85,8 @@ func (l *loader) assignProjects() map[string][]string {
 	projectOf := map[string]string{}
 	filesOf := map[string][]string{}
 	for _, d := range l.project.declared {
-		projectOf[d.file], filesOf[d.id] = d.id, slices.Compact(append(filesOf[d.id], d.file))
+		projectOf[d.file] = d.id
+		filesOf[d.id] = slices.Compact(append(filesOf[d.id], d.file))
 	}
 	for _, r := range l.resources {
 		file, _ := splitPlace(r.Place)
@@ -93,7 +96,8 @@ func (l *loader) assignProjects() map[string][]string {
 			if id == "" {
 				l.failAt(r, `the files declare several projects; add the line "project: NAME" to this one too`)
 			}
-			projectOf[file], filesOf[id] = id, append(filesOf[id], file)
+			projectOf[file] = id
+			filesOf[id] = append(filesOf[id], file)
 		}
 		r.Metadata().Project = id
 	}
@@ -176,7 +180,8 @@ func (l *loader) failAt(r Resource, format string, args ...any) {
 // are not ours, these belong to another program.
 func hasOnlyDeclarations(tree *yaml.Node) bool {
 	for pair := range slices.Chunk(tree.Content, 2) {
-		key, value := pair[0].Value, resolveAlias(pair[1])
+		key := pair[0].Value
+		value := resolveAlias(pair[1])
 		isProject := key == projectKey && isNonNullScalar(value)
 		isEdition := key == editionKey && isNumber(value.Value)
 		if !isProject && !isEdition {

@@ -117,11 +117,10 @@ func jsonNumber(text string) json.RawMessage {
 		return nil
 	}
 	sign := strings.TrimPrefix(parts[1], "+")
-	whole := parts[2]
+	whole := cmp.Or(parts[2], "0")
 	dot := parts[3]
 	fraction := parts[4]
 	exponent := parts[5]
-	whole = cmp.Or(whole, "0")
 	if fraction == "" {
 		dot = ""
 	}

@@ -19,8 +19,9 @@ var stepToken = regexp.MustCompile(`\{"env\.([^"\\{}]*)":null\}|"(?:[^"\\]|\\.)*
 
 // expandJSON expands the allowed variables in steps, data or a list. Everything else keeps its order and spelling.
 func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
-	var out, brackets []byte // open has the brackets around the token
-	end := 0
+	var out []byte
+	var brackets []byte // the opening brackets around the current token
+	end := 0            // how much of value has been consumed
 	for _, bounds := range stepToken.FindAllIndex(value, -1) {
 		out = append(out, value[end:bounds[0]]...)
 		token := value[bounds[0]:bounds[1]]
@@ -34,8 +35,9 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 			token, err = l.expandScalar(&resource.Field{Name: "weight", Type: "int"}, token)
 		case string(token) == "{", string(token) == "[":
 			brackets = append(brackets, token[0])
-		case len(token) == 1:
-			brackets, out = brackets[:len(brackets)-1], bytes.TrimSuffix(out, []byte(",")) // An empty list may have come last.
+		case len(token) == 1: // a closing bracket
+			brackets = brackets[:len(brackets)-1]
+			out = bytes.TrimSuffix(out, []byte(",")) // the last item may have expanded to nothing
 		case isList && !isKey && l.allowsVariable(name):
 			token, err = l.listVariableItems(f, name, token[0] == '{' || f.Type == "ints")
 			if !bytes.HasSuffix(brackets, []byte("[")) {
@@ -44,8 +46,10 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 				end++
 			}
 		default:
-			inStep := (f.Name == useField && string(brackets) == "[{") || (f.Name == "split" && string(brackets) == "[{[{")
-			token, err = l.expandToken(f, token, inStep && bytes.HasSuffix(out, []byte(`"when":`)))
+			inStep := (f.Name == useField && string(brackets) == "[{") ||
+				(f.Name == "split" && string(brackets) == "[{[{")
+			isCondition := inStep && bytes.HasSuffix(out, []byte(`"when":`))
+			token, err = l.expandToken(f, token, isCondition)
 		}
 		if err != nil {
 			return nil, err

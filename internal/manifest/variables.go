@@ -123,7 +123,9 @@ func withoutVariables(kind *resource.Kind, fields []member) (_ []member, removed
 		if !known || f.Type == "string" || f.Type == "json" {
 			return false
 		}
-		if listOfText := f.Type == "strings" && m.value[0] == '['; listOfText || !variableStart.Match(m.value) {
+
+		isListOfStrings := f.Type == "strings" && m.value[0] == '['
+		if isListOfStrings || !variableStart.Match(m.value) {
 			return false
 		}
 		removed = append(removed, encodeObject([]member{m})...)

@@ -74,7 +74,8 @@ func (w Writer) Encoder(out io.Writer) *Encoder {
 
 // Encode writes a resource. Kinds must come in the order of [resource.All].
 func (e *Encoder) Encode(obj resource.Object) (err error) {
-	kind, previous := resource.MustKind(obj.Key().Kind), e.kind
+	kind := resource.MustKind(obj.Key().Kind)
+	previous := e.kind
 	if kind != previous {
 		if slices.Index(resource.All, kind) < slices.Index(resource.All, previous) {
 			return fmt.Errorf("%s cannot follow the list of %s", obj.Key(), previous.Plural)
@@ -116,7 +117,8 @@ func (e *Encoder) withProject(beginning []byte) ([]byte, error) {
 	case e.writer.JSON:
 		return fmt.Appendf(nil, "{\n  %q: %q,%s", projectKey, e.writer.Project, beginning[len("{"):]), nil
 	}
-	tree, err := YAML(encodeObject([]member{{projectKey, jsonOf(e.writer.Project)}}))
+
+	tree, err := YAML(encodeObject([]member{{name: projectKey, value: jsonOf(e.writer.Project)}}))
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +128,8 @@ func (e *Encoder) withProject(beginning []byte) ([]byte, error) {
 
 // yamlItem renders a list item, and before it the key of the list if the previous item is of another kind.
 func yamlItem(previous, kind *resource.Kind, item json.RawMessage) ([]byte, error) {
-	tree, err := YAML(encodeObject([]member{{kind.Plural, slices.Concat([]byte("["), item, []byte("]"))}}))
+	list := slices.Concat([]byte("["), item, []byte("]"))
+	tree, err := YAML(encodeObject([]member{{name: kind.Plural, value: list}}))
 	if err != nil {
 		return nil, err
 	}
@@ -188,7 +191,7 @@ func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, er
 	needsLiteral := false
 	omitName := e.writer.Portable && obj.Key() == resource.Key{Kind: "namespace", Name: e.writer.Namespace}
 	for _, f := range kind.Fields {
-		m := member{f.Name, values[f.Name]}
+		m := member{name: f.Name, value: values[f.Name]}
 		needed := f.Required || slices.Contains(keys, f.Name) || f.Value(obj) == resource.Off
 		if m.value == nil || (!needed && bytes.Equal(m.value, e.defaults[f.Name])) {
 			continue
@@ -211,7 +214,7 @@ func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, er
 		fields = append(fields, m)
 	}
 	if needsLiteral {
-		fields = append(fields, member{literalKey, jsonOf(true)})
+		fields = append(fields, member{name: literalKey, value: jsonOf(true)})
 	}
 	return fields, nil
 }
@@ -256,7 +259,8 @@ func (e *Encoder) moveToFile(m *member, kind *resource.Kind, obj resource.Object
 		return nil // the file would not be read back unchanged, so the code stays inline
 	}
 	e.files[strings.ToLower(name)] = true
-	m.name, m.value = m.name+fileSuffix, jsonOf(name)
+	m.name += fileSuffix
+	m.value = jsonOf(name)
 	return e.writer.File(name, content)
 }
 

@@ -93,7 +93,8 @@ func stringNode(text string, line int) *yaml.Node {
 	switch {
 	case strings.Contains(text, "\n") && hasPlainLines(text):
 		node.Style = yaml.LiteralStyle
-	case text == "", !readsAsString, strings.ContainsFunc(text, isUnprintable), yaml11NonString.MatchString(text), jsonNumber(text) != nil:
+	case text == "", !readsAsString, strings.ContainsFunc(text, isUnprintable),
+		yaml11NonString.MatchString(text), jsonNumber(text) != nil:
 		node.Style = yaml.DoubleQuotedStyle
 	}
 	return node

@@ -59,7 +59,8 @@ func Complete(n resource.Namespace) (_ *resource.Namespace, missing []string) {
 	n.DenyByDefault = true
 	n.StrictPaths = true
 	n.StrictGuards = true
-	n.PreserveHost, n.Errors = cmp.Or(n.PreserveHost, resource.On), cmp.Or(n.Errors, resource.ErrorsJSON)
+	n.PreserveHost = cmp.Or(n.PreserveHost, resource.On)
+	n.Errors = cmp.Or(n.Errors, resource.ErrorsJSON)
 	return &n, missing
 }
 
