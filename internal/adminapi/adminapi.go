@@ -20,7 +20,7 @@ type Effect struct {
 	Kind   string            `json:"kind"`
 	Key    map[string]string `json:"key"`
 	Action string            `json:"action"`
-	// Version is the current one of the resource, 0 if it does not exist.
+	// Version is the current version of the resource, or 0 if it does not exist.
 	Version uint64 `json:"version"`
 	// Fields are those that would change; in dry runs only.
 	Fields []resource.Difference `json:"fields,omitempty"`
@@ -41,6 +41,7 @@ func (e Effect) Target() (resource.Key, bool) {
 	if !known {
 		return resource.Key{}, false
 	}
+
 	var values []string
 	for _, field := range kind.KeyFields() {
 		values = append(values, e.Key[field])
@@ -48,16 +49,17 @@ func (e Effect) Target() (resource.Key, bool) {
 	return kind.KeyOf(values...), true
 }
 
-// Listing says what a set of resource files has.
+// Listing names the resources in a set of resource files.
 type Listing struct {
 	Project string `json:"project,omitempty"`
-	// Listed has names by kind and namespace. Global kinds have the namespace "", and documents names like users/ada.
+	// Listed has the names by kind and namespace. Global kinds have the namespace "", and documents have names like
+	// users/ada.
 	Listed map[string]map[string][]string `json:"listed"`
 }
 
 // Applied is the result of a batch of operations.
 type Applied struct {
-	// Index is that of the change in the history; for dry runs, that of the last change before.
+	// Index is the index of the change in the history. For a dry run, it is that of the latest change.
 	Index   uint64   `json:"index"`
 	Results []Effect `json:"results"`
 	// Drops describes what a planned revert or rollback drops from dgate/storage.
@@ -76,25 +78,28 @@ type Member struct {
 	Address string `json:"address"`
 	// Role is one of voter, nonvoter and edge.
 	Role string `json:"role"`
-	// Leader is true for the node that leads.
+
+	// Leader is true for the Raft leader.
 	Leader bool `json:"leader"`
 	// Self is true for the node that responds.
 	Self bool `json:"self"`
-	// Reachable is whether the responding node reaches it.
+	// Reachable is true if the responding node can reach it.
 	Reachable bool `json:"reachable"`
 	// Exiting is true while the node shuts down. It no longer counts toward the fault tolerance.
 	Exiting bool `json:"exiting,omitempty"`
 	// ClusterID is set if the node has since joined another cluster.
 	ClusterID string `json:"clusterId,omitempty"`
-	// Version is that of DGate on the node.
+
+	// Version is the release of DGate that the node runs.
 	Version string `json:"version"`
 	// Applied is the last entry that the node has applied.
 	Applied uint64 `json:"applied"`
-	// Lag is how many entries that is behind the leader.
+	// Lag is how many entries the node is behind the leader.
 	Lag uint64 `json:"lag"`
 	// Hash is equal on all nodes that have applied the same entries.
 	Hash string `json:"hash"`
-	// LastContact is how long ago the leader has heard of the node, in nanoseconds.
+
+	// LastContact is how long ago the leader has heard from the node, in nanoseconds.
 	LastContact time.Duration `json:"lastContact,omitempty"`
 	// Storage is "ok", or what the node cannot read or write.
 	Storage string `json:"storage"`

@@ -1,6 +1,6 @@
 package adminapi
 
-// InstanceList is the addresses that services name in their field `instances`.
+// InstanceList is a named list of addresses, which services refer to in their field `instances`.
 type InstanceList struct {
 	Namespace string   `json:"namespace"`
 	Name      string   `json:"name"`

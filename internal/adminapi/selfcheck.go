@@ -24,7 +24,7 @@ var Checks = []string{CheckSecrets, CheckModules, CheckPolicies, CheckRoutes, Ch
 const WithoutJoin = "its cluster block has no join, so it would start an empty cluster if it lost its data: " +
 	"list all nodes in join, and reload"
 
-// Degraded is the status of a readiness probe that passes despite faults, because no other node does better.
+// Degraded is the status of a readiness probe that passes despite faults, because no other node is healthier.
 const Degraded = "degraded"
 
 // Fault is a finding of a node's self-check.

@@ -37,6 +37,7 @@ func UsageCells(u *ratelimit.PeriodUsage) []string {
 	number := func(n int64) string { return ratelimit.Format(u.Count, n) }
 	start := u.Start.Format(time.RFC3339)
 	end := u.End.Format(time.RFC3339)
+
 	if u.ModelUsage == nil {
 		return []string{
 			u.Consumer, u.Plan, u.Quota, "", u.Window, start, end, u.Count, number(int64(u.Limit)), number(u.Used),

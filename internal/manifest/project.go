@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// projectKey declares the project of a file, and of those that are read with it and declare none.
+// projectKey is the top-level key that declares the project of a file, and of the files that are read with it and
+// declare none.
 const projectKey = "project"
 
 // declaration is one use of [projectKey].
@@ -21,7 +22,7 @@ type declaration struct {
 	line int
 }
 
-// declarations are what the files have said about their projects so far.
+// declarations collects what the files that have been read so far say about their projects.
 type declarations struct {
 	declared []declaration
 	// plainCredentials count as errors only if there is a project, which a later file may still declare.
@@ -34,16 +35,19 @@ func (l *loader) declareProject(line int, value *yaml.Node) {
 		l.fail(line, "project must be a name, as in project: shop")
 		return
 	}
+
 	id, err := resource.ProjectID(value.Value, l.reader.Namespace)
 	if err != nil {
 		l.fail(line, "%w", err)
 		return
 	}
+
 	for _, d := range l.project.declared {
 		mayDiffer := l.reader.SeveralProjects && d.file != l.file
 		if d.id == id || mayDiffer {
 			continue
 		}
+
 		advice := "apply the files of each project separately"
 		if d.file == l.file {
 			advice = "give each project its own file"
@@ -66,6 +70,7 @@ func (l *loader) notePlainCredentials(kind *resource.Kind, node *yaml.Node, fiel
 		if text == resource.Redacted || placeholderPattern.ReplaceAllString(text, "") == "" {
 			continue
 		}
+
 		l.project.plainCredentials = append(l.project.plainCredentials, &Error{
 			File: l.file, Line: lineOfKey(node, m.name),
 			Err: fmt.Errorf(
@@ -82,12 +87,14 @@ func (l *loader) assignProjects() map[string][]string {
 		return nil
 	}
 	l.errs = append(l.errs, l.project.plainCredentials...)
+
 	projectOf := map[string]string{}
 	filesOf := map[string][]string{}
 	for _, d := range l.project.declared {
 		projectOf[d.file] = d.id
 		filesOf[d.id] = slices.Compact(append(filesOf[d.id], d.file))
 	}
+
 	for _, r := range l.resources {
 		file, _ := splitPlace(r.Place)
 		id, known := projectOf[file]
@@ -120,6 +127,7 @@ func (ds declarations) nearest(path string) []declaration {
 	if dir == path {
 		return ds.declared
 	}
+
 	near := slices.DeleteFunc(slices.Clone(ds.declared), func(d declaration) bool {
 		return filepath.Dir(d.file) != dir
 	})
@@ -137,12 +145,13 @@ func soleProject(all []declaration) string {
 	return all[0].id
 }
 
-// shareNamespaces keeps the first entry of a namespace that several projects list alike. The package's entry yields to
-// any other, because a node may skip it.
+// shareNamespaces keeps only the first entry of a namespace that several projects list with the same settings. The
+// entry of the package's project yields to any other, because a node may skip it.
 func (l *loader) shareNamespaces() {
 	if l.reader.Env == nil { // only validated resources can be compared
 		return
 	}
+
 	kept := l.resources[:0]
 	indexInKept := map[resource.Key]int{}
 	for _, r := range l.resources {
@@ -170,14 +179,14 @@ func equalExceptProject(a, b resource.Object) bool {
 	return errA == nil && errB == nil && bytes.Equal(first, second)
 }
 
-// failAt reports a mistake at the place of a resource.
+// failAt records an error at the place of a resource.
 func (l *loader) failAt(r Resource, format string, args ...any) {
 	file, line := splitPlace(r.Place)
 	l.errs = append(l.errs, &Error{File: file, Line: line, Err: fmt.Errorf(format, args...)})
 }
 
-// hasOnlyDeclarations reports whether a mapping has a project, an edition or both, and nothing else. Beside keys that
-// are not ours, these belong to another program.
+// hasOnlyDeclarations reports whether a mapping has a project, an edition or both, and nothing else. Next to unknown
+// keys, those two keys belong to another program.
 func hasOnlyDeclarations(tree *yaml.Node) bool {
 	for pair := range slices.Chunk(tree.Content, 2) {
 		key := pair[0].Value

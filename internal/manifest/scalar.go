@@ -12,11 +12,11 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// jsonTag is the tag of a scalar whose text is JSON. There are texts that JSON can write and YAML
-// cannot: those with half of a surrogate pair, which scripts make when they cut an emoji in two.
+// jsonTag is the tag of a scalar whose text is JSON. It is for strings that JSON can write and YAML cannot: those with
+// an unpaired surrogate, which scripts produce when they cut an emoji in two.
 const jsonTag = "!json"
 
-// isPlainScalar tells whether a scalar has neither quotes nor a tag, so that YAML decides what it is.
+// isPlainScalar reports whether a scalar has neither quotes nor a tag, so that YAML infers its type.
 func isPlainScalar(node *yaml.Node) bool { return node.Style == 0 && node.Tag != "!" }
 
 // scalarJSON converts a value that is not a mapping or a list.
@@ -25,6 +25,7 @@ func scalarJSON(node *yaml.Node) (json.RawMessage, error) {
 	if node.Style&yaml.TaggedStyle != 0 {
 		return taggedScalarJSON(node, tag)
 	}
+
 	switch tag {
 	case "!!null":
 		return json.RawMessage("null"), nil
@@ -35,15 +36,16 @@ func scalarJSON(node *yaml.Node) (json.RawMessage, error) {
 			return nil, errorAtNode(node, "%s is not a number in JSON; a string needs quotes", node.Value)
 		}
 	}
+
 	if isPlainScalar(node) {
-		if number := jsonNumber(node.Value); number != nil { // the parser takes the largest for texts
+		if number := jsonNumber(node.Value); number != nil { // the parser takes very large numbers for strings
 			return number, nil
 		}
 	}
 	return jsonOf(node.Value), nil
 }
 
-// taggedScalarJSON converts a scalar that says itself what it is.
+// taggedScalarJSON converts a scalar with an explicit tag.
 func taggedScalarJSON(node *yaml.Node, tag string) (json.RawMessage, error) {
 	switch tag {
 	case "!!str", "!!timestamp", "!":
@@ -80,18 +82,19 @@ func taggedScalarJSON(node *yaml.Node, tag string) (json.RawMessage, error) {
 
 func withoutSpace(text string) string { return strings.Join(strings.Fields(text), "") }
 
-// The numbers of YAML that JSON writes in another way.
+// These match the numbers of YAML that JSON writes differently or not at all, and what only looks like a number.
 var (
 	nonFinite       = regexp.MustCompile(`^[-+]?\.(inf|Inf|INF|nan|NaN|NAN)$`)
 	prefixedInteger = regexp.MustCompile(`^[-+]?0(x[0-9a-fA-F]+|o[0-7]+|b[01]+)$`)
 	groupedDigits   = regexp.MustCompile(`^[-+]?[1-9][0-9]{0,2}(_[0-9]{3})+(\.[0-9]*)?$`)
 	phoneNumber     = regexp.MustCompile(`^\+[0-9]{7,15}$`)
-	decimal         = regexp.MustCompile(`^([-+]?)([0-9]*)(\.?)([0-9]*)([eE][-+]?[0-9]+)?$`)
+	// The groups are the sign, the whole part, the dot, the fraction and the exponent.
+	decimal = regexp.MustCompile(`^([-+]?)([0-9]*)(\.?)([0-9]*)([eE][-+]?[0-9]+)?$`)
 )
 
-// jsonNumber writes a number as JSON does, with the digits that it has; nil if it is none. What has
-// leading zeros is none: a postcode, a telephone number or the mode of a file, but not octal. Nor is a
-// telephone number with its country.
+// jsonNumber converts a YAML number to JSON, and keeps its digits. It returns nil if text is not a number. Digits with
+// a leading zero do not count as one, because they are a postcode, a phone number or a file mode rather than octal. Nor
+// does a phone number with its country code.
 func jsonNumber(text string) json.RawMessage {
 	if phoneNumber.MatchString(text) {
 		return nil
@@ -99,6 +102,7 @@ func jsonNumber(text string) json.RawMessage {
 	if start := strings.TrimLeft(text, "+-."); start == "" || start[0] < '0' || start[0] > '9' {
 		return nil
 	}
+
 	if isNumber(text) {
 		return json.RawMessage(text)
 	}
@@ -109,6 +113,7 @@ func jsonNumber(text string) json.RawMessage {
 		}
 		return json.RawMessage(n.String())
 	}
+
 	if groupedDigits.MatchString(text) {
 		text = strings.ReplaceAll(text, "_", "")
 	}
@@ -116,6 +121,7 @@ func jsonNumber(text string) json.RawMessage {
 	if parts == nil || parts[2]+parts[4] == "" {
 		return nil
 	}
+
 	sign := strings.TrimPrefix(parts[1], "+")
 	whole := cmp.Or(parts[2], "0")
 	dot := parts[3]
@@ -130,7 +136,7 @@ func jsonNumber(text string) json.RawMessage {
 	return nil
 }
 
-// isNumber tells whether a text is a number in JSON.
+// isNumber reports whether text is a valid JSON number.
 func isNumber(text string) bool {
 	return text != "" && (text[0] == '-' || (text[0] >= '0' && text[0] <= '9')) && json.Valid([]byte(text))
 }

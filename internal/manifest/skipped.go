@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// Bounds of the search in [Unread], which only serves warnings.
+// These limit the search of [Unread], which only produces warnings.
 const (
 	maxVisited    = 10_000
 	maxUnreadSize = 1 << 20
@@ -27,22 +27,26 @@ func Unread(patterns []string) (warnings lint.Findings) {
 			seen.add(f.name)
 		}
 	}
+
 	limit := len(seen) + maxVisited
 	roots := slices.DeleteFunc(directoriesOf(patterns), func(dir string) bool { return !seen.add(dir) })
+
 	// The search is breadth-first, so that a large tree of sources does not hide its siblings.
 	for i, dirs := 0, roots; i < len(dirs); i++ {
 		reason := "subdirectories are not read"
 		if i < len(roots) {
 			reason = "no pattern matches its extension"
 		}
-		entries, _ := os.ReadDir(dirs[i]) // what cannot be read cannot be applied either
+
+		entries, _ := os.ReadDir(dirs[i]) // an unreadable directory cannot be applied either
 		for _, e := range entries {
 			irrelevant := e.Name()[0] == '.' || e.Name() == "node_modules"
 			if irrelevant || (e.Type().IsRegular() && !Eligible(e.Name())) {
 				continue
 			}
+
 			name := filepath.Join(dirs[i], e.Name())
-			switch info, err := os.Stat(name); { // a ConfigMap consists of links
+			switch info, err := os.Stat(name); { // follows links, of which a ConfigMap consists
 			case len(seen) > limit:
 				return warnings.Few()
 			case err != nil || !seen.add(name):
@@ -69,10 +73,10 @@ func directoriesOf(patterns []string) (dirs []string) {
 	return dirs
 }
 
-// realPaths is a set of files and directories, whichever links lead to them.
+// realPaths is a set of files and directories, which identifies them by their paths without links.
 type realPaths map[string]bool
 
-// add reports whether the path exists and is new to the set.
+// add adds a path to the set, and reports whether it exists and was new.
 func (s realPaths) add(path string) bool {
 	path, err := filepath.Abs(path)
 	if err == nil {
@@ -81,10 +85,12 @@ func (s realPaths) add(path string) bool {
 	if err != nil || s[path] {
 		return false
 	}
+
 	s[path] = true
 	return true
 }
 
+// listsResources reports whether a file is a resource file. It is false for one that is too large or cannot be parsed.
 func listsResources(name string) bool {
 	data, err := readText(name, maxUnreadSize)
 	if err != nil || !kindKeyPattern.Match(data) {

@@ -13,8 +13,8 @@ import (
 
 const useField = "use"
 
-// stepToken matches, in the converter's compact JSON, an unquoted {env.NAME}, which YAML reads as a mapping; a
-// string; or a bracket.
+// stepToken matches the tokens in the converter's compact JSON that [loader.expandJSON] needs: an unquoted {env.NAME},
+// which YAML reads as a mapping; a string; or a bracket.
 var stepToken = regexp.MustCompile(`\{"env\.([^"\\{}]*)":null\}|"(?:[^"\\]|\\.)*"|[\[\]{}]`)
 
 // expandJSON expands the allowed variables in steps, data or a list. Everything else keeps its order and spelling.
@@ -26,9 +26,12 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 		out = append(out, value[end:bounds[0]]...)
 		token := value[bounds[0]:bounds[1]]
 		end = bounds[1]
+
 		name, isList := strings.CutSuffix(variableName(token), listSuffix)
 		isKey := bytes.HasPrefix(value[end:], []byte(":"))
+		// "[{" means inside an item of a list: an entry of split, or a step of use.
 		isWeight := f.Name == "split" && string(brackets) == "[{" && bytes.HasSuffix(out, []byte(`"weight":`))
+
 		var err error
 		switch {
 		case isWeight && name != "":
@@ -39,11 +42,12 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 			brackets = brackets[:len(brackets)-1]
 			out = bytes.TrimSuffix(out, []byte(",")) // the last item may have expanded to nothing
 		case isList && !isKey && l.allowsVariable(name):
+			// Within a list, the variable's items are spliced in. Elsewhere, they form a list of their own.
 			token, err = l.listVariableItems(f, name, token[0] == '{' || f.Type == "ints")
 			if !bytes.HasSuffix(brackets, []byte("[")) {
 				token = fmt.Appendf(nil, "[%s]", token)
 			} else if len(token) == 0 && value[end] == ',' {
-				end++
+				end++ // drops the comma after an empty list
 			}
 		default:
 			inStep := (f.Name == useField && string(brackets) == "[{") ||
@@ -51,6 +55,7 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 			isCondition := inStep && bytes.HasSuffix(out, []byte(`"when":`))
 			token, err = l.expandToken(f, token, isCondition)
 		}
+
 		if err != nil {
 			return nil, err
 		}
@@ -59,7 +64,8 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 	return append(out, value[end:]...), nil
 }
 
-// expandToken expands a string, or a variable without quotes, whose value decides its type.
+// expandToken expands a string, or a variable without quotes, whose value then decides its type. isCondition is set for
+// the value of a step's when.
 func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isCondition bool) (json.RawMessage, error) {
 	if name := variableName(token); token[0] == '{' || (name != "" && f.Type == "ints") {
 		text, err := l.resolvePlaceholder(f, "env", name)
@@ -75,10 +81,12 @@ func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isConditi
 		}
 		return jsonOf(text), err
 	}
+
 	var text string
 	if !variablePattern.Match(token) || json.Unmarshal(token, &text) != nil {
 		return token, nil
 	}
+
 	expand := l.expandString
 	if isCondition && variablePattern.FindString(text) != text {
 		expand = l.expandCondition
@@ -90,7 +98,8 @@ func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isConditi
 	return jsonOf(expanded), err
 }
 
-// typedScalar returns a value as a number, a boolean or a string. The syntax is valid in JSON and in CEL.
+// typedScalar returns a value as a number, a boolean or a string, whichever it looks like. The syntax is valid in JSON
+// and in CEL.
 func typedScalar(value string) json.RawMessage {
 	if isNumber(value) || value == "true" || value == "false" {
 		return json.RawMessage(value)
@@ -109,6 +118,8 @@ func (l *loader) expandCondition(f *resource.Field, expression string) (expanded
 		return variablePattern.ReplaceAllStringFunc(token, func(variable string) string {
 			value, expandErr := l.expandString(f, variable)
 			err = cmp.Or(err, expandErr)
+
+			// A variable outside a string becomes a literal. Inside one, its value is escaped.
 			if variable == token && value != variable {
 				return string(typedScalar(value))
 			}

@@ -18,7 +18,8 @@ var (
 	urlTail = regexp.MustCompile(`://[^/?"]*([/?][^"]+)`)
 )
 
-// noteTemplate records a field as it is written, if its variables may have put a credential into it.
+// noteTemplate records a field as it is written in the file, if its variables may have put a credential into it. Plans
+// then show that instead of the expanded value.
 func (l *loader) noteTemplate(f *resource.Field, written, expanded json.RawMessage) {
 	switch {
 	case bytes.Equal(written, expanded):
@@ -31,6 +32,8 @@ func (l *loader) noteTemplate(f *resource.Field, written, expanded json.RawMessa
 	case f.Type != "json":
 		return
 	}
+
+	// Values that cannot be credentials are shown, and other variables keep their names.
 	value := variableUse.ReplaceAllFunc(written, func(use []byte) []byte {
 		name := string(variableUse.ReplaceAll(use, []byte("$1$2")))
 		text, _ := l.reader.Env(name)

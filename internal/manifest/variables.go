@@ -28,7 +28,7 @@ func variableName(value []byte) string {
 	return ""
 }
 
-// textOrVariable is like [converter.text], but also takes a variable without quotes.
+// textOrVariable is like [converter.stringToJSON], but also accepts a variable without quotes.
 func (c *converter) textOrVariable(node *yaml.Node) (json.RawMessage, error) {
 	if resolveAlias(node).Kind == yaml.MappingNode {
 		if data, err := c.toJSON(node); err == nil && variableName(data) != "" {
@@ -38,6 +38,7 @@ func (c *converter) textOrVariable(node *yaml.Node) (json.RawMessage, error) {
 	return c.stringToJSON(node)
 }
 
+// allowsVariable reports whether a variable is one of [Reader.Listed].
 func (l *loader) allowsVariable(name string) bool {
 	return slices.Contains(l.reader.Listed, strings.TrimSuffix(name, listSuffix))
 }
@@ -48,9 +49,10 @@ func (l *loader) expandScalar(f *resource.Field, value json.RawMessage) (json.Ra
 	if name := variableName(value); name != "" {
 		text = "{env." + name + "}"
 	}
+
 	expanded, err := l.expandString(f, text)
 	if err != nil || expanded == text {
-		return value, err // It keeps its own spelling.
+		return value, err // unchanged, so it keeps its own spelling
 	}
 	return l.converter.fieldToJSON(f, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: expanded})
 }
@@ -66,13 +68,14 @@ func (l *loader) expandList(f *resource.Field, value json.RawMessage) (json.RawM
 	return l.expandJSON(f, value)
 }
 
-// listVariableItems returns the items of a variable that holds a JSON array, or values with commas between them. The
-// result is JSON without the brackets. Unless typed is set, values with commas between them are all strings.
+// listVariableItems returns the items of a variable that holds a JSON array, or comma-separated values. The result is
+// JSON without the brackets. Unless typed is set, comma-separated values are all strings.
 func (l *loader) listVariableItems(f *resource.Field, name string, typed bool) ([]byte, error) {
 	value, err := l.resolvePlaceholder(f, "env", name)
 	if err != nil {
 		return nil, err
 	}
+
 	errMalformed := fmt.Errorf(`the variable %s must be a list without empty items, such as a,b or ["a","b"]`, name)
 	if strings.HasPrefix(strings.TrimSpace(value), "[") {
 		var array bytes.Buffer
@@ -81,6 +84,7 @@ func (l *loader) listVariableItems(f *resource.Field, name string, typed bool) (
 		}
 		return array.Bytes()[1 : array.Len()-1], nil
 	}
+
 	var items [][]byte
 	for item := range strings.SplitSeq(value, ",") {
 		item = strings.TrimSpace(item)
@@ -103,7 +107,7 @@ func errNotAllowed(name string) error {
 	)
 }
 
-// noteUnexpanded records that a variable in free text is not expanded. The server reports those in steps.
+// noteUnexpanded records a warning that a variable in free text is not expanded. The server reports those in steps.
 func (l *loader) noteUnexpanded(f *resource.Field, name string) {
 	if f.Name == useField {
 		return

@@ -19,16 +19,17 @@ import (
 
 // Writer writes resource files. The zero value writes YAML that needs no other file.
 type Writer struct {
-	// JSON is written instead of YAML.
+	// JSON selects JSON instead of YAML.
 	JSON bool
 	// Project, if set, is declared at the top.
 	Project string
-	// Namespace, if set, is not named by the resources in it, so that they go into that of the [Reader].
+	// Namespace, if set, is omitted from the resources in it, so that reading the file puts them into
+	// [Reader.Namespace].
 	Namespace string
 	// Portable also omits the name of Namespace from its own entry.
 	Portable bool
-	// File, if set, is called with the content of each field that may be in a file of its own. The
-	// name has slashes, and is relative to the resource file.
+	// File, if set, is called with the content of each field that can go into a file of its own. The name uses slashes,
+	// and is relative to the resource file.
 	File func(name string, content []byte) error
 	// Dir is the directory of the resource file. Code that would be bundled with packages when it is read from there
 	// stays in the resource file. Default: the working directory.
@@ -53,6 +54,8 @@ func (w Writer) Write(out io.Writer, objs []resource.Object) error {
 	if err := enc.Close(); err != nil {
 		return err
 	}
+
+	// The header comes first, but depends on the resources.
 	_, err := io.Copy(out, io.MultiReader(strings.NewReader(enc.Header()), &body))
 	return err
 }
@@ -64,7 +67,7 @@ type Encoder struct {
 	kind     *resource.Kind             // of the open list, nil before the first
 	defaults map[string]json.RawMessage // of that kind
 	files    map[string]bool            // the names passed to Writer.File, in lower case
-	redacted bool
+	redacted bool                       // whether a secret field has been written
 }
 
 // Encoder returns an encoder that writes to out.
@@ -85,6 +88,7 @@ func (e *Encoder) Encode(obj resource.Object) (err error) {
 		}
 		e.kind = kind
 	}
+
 	fieldsToWrite, err := e.fields(kind, obj)
 	if err != nil {
 		return err
@@ -92,6 +96,7 @@ func (e *Encoder) Encode(obj resource.Object) (err error) {
 	for _, f := range resource.SecretFields(obj) {
 		e.redacted = e.redacted || *f.Value != ""
 	}
+
 	render := yamlItem
 	if e.writer.JSON {
 		render = jsonItem
@@ -100,6 +105,7 @@ func (e *Encoder) Encode(obj resource.Object) (err error) {
 	if err != nil {
 		return err
 	}
+
 	if previous == nil {
 		if item, err = e.withProject(item); err != nil {
 			return err
@@ -133,14 +139,15 @@ func yamlItem(previous, kind *resource.Kind, item json.RawMessage) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
+
 	lines, err := EncodeYAML(tree)
 	if kind == previous {
-		_, lines, _ = bytes.Cut(lines, []byte("\n"))
+		_, lines, _ = bytes.Cut(lines, []byte("\n")) // drops the line with the key
 	}
 	return lines, err
 }
 
-// jsonItem is like [yamlItem].
+// jsonItem is like [yamlItem], for JSON.
 func jsonItem(previous, kind *resource.Kind, item json.RawMessage) ([]byte, error) {
 	var buf bytes.Buffer
 	switch previous {
@@ -180,15 +187,16 @@ const secretsComment = `# Secret values cannot be exported. ` + resource.Redacte
 # already. For another server, put a value there, such as "{env.NAME}".
 `
 
-// fields are the members of a resource that say something.
+// fieldsToWrite returns the members of a resource, without those that only have their default value.
 func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, error) {
 	values, err := fieldValues(obj)
 	if err != nil {
 		return nil, err
 	}
+
 	keys := kind.KeyFields()
 	var fields []member
-	needsLiteral := false
+	needsLiteral := false // a value looks like a variable, and must not be expanded when it is read
 	omitName := e.writer.Portable && obj.Key() == resource.Key{Kind: "namespace", Name: e.writer.Namespace}
 	for _, f := range kind.Fields {
 		m := member{name: f.Name, value: values[f.Name]}
@@ -196,6 +204,7 @@ func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, er
 		if m.value == nil || (!needed && bytes.Equal(m.value, e.defaults[f.Name])) {
 			continue
 		}
+
 		switch {
 		case f.Name == "namespace" && obj.Key().Namespace == e.writer.Namespace:
 			continue
@@ -213,13 +222,14 @@ func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, er
 		}
 		fields = append(fields, m)
 	}
+
 	if needsLiteral {
 		fields = append(fields, member{name: literalKey, value: jsonOf(true)})
 	}
 	return fields, nil
 }
 
-// fieldValues are the members of a resource as clients see it.
+// fieldValues returns the JSON members of a resource as clients see them.
 func fieldValues(obj resource.Object) (values map[string]json.RawMessage, err error) {
 	data, err := resource.Marshal(obj)
 	if err != nil {
@@ -229,7 +239,7 @@ func fieldValues(obj resource.Object) (values map[string]json.RawMessage, err er
 	return values, err
 }
 
-// formatDuration writes nanoseconds for people.
+// formatDuration rewrites a member from nanoseconds to a string such as "1m30s".
 func formatDuration(m *member) error {
 	var d time.Duration
 	err := json.Unmarshal(m.value, &d)
@@ -237,7 +247,7 @@ func formatDuration(m *member) error {
 	return err
 }
 
-// moveToFile moves the content of a field into a file, if that is text.
+// moveToFile moves the content of a field into a file of its own, if it would be read back unchanged from there.
 func (e *Encoder) moveToFile(m *member, kind *resource.Kind, obj resource.Object) error {
 	var value string
 	if err := json.Unmarshal(m.value, &value); err != nil {
@@ -247,9 +257,11 @@ func (e *Encoder) moveToFile(m *member, kind *resource.Kind, obj resource.Object
 	if err != nil {
 		return err
 	}
+
 	if decoded, err := text.Decode(content); err != nil || !bytes.Equal(decoded, content) {
 		return nil // a file would be read as something else
 	}
+
 	name := path.Join(append([]string{kind.Plural}, kind.KeyValues(obj.Key())...)...) + fileExtension(obj)
 	if e.files[strings.ToLower(name)] {
 		return nil // on macOS and Windows, it would replace the other file
@@ -258,13 +270,14 @@ func (e *Encoder) moveToFile(m *member, kind *resource.Kind, obj resource.Object
 	if _, bundled, err := file.Bundle(); bundled || err != nil {
 		return nil // the file would not be read back unchanged, so the code stays inline
 	}
+
 	e.files[strings.ToLower(name)] = true
 	m.name += fileSuffix
 	m.value = jsonOf(name)
 	return e.writer.File(name, content)
 }
 
-// fileExtension is that of the file that a field of an object is in.
+// fileExtension returns the extension for the file with a module's code.
 func fileExtension(obj resource.Object) string {
 	if m, ok := obj.(*resource.Module); ok && m.Type == resource.JavaScript {
 		return ".js"

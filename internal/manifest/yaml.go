@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// YAML converts JSON to a tree of YAML that keeps the order of members and the digits of numbers.
+// YAML converts JSON to a YAML node that keeps the order of members and the digits of numbers.
 func YAML(data json.RawMessage) (*yaml.Node, error) { return nodeFromJSON(data, 1) }
 
 // EncodeYAML writes a tree as text.
@@ -21,25 +21,27 @@ func EncodeYAML(node *yaml.Node) ([]byte, error) {
 	return yaml.Dump(node, yaml.WithIndent(2), yaml.WithCompactSeqIndent(false), yaml.WithLineWidth(-1))
 }
 
-// nodeBuilder makes a tree of JSON.
+// nodeBuilder builds YAML nodes from the tokens of JSON.
 type nodeBuilder struct {
 	dec   *json.Decoder
 	lines lineCounter
 }
 
-// nodeFromJSON converts JSON that begins on a line.
+// nodeFromJSON converts JSON that begins on the given line to a YAML node.
 func nodeFromJSON(data json.RawMessage, line int) (*yaml.Node, error) {
 	builder := &nodeBuilder{dec: json.NewDecoder(bytes.NewReader(data)), lines: lineCounter{text: data, line: line}}
 	builder.dec.UseNumber()
 	return builder.nextNode()
 }
 
+// nextNode converts the next JSON value.
 func (b *nodeBuilder) nextNode() (*yaml.Node, error) {
 	start := b.dec.InputOffset()
 	token, err := b.dec.Token()
 	if err != nil {
 		return nil, err
 	}
+
 	line := b.lines.lineAt(int(b.dec.InputOffset()))
 	switch v := token.(type) {
 	case json.Delim:
@@ -48,7 +50,7 @@ func (b *nodeBuilder) nextNode() (*yaml.Node, error) {
 			node.Kind = yaml.MappingNode
 			node.Tag = "!!map"
 		}
-		for b.dec.More() { // in an object, names and values take turns
+		for b.dec.More() { // in an object, names and values alternate
 			child, err := b.nextNode()
 			if err != nil {
 				return nil, err
@@ -58,7 +60,8 @@ func (b *nodeBuilder) nextNode() (*yaml.Node, error) {
 		if len(node.Content) == 0 {
 			node.Style = yaml.FlowStyle
 		}
-		_, err := b.dec.Token()
+
+		_, err := b.dec.Token() // the closing bracket
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
@@ -70,6 +73,8 @@ func (b *nodeBuilder) nextNode() (*yaml.Node, error) {
 	case nil:
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null", Value: "null", Line: line}, nil
 	}
+
+	// The decoder replaces an unpaired surrogate with U+FFFD, so such a string keeps its JSON spelling.
 	text, _ := token.(string)
 	literal := b.lines.text[start:b.dec.InputOffset()]
 	literal = literal[bytes.IndexByte(literal, '"'):]
@@ -85,11 +90,12 @@ func (b *nodeBuilder) nextNode() (*yaml.Node, error) {
 	return stringNode(text, line), nil
 }
 
-// stringNode writes a text so that it is read as that text, by readers of YAML 1.1 too.
+// stringNode returns a node whose style makes sure that it is read back as that string, also by readers of YAML 1.1.
 func stringNode(text string, line int) *yaml.Node {
 	node := &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: line}
 	readsAsString := node.ShortTag() == "!!str" // without quotes
 	node.Tag = "!!str"
+
 	switch {
 	case strings.Contains(text, "\n") && hasPlainLines(text):
 		node.Style = yaml.LiteralStyle
@@ -100,11 +106,11 @@ func stringNode(text string, line int) *yaml.Node {
 	return node
 }
 
-// yaml11NonString is what YAML 1.1 takes for a boolean, or for a number with the base 60.
+// yaml11NonString matches what YAML 1.1 reads as a boolean, or as a number in base 60.
 var yaml11NonString = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|[-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?)$`)
 
-// hasPlainLines tells whether no line of a text begins or ends with white space, or is empty, and all
-// characters can be seen.
+// hasPlainLines reports whether every line of text is non-empty, has no white space at either end, and has only visible
+// characters.
 func hasPlainLines(text string) bool {
 	for line := range strings.SplitSeq(strings.TrimSuffix(text, "\n"), "\n") {
 		if line == "" || line != strings.TrimSpace(line) || strings.ContainsFunc(line, isUnprintable) {

@@ -17,7 +17,7 @@ import (
 // Namespace is a namespace that must have the safe defaults.
 type Namespace struct {
 	Name string
-	// Place is that of the first line "edition" that requires it, as file:line.
+	// Place is the first line "edition" that requires the namespace, as file:line.
 	Place string
 	// Projects are those that require it. Files without a project count as the project "".
 	Projects []string
@@ -25,7 +25,7 @@ type Namespace struct {
 	Routes map[string]bool
 }
 
-// Namespaces are all that some files require.
+// Namespaces are all namespaces that a set of files requires.
 type Namespaces []Namespace
 
 // Has reports whether key is that of a required namespace.
@@ -36,13 +36,14 @@ func (ns Namespaces) Has(key resource.Key) bool {
 // Key returns the key of the namespace.
 func (n Namespace) Key() resource.Key { return resource.Key{Kind: "namespace", Name: n.Name} }
 
-// RequiredBy reports whether the owner of a stored resource is one of the projects. Nobody's resources are not.
+// RequiredBy reports whether the project that owns a stored resource is one of n.Projects. It is false for a resource
+// without a project.
 func (n Namespace) RequiredBy(owner string) bool {
 	return owner != "" && slices.Contains(n.Projects, owner)
 }
 
-// Complete returns a namespace with the safe defaults turned on, and the settings that it lacked, in YAML. An explicit
-// preserveHost: false is a choice, and stays.
+// Complete returns a copy of a namespace with the safe defaults turned on, and the settings that were missing, in YAML.
+// An explicit preserveHost: false is the user's choice, and stays.
 func Complete(n resource.Namespace) (_ *resource.Namespace, missing []string) {
 	for setting, present := range map[string]bool{
 		"denyByDefault: true": n.DenyByDefault,
@@ -56,6 +57,7 @@ func Complete(n resource.Namespace) (_ *resource.Namespace, missing []string) {
 		}
 	}
 	slices.Sort(missing)
+
 	n.DenyByDefault = true
 	n.StrictPaths = true
 	n.StrictGuards = true
@@ -67,18 +69,21 @@ func Complete(n resource.Namespace) (_ *resource.Namespace, missing []string) {
 // Owners returns the project of each stored route that will stay in a namespace, by the route's name.
 type Owners func() (map[string]string, error)
 
-// Meet returns the namespace to store, with exactly its project, or nil if the stored one will do. stored is nil if
-// there is none. Meet fails if the missing settings would change the routes of another owner.
+// Meet returns the namespace to store so that the requirement is met, or nil if the stored one already meets it. The
+// result must be stored with exactly its project. stored is nil if there is none. Meet fails if the missing settings
+// would change the routes of another owner.
 func (n Namespace) Meet(stored *resource.Namespace, routes Owners) (*resource.Namespace, error) {
 	if stored == nil {
 		return resource.SafeNamespace(n.Name), nil
 	}
+
 	next, missing := Complete(*stored)
 	// Pruning keeps any other namespace while it has resources, but resets this one. If it stayed a member, removing
 	// the line "edition" would turn its settings off.
 	if n.Name == resource.DefaultNamespace && n.RequiredBy(stored.Project) {
 		next.Project = ""
 	}
+
 	if len(missing) > 0 {
 		return next, n.checkOwners(stored, missing, routes)
 	}
@@ -88,11 +93,14 @@ func (n Namespace) Meet(stored *resource.Namespace, routes Owners) (*resource.Na
 	return next, nil
 }
 
+// checkOwners fails if the namespace has routes that the requiring projects neither list nor own, because turning on
+// the missing settings would affect them.
 func (n Namespace) checkOwners(stored *resource.Namespace, missing []string, routes Owners) error {
 	owners, err := routes()
 	if err != nil {
 		return err
 	}
+
 	var foreignRoutes []string
 	for name, owner := range owners {
 		if !n.Routes[name] && !n.RequiredBy(owner) {
@@ -102,10 +110,12 @@ func (n Namespace) checkOwners(stored *resource.Namespace, missing []string, rou
 	if len(foreignRoutes) == 0 {
 		return nil
 	}
+
 	example := slices.Min(foreignRoutes)
 	if owner := owners[example]; owner != "" {
 		example += " of project " + owner
 	}
+
 	settings := strings.Join(missing, ", ")
 	fix := fmt.Sprintf(`run "dgate-cli namespace set %s %s"`, n.Name, toArguments.Replace(settings))
 	if stored.Project != "" && !n.RequiredBy(stored.Project) {
@@ -119,6 +129,7 @@ func (n Namespace) checkOwners(stored *resource.Namespace, missing []string, rou
 	)
 }
 
+// These rewrite a list of settings in YAML as arguments of a command, and as the values that turn them off.
 var (
 	toArguments = strings.NewReplacer(": ", "=", ", ", " ")
 	turnedOff   = strings.NewReplacer("preserveHost: true", "preserveHost: null", "true", "false", "json", "null")
