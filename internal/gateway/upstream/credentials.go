@@ -80,7 +80,8 @@ func (a *serviceAuth) current(ctx context.Context) (*Credentials, error) {
 		return nil, errors.New("secrets are not available here")
 	}
 
-	index, err := a.pools.Secrets.Applied(ctx) // not the index of the routing table, which writers of secrets do not wait for
+	// This is not the index of the routing table, which writers of secrets do not wait for.
+	index, err := a.pools.Secrets.Applied(ctx)
 	if err != nil {
 		return nil, err
 	}

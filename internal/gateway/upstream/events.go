@@ -21,7 +21,11 @@ func (ps *Pools) reportHealth(tr *tracker) {
 		err = errors.New(problem)
 	}
 
-	subject := event.Subject{Namespace: tr.key.namespace, Task: "upstream", Name: tr.key.address + " of " + tr.key.service}
+	subject := event.Subject{
+		Namespace: tr.key.namespace,
+		Task:      "upstream",
+		Name:      tr.key.address + " of " + tr.key.service,
+	}
 	ps.Traffic.Events.Set(subject, err, func() bool {
 		ps.mu.Lock()
 		defer ps.mu.Unlock()
@@ -42,7 +46,9 @@ func (ps *Pools) reportLookup(l *lookup, before *lookupResult) {
 		subject := event.Subject{Namespace: namespace, Task: "discovery", Name: l.key.host}
 		ps.Traffic.Events.Set(subject, latest.err, func() bool { return ps.namespacesOf(l)[namespace] })
 		if changed {
-			ps.Traffic.Events.Add(time.Now(), event.Changed, subject, describeAddressChange(before.addresses(), latest.addresses()))
+			ps.Traffic.Events.Add(
+				time.Now(), event.Changed, subject, describeAddressChange(before.addresses(), latest.addresses()),
+			)
 		}
 	}
 }

@@ -38,7 +38,8 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 		}
 	}
 
-	routingValues := [...][]string{x.Route, x.Service.name, x.Service.namespace, x.pools.options.Load().Tags} // in the order of routingHeaders
+	// The values are in the order of routingHeaders.
+	routingValues := [...][]string{x.Route, x.Service.name, x.Service.namespace, x.pools.options.Load().Tags}
 	for i, name := range routingHeaders {
 		if routingValues[i] == nil || svc.HideDGateHeaders {
 			delete(header, name)

@@ -94,7 +94,11 @@ type bodyProgress struct {
 
 // watch makes b the body of res, unless res has none.
 func (b *responseBody) watch(res *http.Response) {
-	b.progress = bodyProgress{status: res.StatusCode, hasLength: res.ContentLength >= 0, complete: res.Body == http.NoBody}
+	b.progress = bodyProgress{
+		status:    res.StatusCode,
+		hasLength: res.ContentLength >= 0,
+		complete:  res.Body == http.NoBody,
+	}
 	b.remaining = res.ContentLength
 	if res.ProtoMajor == 2 && res.StatusCode == http.StatusOK && isGRPC(res.Header) {
 		b.res = res
