@@ -23,7 +23,9 @@ type ResponseRun struct {
 // StartResponseModifier runs the responseModifier hook until it settles or has to wait, for example for the body or a
 // fetch. The caller must call Finish or Abandon on the result. repeater is nil if the request asks for a whole
 // response.
-func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response, types BodyTypes, repeater *Repeater) *ResponseRun {
+func (s *Scope) StartResponseModifier(
+	vm *js.VM, resp *http.Response, types BodyTypes, repeater *Repeater,
+) *ResponseRun {
 	f := s.bind(vm)
 	up := newUpstream(resp, s.info.MaxBody, types)
 	up.partial = newPartial(f, up, repeater)

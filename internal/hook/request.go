@@ -43,7 +43,8 @@ func (v *requestView) Get(key string) goja.Value {
 	r := f.scope.r
 
 	// A script's own property takes precedence over some built-in ones.
-	if isOverridable(key) && f.scope.info.State.extras != nil && f.requestBag.has(f, &f.scope.ensureExtras().request, key) {
+	if isOverridable(key) && f.scope.info.State.extras != nil &&
+		f.requestBag.has(f, &f.scope.ensureExtras().request, key) {
 		f.markClientRead()
 		return f.requestBag.get(f, &f.scope.ensureExtras().request, key)
 	}
@@ -190,7 +191,8 @@ func (v *requestView) Has(key string) bool {
 	if key == "url" || slices.Contains(requestKeys, key) {
 		return true
 	}
-	return key == "body" || key == "tls" || f.cache.request.Has(key) || f.requestBag.has(f, &f.scope.ensureExtras().request, key)
+	return key == "body" || key == "tls" || f.cache.request.Has(key) ||
+		f.requestBag.has(f, &f.scope.ensureExtras().request, key)
 }
 
 // Delete implements goja.DynamicObject.

@@ -184,7 +184,9 @@ var upstreamMethods = fetchMethods(map[string]method{
 	}},
 	"redirectPermanent": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		f.mustUpstream().redirect(f, redirectArgs(f, "upstream.redirectPermanent", call, nil), http.StatusMovedPermanently)
+		f.mustUpstream().redirect(
+			f, redirectArgs(f, "upstream.redirectPermanent", call, nil), http.StatusMovedPermanently,
+		)
 		return goja.Undefined()
 	}},
 	"query": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {

@@ -282,7 +282,8 @@ func (up *upstreamResponse) replace(data []byte) {
 	resp := up.resp
 	up.written = data
 	up.replaced = true
-	if up.isDecoded && up.partial == nil { // free the original, so that a slow client does not keep both bodies in memory
+	if up.isDecoded && up.partial == nil {
+		// The original is freed, so that a slow client does not keep both bodies in memory.
 		up.load.raw = nil
 		up.decoded = nil
 	}
@@ -323,7 +324,8 @@ func (up *upstreamResponse) finish() {
 
 	bodyless := !bodyAllowed(resp.StatusCode)
 	switch {
-	case resp.StatusCode == http.StatusSwitchingProtocols && up.status == resp.StatusCode: // the upgraded connection stays the body
+	case resp.StatusCode == http.StatusSwitchingProtocols && up.status == resp.StatusCode:
+		// The upgraded connection stays the body.
 	case bodyless && bodyAllowed(up.status), up.status == http.StatusSwitchingProtocols && !up.replaced:
 		// The script has changed the status, so the original body no longer fits.
 		up.closeOriginal()
