@@ -182,7 +182,9 @@ func withServesRefused(caveat string, steps []resource.Step) string {
 
 // accessInOrder is like accessOf, but takes into account that a step may respond before a guard has run. caveat says
 // why a guard does not run.
-func (c traitCache) accessInOrder(route *router.Route, n *resource.Namespace, program programOf) (access, caveat string) {
+func (c traitCache) accessInOrder(
+	route *router.Route, n *resource.Namespace, program programOf,
+) (access, caveat string) {
 	steps := route.Steps
 	order := c.orderOf(route, n.StrictGuards, program)
 

@@ -203,7 +203,8 @@ func (c *checker) domainWarnings() {
 func takenBy(d *router.Domains, res *resource.Domain, host string) string {
 	for _, port := range res.Scopes() {
 		winner := d.On(port).Find(host)
-		if winner != nil && winner.Resource.Namespace != res.Namespace && router.CompareDomains(winner.Resource, res) < 0 {
+		if winner != nil && winner.Resource.Namespace != res.Namespace &&
+			router.CompareDomains(winner.Resource, res) < 0 {
 			return winner.Resource.Namespace
 		}
 	}

@@ -126,7 +126,9 @@ func explainMatch(m gateway.Match, r *http.Request, winner *router.Entry, answer
 
 // ExplainSplit completes the answer of [Explain]. It calls finish to set the states of the steps, for each share of a
 // split or else once.
-func ExplainSplit(m gateway.Match, r *http.Request, answer *explain.Answer, finish func(gateway.Match, *explain.Answer)) {
+func ExplainSplit(
+	m gateway.Match, r *http.Request, answer *explain.Answer, finish func(gateway.Match, *explain.Answer),
+) {
 	if m.Route.Share == nil {
 		finish(m, answer)
 		return

@@ -40,7 +40,8 @@ func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string
 
 // canaryEffect describes what changes for the clients of a canary. n is the request's namespace, or nil.
 func canaryEffect(
-	g *gateway.Gateway, canary *gateway.Candidate, table *gateway.Table, n *gateway.Namespace, ns string, r *http.Request,
+	g *gateway.Gateway, canary *gateway.Candidate, table *gateway.Table, n *gateway.Namespace,
+	ns string, r *http.Request,
 ) string {
 	live, liveErr := g.MatchIn(table, ns, r.Clone(r.Context()))
 	next, nextErr := g.MatchCandidate(canary, ns, r.Clone(r.Context()))

@@ -188,7 +188,10 @@ func routesInOtherNamespaces(
 		}
 		if entry := n.Router.Lookup(r, conditions, method, path); entry != nil {
 			all = append(all, explain.Other{
-				Kind: "route", Namespace: name, Name: entry.Route.Resource.Name, Why: describeNamespaceHosts(t.Domains, name),
+				Kind:      "route",
+				Namespace: name,
+				Name:      entry.Route.Resource.Name,
+				Why:       describeNamespaceHosts(t.Domains, name),
 			})
 			if len(all) == maxNear {
 				break

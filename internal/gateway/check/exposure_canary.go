@@ -29,8 +29,9 @@ func (c *checker) canaryWarnings() {
 			}
 		}
 
+		isChanged := func(ch change.Change) bool { return changed[ch.Target()] }
 		canaryChanges, err := change.ChangesOf(cand.Record)
-		if err != nil || slices.ContainsFunc(canaryChanges, func(ch change.Change) bool { return changed[ch.Target()] }) {
+		if err != nil || slices.ContainsFunc(canaryChanges, isChanged) {
 			continue // the changes promote the canary, or make it outdated
 		}
 

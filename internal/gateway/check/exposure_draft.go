@@ -25,7 +25,7 @@ type draft struct {
 
 	drafted map[string]*router.Route // the results of route, by name
 	runs    map[moduleRun]bool       // see runsAnywhere
-	classes traitCache
+	traits  traitCache
 }
 
 // draft returns the draft of a namespace, and creates it on first use.
@@ -37,7 +37,7 @@ func (e *exposure) draft(name string) *draft {
 			services: map[string]*resource.Service{},
 			routes:   map[string]*resource.Route{},
 			drafted:  map[string]*router.Route{},
-			classes:  e.traitCache,
+			traits:   e.traitCache,
 		}
 		if d.base != nil {
 			d.res = d.base.Resource

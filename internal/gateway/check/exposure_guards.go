@@ -219,9 +219,11 @@ func (e *exposure) newIdentities(from, to *router.Route) string {
 				return old.Policy == newStep.Policy && e.loosenedOptions(old, newStep) == nil
 			}): // an old step accepts at least the same credentials
 			case oldStep.Policy == newStep.Policy:
-				return "may admit more clients: " + oldStep.String() + " differs in " + abbreviate(e.loosenedOptions(oldStep, newStep))
+				return "may admit more clients: " + oldStep.String() + " differs in " +
+					abbreviate(e.loosenedOptions(oldStep, newStep))
 			case slices.ContainsFunc(e.traitsOf(newStep).IdentityHeaders, isOldHeader):
-				return "may admit more clients: " + newStep.String() + " now sets an identity header of " + oldStep.String()
+				return "may admit more clients: " + newStep.String() + " now sets an identity header of " +
+					oldStep.String()
 			}
 		}
 	}
@@ -254,7 +256,9 @@ func (e *exposure) loosenedOptions(before, after router.Guard) []string {
 
 // weakening reports whether to still has the i-th guard of from, and why it is weaker there, or "". It never quotes
 // options, which can be long or confidential.
-func (e *exposure) weakening(from *router.Route, i int, to *router.Route, does readsParts) (why string, stillPresent bool) {
+func (e *exposure) weakening(
+	from *router.Route, i int, to *router.Route, does readsParts,
+) (why string, stillPresent bool) {
 	oldGuard := from.Guards[i]
 	for j, newGuard := range to.Guards {
 		sameKind := newGuard.Policy == oldGuard.Policy && newGuard.Module == oldGuard.Module
@@ -373,7 +377,8 @@ func (e *exposure) rewriters(route *router.Route, steps []resource.Step, program
 		if step.NeverGuards {
 			continue
 		}
-		if g := asGuard(step); !e.traitsOf(g).KeepsRequest && (g.Module == "" || intercepts(program(route, g.Module), g)) {
+		g := asGuard(step)
+		if !e.traitsOf(g).KeepsRequest && (g.Module == "" || intercepts(program(route, g.Module), g)) {
 			found = append(found, g)
 		}
 	}

@@ -96,7 +96,8 @@ func (e *exposure) checkRewrites(d *draft) {
 	guarded := d.guardedPaths(exposedBy(rewriters, routes))
 
 	for _, route := range rewriters {
-		if d.publishes(route) && route.RewriteKey == route.Resource.Rewrite && !strings.Contains(route.RewriteKey, "{") {
+		hasFixedRewrite := route.RewriteKey == route.Resource.Rewrite && !strings.Contains(route.RewriteKey, "{")
+		if d.publishes(route) && hasFixedRewrite {
 			continue // it declares one path of the upstream public
 		}
 
@@ -155,7 +156,7 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 		var paths *upstreamPaths
 		for _, g := range route.Guards {
 			k := key{route.Resource.Service, g}
-			if k.service == "" || !d.classes.isCertainGuard(route, g) {
+			if k.service == "" || !d.traits.isCertainGuard(route, g) {
 				continue
 			}
 
@@ -196,5 +197,7 @@ func (d *draft) gainsGuard(p *router.Route) bool {
 	if p.Shares != nil {
 		return slices.ContainsFunc(p.Shares, d.gainsGuard)
 	}
-	return slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return d.classes.isCertainGuard(p, g) && d.isNewGuard(p, g) })
+	return slices.ContainsFunc(p.Guards, func(g router.Guard) bool {
+		return d.traits.isCertainGuard(p, g) && d.isNewGuard(p, g)
+	})
 }

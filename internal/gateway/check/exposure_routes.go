@@ -44,7 +44,9 @@ func (ep endpoint) pattern() resource.Pattern { return ep.route.Patterns[ep.inde
 
 func (ep endpoint) compare(other endpoint) int {
 	return cmp.Or(
-		cmp.Compare(ep.route.Resource.Name, other.route.Resource.Name), ep.index-other.index, cmp.Compare(ep.host, other.host),
+		cmp.Compare(ep.route.Resource.Name, other.route.Resource.Name),
+		ep.index-other.index,
+		cmp.Compare(ep.host, other.host),
 	)
 }
 
@@ -272,7 +274,10 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 				next := after.Find(probe, method, path)
 				headGoesToGETRoute = headGoesToGETRoute || isGETRoute(old) || isGETRoute(next)
 			}
-			return cmp.Or(pair.from.rival(t.stored.Router, probe, method, path), pair.to.rival(after, probe, method, path))
+			return cmp.Or(
+				pair.from.rival(t.stored.Router, probe, method, path),
+				pair.to.rival(after, probe, method, path),
+			)
 		}
 
 		example, ok := overlap.Find(from, to, &t.budget, rival)

@@ -127,7 +127,8 @@ func (n *neighborhood) newBypasses(
 
 	return func(yield func(routePath, *audit.Bypass) bool) {
 		for _, route := range n.guarded {
-			if !slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return n.draft.classes.admits(route, g) }) {
+			admits := func(g router.Guard) bool { return n.draft.traits.admits(route, g) }
+			if !slices.ContainsFunc(route.Guards, admits) {
 				continue
 			}
 			for i, path := range route.Resource.Paths {
@@ -144,7 +145,9 @@ func (n *neighborhood) newBypasses(
 // avoidsGuard reports whether other leads to the upstream of route without one of its guards.
 func (d *draft) avoidsGuard(route, other *router.Route) bool {
 	return route != other && slices.ContainsFunc(route.Ways(), func(share *router.Route) bool {
-		return slices.ContainsFunc(other.Ways(), func(otherShare *router.Route) bool { return d.shareAvoidsGuard(share, otherShare) })
+		return slices.ContainsFunc(other.Ways(), func(otherShare *router.Route) bool {
+			return d.shareAvoidsGuard(share, otherShare)
+		})
 	})
 }
 
@@ -154,7 +157,7 @@ func sameService(a, b *router.Route) bool { return a.Resource.Service == b.Resou
 func (d *draft) shareAvoidsGuard(route, other *router.Route) bool {
 	service := d.service(route.Resource.Service)
 	otherService := d.service(other.Resource.Service)
-	if service == nil || otherService == nil || d.classes.isClosed(other) {
+	if service == nil || otherService == nil || d.traits.isClosed(other) {
 		return false
 	}
 
@@ -162,12 +165,14 @@ func (d *draft) shareAvoidsGuard(route, other *router.Route) bool {
 	sameUpstream := service == otherService || sameList ||
 		slices.ContainsFunc(service.URLs, func(u string) bool { return slices.Contains(otherService.URLs, u) })
 	return sameUpstream &&
-		slices.ContainsFunc(d.classes.admittingGuards(route), func(g router.Guard) bool { return !other.Enforces(g) })
+		slices.ContainsFunc(d.traits.admittingGuards(route), func(g router.Guard) bool { return !other.Enforces(g) })
 }
 
 // findBypass looks for another spelling of a route's i-th path that goes to a route which avoids its guards, unless
 // strictPaths is on. It returns nil if there is none.
-func findBypass(rt *router.Router, route *router.Route, i int, avoids func(route, other *router.Route) bool) *audit.Bypass {
+func findBypass(
+	rt *router.Router, route *router.Route, i int, avoids func(route, other *router.Route) bool,
+) *audit.Bypass {
 	for probe, example := range examples(rt, route, i) {
 		for _, spelling := range laxSpellings(example.path) {
 			for _, method := range example.methods {

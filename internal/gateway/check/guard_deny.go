@@ -26,9 +26,11 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 		return d
 	}
 
-	hasHandler := func(module string) bool { return module != "" && hasHook(program(route, module), hook.RequestHandler) }
+	hasHandler := func(module string) bool {
+		return module != "" && hasHook(program(route, module), hook.RequestHandler)
+	}
 	hasConditionalGuard := false
-	firstPossibleGuard := "" // a step that may be a guard, but is not declared as one
+	possibleGuard := "" // a step that may be a guard, but is not declared as one
 	for i, step := range route.Steps {
 		g := asGuard(step)
 		traits := c.traitsOf(g).Declared(step.Guard)
@@ -45,13 +47,12 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 			} else if step.When != "" {
 				fix += ", or public: true if anyone may get its responses"
 			}
-			d = denial{
-				all:    step.When == "",
-				reason: g.String() + " can serve requests before a guard has accepted them: move it after a guard, or " + fix,
-			}
+			reason := g.String() +
+				" can serve requests before a guard has accepted them: move it after a guard, or " + fix
+			d = denial{all: step.When == "", reason: reason}
 			fallthrough
-		case firstPossibleGuard == "":
-			firstPossibleGuard = g.String()
+		case possibleGuard == "":
+			possibleGuard = g.String()
 		}
 	}
 
@@ -70,10 +71,10 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 		}
 	case login != "":
 		return denial{all: true, reason: "it has no guard: " + loginAdvice(login)}
-	case firstPossibleGuard != "":
+	case possibleGuard != "":
 		return denial{
 			all: true,
-			reason: "it has no guard: add one to use, such as key-auth, or set public: true; if " + firstPossibleGuard +
+			reason: "it has no guard: add one to use, such as key-auth, or set public: true; if " + possibleGuard +
 				" is a guard, set guard: true on its step",
 		}
 	case len(route.Resource.Modules) > 0:

@@ -46,8 +46,11 @@ func (c *checker) lateGuardWarnings() {
 
 // avoidedServiceGuards reports the modules that get around a guard of the route's service or share. Those guards run
 // after all steps of the route, an order that the user has not chosen.
-func (c traitCache) avoidedServiceGuards(route *router.Route, n *resource.Namespace, program programOf) (found lint.Findings) {
-	common := route.Steps[:min(len(route.Steps), len(n.Steps())+len(route.Resource.Steps()))] // those of the namespace and the route
+func (c traitCache) avoidedServiceGuards(
+	route *router.Route, n *resource.Namespace, program programOf,
+) (found lint.Findings) {
+	// common holds the steps of the namespace and the route.
+	common := route.Steps[:min(len(route.Steps), len(n.Steps())+len(route.Resource.Steps()))]
 	for _, late := range route.Steps[len(common):] {
 		guard := asGuard(late)
 		traits := c.traitsOf(guard).Declared(late.Guard)
@@ -80,7 +83,9 @@ func (c traitCache) avoidedServiceGuards(route *router.Route, n *resource.Namesp
 
 // anonymousQuota reports a per-user quota that runs before all authentication.
 func (c traitCache) anonymousQuota(route *router.Route, isQuota func(resource.Step) bool) (found lint.Findings) {
-	login := slices.IndexFunc(route.Steps, func(step resource.Step) bool { return c.traitsOf(asGuard(step)).Identifies })
+	login := slices.IndexFunc(route.Steps, func(step resource.Step) bool {
+		return c.traitsOf(asGuard(step)).Identifies
+	})
 	if login > 0 && slices.ContainsFunc(route.Steps[:login], isQuota) {
 		found.Add(lint.QuotaBeforeAuthentication, "",
 			"rate-limit runs before %s, so it counts by address and bills no consumer: "+

@@ -198,7 +198,7 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 		c.reject(key, resource.Invalid(field, "", "%s", problem))
 	}
 
-	if !use.Authenticates && prog.Has(hook.FetchUpstream) {
+	if !use.Authenticates && prog.Has(hook.FetchUpstream) { // older versions would not run it in a step
 		c.changes[0].Level = state.LevelSteps
 	}
 

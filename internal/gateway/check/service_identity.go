@@ -107,7 +107,7 @@ func (c *checker) warnOfForgeableHeaders(
 	for _, header := range slices.Sorted(maps.Keys(setters)) {
 		var forgeableOn *router.Route
 		for _, route := range routes {
-			if d.classes.forwardsHeader(route, header) {
+			if d.traits.forwardsHeader(route, header) {
 				forgeableOn = d.routeToName(forgeableOn, route)
 			}
 		}
@@ -163,7 +163,7 @@ func (c *checker) warnOfReplacedHeaders(d *draft, service *resource.Service, rou
 			continue
 		}
 		for _, step := range route.Steps {
-			traits := d.classes.traitsOf(asGuard(step))
+			traits := d.traits.traitsOf(asGuard(step))
 			for _, header := range traits.IdentityHeaders {
 				if !traits.Identifies && owned[http.CanonicalHeaderKey(header)].Claim != "" {
 					c.warn(lint.ReplacedIdentity.At(route.Resource.Key(), "use",

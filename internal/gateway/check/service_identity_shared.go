@@ -173,7 +173,7 @@ func (th trustedHeaders) forgeableHeader(d *draft, route *router.Route) (header,
 		if !concerned || owner == service.Name || th.reserved[header] { // warnOfForgeableHeaders covers its own
 			continue
 		}
-		if resource.IdentityHeadersOf(service)[header].Claim == "" && d.classes.forwardsHeader(route, header) {
+		if resource.IdentityHeadersOf(service)[header].Claim == "" && d.traits.forwardsHeader(route, header) {
 			return header, owner
 		}
 	}
@@ -202,7 +202,7 @@ func (c *checker) warnOfRemovedHeaders(d *draft, th trustedHeaders) {
 		if route == nil {
 			continue
 		}
-		for _, header := range d.classes.clientHeaders(route) {
+		for _, header := range d.traits.clientHeaders(route) {
 			concerned := d.affects(route) || changed[header].Claim != ""
 			if concerned && th.reserved[header] && !reported[header] {
 				reported[header] = true

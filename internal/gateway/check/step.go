@@ -60,7 +60,9 @@ func newRun(changed resource.PolicyHolder, chain []resource.PolicyHolder) stepRu
 
 // hasRouteFunc returns a function that reports whether a path has a route in the holder's namespace after the changes.
 // It returns nil unless holder is a route.
-func (c *checker) hasRouteFunc(holder resource.PolicyHolder, changes func() map[string]*changedRoutes) func(path string) bool {
+func (c *checker) hasRouteFunc(
+	holder resource.PolicyHolder, changes func() map[string]*changedRoutes,
+) func(path string) bool {
 	route, ok := holder.(*resource.Route)
 	if !ok {
 		return nil

@@ -140,7 +140,8 @@ func (l loginRouting) serves(p *router.Route, want loginPath) bool {
 		if slices.Contains(paths, want) {
 			return true
 		}
-		if step.When == "" && slices.ContainsFunc(paths, func(own loginPath) bool { return own.path == want.path }) { // another step takes the path first
+		if step.When == "" && slices.ContainsFunc(paths, func(own loginPath) bool { return own.path == want.path }) {
+			// Another step takes the path first.
 			return false
 		}
 	}
