@@ -3,6 +3,13 @@
 //
 // Requests only increment the counters of a [Meter]. A [Recorder] samples the meters that have changed into frames,
 // and merges old frames to stay within a fixed amount of memory.
+//
+// # Source files
+//
+//   - Counting: counts, latency, meter and recorder
+//   - Storing counts: frame, history, file, coarse (the older format) and handover (when a node leaves)
+//   - Other records: consumers, keys, used, failures, redact, events and inflight
+//   - Queries: query (on one node), cluster (on all nodes) and alerts
 package traffic
 
 import (

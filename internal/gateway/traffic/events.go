@@ -127,7 +127,8 @@ func (p *clusterQuery) collect(ctx context.Context, t topic, q Query) (all nodeR
 func (r *Reporter) NodeNamer() func([]tail.Event) {
 	names := map[string]string{}
 	return func(events []tail.Event) {
-		takenOver := slices.ContainsFunc(events, func(e tail.Event) bool { return e.NodeName != "" }) // from a node that has left
+		// An event that already has a name is from a node that has left.
+		takenOver := slices.ContainsFunc(events, func(e tail.Event) bool { return e.NodeName != "" })
 		if !takenOver && len(r.Cluster.Others()) == 0 {
 			return
 		}

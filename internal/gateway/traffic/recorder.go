@@ -159,8 +159,9 @@ func (r *Recorder) Start(path string, logger func() *zap.Logger) func(context.Co
 
 	return func(ctx context.Context) {
 		for ctx.Err() == nil {
+			// Samples are taken at multiples of tick.
 			select {
-			case <-time.After(time.Until(time.Unix(floor(time.Now().Unix(), tick)+tick, 0))): // the next multiple of tick
+			case <-time.After(time.Until(time.Unix(floor(time.Now().Unix(), tick)+tick, 0))):
 			case <-ctx.Done():
 			}
 			r.Tick(time.Now())
