@@ -137,7 +137,7 @@ func (t *translator) setClass() (*charSet, error) {
 func (t *translator) parseOperands() (*charSet, error) {
 	s := &charSet{}
 	seenOperator := ""  // the set operator seen so far: "--", "&&" or ""
-	for n := 0; ; n++ { // n counts the operands and operators so far
+	for n := 0; ; n++ { // n counts the operands so far
 		switch {
 		case t.pos >= len(t.src):
 			return nil, errUnterminated

@@ -22,7 +22,8 @@ func strictEscape(c string, inClass bool) string {
 
 	r, _ := utf8.DecodeRuneInString(c[1:])
 	switch {
-	case r >= utf8.RuneSelf, unicode.IsLetter(r) && !strings.ContainsRune("bBcdDfknpPrsStuvwWx", r): // the backslash is unnecessary
+	case r >= utf8.RuneSelf, unicode.IsLetter(r) && !strings.ContainsRune("bBcdDfknpPrsStuvwWx", r):
+		// The backslash is unnecessary.
 		return c[1:]
 	case unicode.IsLetter(r), unicode.IsDigit(r), strings.ContainsRune(syntaxCharacters, r), r == '-' && inClass:
 		return c

@@ -165,4 +165,5 @@ func linearCharacter(s string, inClass, ignoreCase bool) (piece string, n int) {
 	return fmt.Sprintf(`\x{%x}`, r), n
 }
 
-func isAlphanumeric(c byte) bool { return ('0' <= c && c <= '9') || ('a' <= c|0x20 && c|0x20 <= 'z') } // c|0x20 is the lower case of a letter
+// isAlphanumeric reports whether c is an ASCII digit or letter. c|0x20 is the lower case of a letter.
+func isAlphanumeric(c byte) bool { return ('0' <= c && c <= '9') || ('a' <= c|0x20 && c|0x20 <= 'z') }

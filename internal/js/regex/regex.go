@@ -118,7 +118,9 @@ type translator struct {
 
 	names             map[string]int // number of groups with each name
 	hasDuplicateNames bool
-	tags              map[string]int // numbers the surrogate classes for translator.tag; nil if surrogates need no rewriting
+
+	// tags numbers the surrogate classes for translator.tag. It is nil if surrogates need no rewriting.
+	tags map[string]int
 }
 
 func (t *translator) peek(s string) bool { return strings.HasPrefix(t.src[t.pos:], s) }
@@ -182,7 +184,7 @@ func validModifiers(s string) bool {
 	return s != "-"
 }
 
-// countNames sets t.names and t.shared, and returns the number of capturing groups.
+// countNames sets t.names and t.hasDuplicateNames, and returns the number of capturing groups.
 func (t *translator) countNames() (groups int) {
 	t.names = map[string]int{}
 

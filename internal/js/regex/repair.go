@@ -154,7 +154,8 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 // or a conditional. As in earlier releases, these are accepted only if a lookaround or \1 occurs earlier. To track
 // that, it must be called at every position outside a character class.
 func (t *translator) atExtension() bool {
-	t.sawLookaround = t.sawLookaround || t.peek("(?=") || t.peek("(?!") || t.peek("(?<=") || t.peek("(?<!") || t.peek(`\1`)
+	t.sawLookaround = t.sawLookaround ||
+		t.peek("(?=") || t.peek("(?!") || t.peek("(?<=") || t.peek("(?<!") || t.peek(`\1`)
 	return t.sawLookaround && (t.peek("(?#") || t.peek("(?>") || t.peek("(?("))
 }
 
