@@ -279,7 +279,7 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 	}
 
 	guest := directives("request_header "+identityHeader+" "+anonymous.name, "request_header X-Anonymous-Consumer true")
-	ch.steps = append(ch.steps, guest.only(headerPlaceholder+" == ''"))
+	ch.steps = append(ch.steps, guest.onlyIf(headerPlaceholder+" == ''"))
 	ch.route.conv.report(
 		Omitted, plugins[0].config.line("anonymous"),
 		"%s: only requests without credentials are anonymous; invalid ones get 401", plugins[0].label,
@@ -326,7 +326,7 @@ func convertKeyAuth(p *plugin, rules acl) authMethod {
 			denied[i] = literalRegexp(tag)
 		}
 		m.after = []step{
-			directives("error 403").only(
+			directives("error 403").onlyIf(
 				"{http.auth.user.tags}.matches(" + quote("(^| )("+strings.Join(denied, "|")+")( |$)") + ")",
 			),
 		}
@@ -355,7 +355,7 @@ func identifyBy(placeholder string, logins []login) step {
 
 	lines := []string{set + "=" + placeholder} // no consumer's name begins with =, so only one replacement applies
 	for _, l := range logins {
-		find, _ := token("^=" + literalRegexp(l.name) + "$") // the callers have rejected other names
+		find, _ := caddyfileToken("^=" + literalRegexp(l.name) + "$") // the callers have rejected other names
 		lines = append(lines, set+find+" "+l.consumer.name)
 	}
 	return directives(lines...)

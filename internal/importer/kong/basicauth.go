@@ -37,7 +37,7 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 	hide := p.config.flag("hide_credentials", false)
 	lines := []string{"basic_auth {"}
 	if realm := p.config.text("realm"); realm != "" && realm != "service" {
-		if quoted, ok := token(realm); ok {
+		if quoted, ok := caddyfileToken(realm); ok {
 			lines[0] = "basic_auth bcrypt " + quoted + " {"
 		} else {
 			p.unsupported(result, false, "realm")

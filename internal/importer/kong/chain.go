@@ -68,9 +68,9 @@ var guardPlugins = []string{"jwt", "key-auth", "basic-auth", "acl", "ip-restrict
 
 // precedence ranks the scopes of plugins with the same name. Only the highest runs.
 func (s scope) precedence() int {
-	route := btoi(s.route != nil)
-	service := btoi(s.service != nil)
-	consumer := btoi(s.consumer != nil)
+	route := boolToInt(s.route != nil)
+	service := boolToInt(s.service != nil)
+	consumer := boolToInt(s.consumer != nil)
 
 	// More specific scopes win. Among equally many parts, the consumer counts most, then the route.
 	return 8*(route+service+consumer) + 4*consumer + 2*route + service
@@ -148,7 +148,7 @@ func (ch *chain) requireTLS(protocols []string) {
 	}
 	s.local = true
 	tlsAtProxy := and(trustedProxy, "{header.X-Forwarded-Proto} == 'https'")
-	ch.steps = append(ch.steps, s.only(and("!protocol('https')", not(tlsAtProxy))))
+	ch.steps = append(ch.steps, s.onlyIf(and("!protocol('https')", not(tlsAtProxy))))
 }
 
 // selectPlugins finds the plugin of each name that Kong would run.
@@ -258,7 +258,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 func (ch *chain) addSteps(steps []step, condition string, local bool) {
 	for _, s := range steps {
 		s.local = s.local || local
-		ch.steps = append(ch.steps, s.only(condition))
+		ch.steps = append(ch.steps, s.onlyIf(condition))
 	}
 }
 

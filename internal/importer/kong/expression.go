@@ -224,7 +224,7 @@ func (p predicate) convert(lower bool) string {
 	if fold {
 		expr = "(?i)" + expr
 	}
-	expr, ok := braceless(expr)
+	expr, ok := withoutRegexpBraces(expr)
 
 	ordinaryHeader := isHeader && headerName.MatchString(header) && !sensitiveName.MatchString(header)
 	var condition string

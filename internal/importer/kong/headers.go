@@ -19,7 +19,7 @@ func forwardedSteps() []step {
 	port := directives("request_header X-Forwarded-Port {http.request.local.port}")
 	return []step{
 		{policy: "caddy", options: forwardedHeaders},
-		port.only(not(and(trustedProxy, "header({'X-Forwarded-Port': '*'})"))),
+		port.onlyIf(not(and(trustedProxy, "header({'X-Forwarded-Port': '*'})"))),
 	}
 }
 
@@ -77,7 +77,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 		if text == "" {
 			continue
 		}
-		value, ok := token(strings.ReplaceAll(text, "$", "$$"))
+		value, ok := caddyfileToken(strings.ReplaceAll(text, "$", "$$"))
 		size += len(cons.name)
 		if names[value] == nil {
 			values = append(values, value)
@@ -106,7 +106,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 		lines = append(lines, "request_header "+header+" `^=("+strings.Join(names[value], "|")+")$` "+value)
 	}
 	return []step{
-		directives(lines...), directives("request_header -" + header).only("{header." + header + "}.startsWith('=')"),
+		directives(lines...), directives("request_header -" + header).onlyIf("{header." + header + "}.startsWith('=')"),
 	}
 }
 
@@ -121,7 +121,7 @@ func (c *converter) restoreUsernames() []step {
 		if username == "" || username == cons.name {
 			continue
 		}
-		value, ok := token(strings.ReplaceAll(username, "$", "$$"))
+		value, ok := caddyfileToken(strings.ReplaceAll(username, "$", "$$"))
 		line := "request_header " + identityHeader + " `^" + literalRegexp(cons.name) + "$` " + value
 		size += len(line)
 		if !ok || size > maxMappingSize {

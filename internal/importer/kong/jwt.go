@@ -54,7 +54,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 
 			name := cred.text("key")
 			key, problem := c.jwtKey(cons, cred, encoded)
-			if _, ok := token(literalRegexp(name)); problem == "" && (name == "" || !ok) {
+			if _, ok := caddyfileToken(literalRegexp(name)); problem == "" && (name == "" || !ok) {
 				problem = "has no usable key, the value that the claim " + claim + " must have"
 			}
 			if problem != "" {
@@ -94,7 +94,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 		))
 		m.verify = m.verify[:1]
 	case claim == "iss" && !sole:
-		m.identify = []step{identifyBy("{http.auth.user.iss}", logins).only("{http.auth.user.iss} != ''")}
+		m.identify = []step{identifyBy("{http.auth.user.iss}", logins).onlyIf("{http.auth.user.iss} != ''")}
 	case claim == "iss" ||
 		(sole && !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer })):
 		m.identify = []step{identifyBy("{http.auth.user.iss}", logins)}

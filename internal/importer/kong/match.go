@@ -180,7 +180,7 @@ func (m *match) readHeaders() {
 
 		m.rank.headers++
 		r.reportDropped("headers", key.Value)
-		expr, ok := braceless("(?i)" + strings.Join(alternatives, "|"))
+		expr, ok := withoutRegexpBraces("(?i)" + strings.Join(alternatives, "|"))
 		switch {
 		case sensitiveName.MatchString(key.Value):
 			m.inexact = r.conv.report(

@@ -122,7 +122,7 @@ type luaCompiler struct {
 // compileTemplate returns an expression for a value in which $(…) is Lua.
 func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool) {
 	l := &luaCompiler{literal: func(text string) string { return string(encode(text)) }}
-	if code, ok = l.template(e.value.text); !ok || !e.secret() {
+	if code, ok = l.template(e.value.text); !ok || !e.isSecret() {
 		return code, ok
 	}
 

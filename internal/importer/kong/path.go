@@ -93,7 +93,7 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 	}
 	anchoredExpr = matchDelimiters(anchoredExpr)
 
-	source, ok := braceless(anchoredExpr)
+	source, ok := withoutRegexpBraces(anchoredExpr)
 	if !ok || percentEscape.MatchString(expr) { // a condition sees the decoded path
 		prefix := leadingLiteral.FindString(expr)
 		if strings.Contains(expr, "|") || strings.IndexAny(expr[len(prefix):], "?*{") == 0 {
@@ -155,7 +155,7 @@ func (p pathRule) encodedTest() (condition string, ok bool) {
 
 	re := parse(p.regexp)
 	confine(re)
-	expr, ok := braceless(re.String())
+	expr, ok := withoutRegexpBraces(re.String())
 	return "{uri}.matches(" + quote(expr) + ")", ok
 }
 

@@ -11,21 +11,21 @@ import (
 	"strings"
 )
 
-func convertCorrelationID(p *plugin, v *conversion) {
+func convertCorrelationID(p *plugin, result *conversion) {
 	name := cmp.Or(p.config.text("header_name"), "Kong-Request-ID")
 	echo := p.config.flag("echo_downstream", false)
 	if !headerName.MatchString(name) {
-		p.unsupported(v, false, "header_name")
+		p.unsupported(result, false, "header_name")
 		return
 	}
 	p.config.reportDropped("header_name", name)
-	v.steps = []step{directives("request_header " + name + " {http.request.uuid}").only("{header." + name + "} == ''")}
+	result.steps = []step{directives("request_header " + name + " {http.request.uuid}").onlyIf("{header." + name + "} == ''")}
 	if echo { // errors get only the first, and the second replaces the upstream's value
-		v.steps = append(v.steps, directives("header "+name+" {header."+name+"}", "header >"+name+" {header."+name+"}"))
+		result.steps = append(result.steps, directives("header "+name+" {header."+name+"}", "header >"+name+" {header."+name+"}"))
 	}
 }
 
-func convertIPRestriction(p *plugin, v *conversion) {
+func convertIPRestriction(p *plugin, result *conversion) {
 	var o options
 	for _, names := range [][2]string{{"allow", "whitelist"}, {"deny", "blacklist"}} {
 		ranges := slices.Concat(p.config.texts(names[0]), p.config.texts(names[1]))
@@ -37,23 +37,23 @@ func convertIPRestriction(p *plugin, v *conversion) {
 	if o == nil {
 		p.config.invalid("allow", "or deny is required")
 	}
-	v.steps = []step{{policy: "ip", options: o, guard: len(o) > 0 && o[0].name == "allow"}}
+	result.steps = []step{{policy: "ip", options: o, guard: len(o) > 0 && o[0].name == "allow"}}
 }
 
-func convertSizeLimit(p *plugin, v *conversion) {
+func convertSizeLimit(p *plugin, result *conversion) {
 	unit := map[string]string{"megabytes": "MiB", "kilobytes": "KiB"}[p.config.choice(
 		"size_unit", "megabytes", "kilobytes", "bytes",
 	)]
 	size := p.config.integer("allowed_payload_size", 128)
 	if size <= 0 { // which Caddy takes for no limit
-		p.unsupported(v, true, "allowed_payload_size")
+		p.unsupported(result, true, "allowed_payload_size")
 		return
 	}
-	v.steps = []step{directives("request_body {", "  max_size "+strconv.Itoa(size)+unit, "}")}
+	result.steps = []step{directives("request_body {", "  max_size "+strconv.Itoa(size)+unit, "}")}
 }
 
 // convertRateLimit names each limit after the plugin's route and service, which in Kong select the counters.
-func (ch *chain) convertRateLimit(p *plugin, v *conversion) {
+func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 	config := p.config
 	name := "global"
 	switch {
@@ -104,11 +104,11 @@ func (ch *chain) convertRateLimit(p *plugin, v *conversion) {
 			config.invalid(window[0], "must be at least 1")
 		}
 		o := options{{"limit", limit}, {"window", window[1]}}.with("by", by).with("name", name)
-		v.steps = append(v.steps, step{policy: "rate-limit", options: o})
+		result.steps = append(result.steps, step{policy: "rate-limit", options: o})
 	}
-	if v.steps == nil && config.has("year") {
-		p.unsupported(v, true, "year")
-	} else if v.steps == nil {
+	if result.steps == nil && config.has("year") {
+		p.unsupported(result, true, "year")
+	} else if result.steps == nil {
 		config.invalid("minute", "or another period is required")
 	}
 }
@@ -116,7 +116,7 @@ func (ch *chain) convertRateLimit(p *plugin, v *conversion) {
 // placeholderLike matches what Caddy would expand or reject in a response body. A JSON object does not match.
 var placeholderLike = regexp.MustCompile("\\{[^{}\"]+\\}|\\{\\$|\\\\[{}]|`")
 
-func convertTermination(p *plugin, v *conversion) {
+func convertTermination(p *plugin, result *conversion) {
 	config := p.config
 	status := config.integer("status_code", 503)
 	body := config.text("body")
@@ -132,7 +132,7 @@ func convertTermination(p *plugin, v *conversion) {
 		body = string(encode(options{{"message", message}}))
 		contentType = ""
 	}
-	quotedType, ok := token(cmp.Or(contentType, "application/json"))
+	quotedType, ok := caddyfileToken(cmp.Or(contentType, "application/json"))
 	if !ok || placeholderLike.MatchString(body) {
 		p.conv.report(
 			Omitted, p.start, "%s: the body has braces that Caddy reads as a placeholder; only the status is sent",
@@ -148,18 +148,18 @@ func convertTermination(p *plugin, v *conversion) {
 	}
 	switch trigger := config.text("trigger"); {
 	case trigger == "":
-		v.responds = true
+		result.responds = true
 		s.guard = status >= 400
 	case headerName.MatchString(trigger):
 		config.reportDropped("trigger", trigger)
 		s.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
 	default:
-		p.unsupported(v, true, "trigger")
+		p.unsupported(result, true, "trigger")
 	}
-	v.steps = []step{s}
+	result.steps = []step{s}
 }
 
-func convertRedirect(p *plugin, v *conversion) {
+func convertRedirect(p *plugin, result *conversion) {
 	location := p.config.text("location")
 	status := p.config.integer("status_code", 301)
 	suffix := ""
@@ -172,12 +172,12 @@ func convertRedirect(p *plugin, v *conversion) {
 		location = u.Scheme + "://" + u.Host
 		suffix = "{uri}"
 	}
-	if quoted, _ := token(location); quoted != location || status/100 != 3 {
-		p.unsupported(v, true, "location")
+	if quoted, _ := caddyfileToken(location); quoted != location || status/100 != 3 {
+		p.unsupported(result, true, "location")
 		return
 	}
-	v.steps = []step{directives("redir " + location + suffix + " " + strconv.Itoa(status))}
-	v.responds = true
+	result.steps = []step{directives("redir " + location + suffix + " " + strconv.Itoa(status))}
+	result.responds = true
 }
 
 var (
@@ -202,21 +202,21 @@ func droppedIfBlank(code string) (header string, ok bool) {
 }
 
 // convertFunction reports the Lua of pre-function and post-function, by phase.
-func convertFunction(p *plugin, v *conversion) {
+func convertFunction(p *plugin, result *conversion) {
 	for _, key := range p.config.keys {
 		for _, node := range p.config.scalars(key.Value) {
 			code := strings.Join(strings.Fields(node.Value), " ")
 			header, dropsHeader := droppedIfBlank(code)
 			switch {
 			case key.Value == "access" && dropsHeader:
-				v.steps = append(
-					v.steps, directives("request_header -"+header).only("{header."+header+`}.matches('^\\s*$')`),
+				result.steps = append(
+					result.steps, directives("request_header -"+header).onlyIf("{header."+header+`}.matches('^\\s*$')`),
 				)
 			case key.Value == "log",
 				key.Value == "header_filter" && !mayReject.MatchString(code) && !marker.MatchString(code):
 				p.conv.report(Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.label, key.Value)
 			default:
-				v.blocks = append(v.blocks, p.conv.report(
+				result.blocks = append(result.blocks, p.conv.report(
 					Blocked, node.Line, "%s: Lua in the phase %.64s may be a guard; rewrite it as a module", p.label,
 					key.Value,
 				))

@@ -28,7 +28,7 @@ func (c *converter) prioritize(matches []*match) {
 	// Kong leaves ties to chance. Of two that match alike, a guarded route wins here, then the first in the file.
 	ordered := slices.Clone(matches)
 	slices.SortStableFunc(ordered, func(a, b *match) int {
-		return cmp.Or(b.rank.compare(a.rank), cmp.Compare(btoi(b.guarded), btoi(a.guarded)))
+		return cmp.Or(b.rank.compare(a.rank), cmp.Compare(boolToInt(b.guarded), boolToInt(a.guarded)))
 	})
 	rivals := findRivals(ordered)
 	for i, m := range ordered {
@@ -38,7 +38,7 @@ func (c *converter) prioritize(matches []*match) {
 			case m.shadowed || winner.shadowed || !mayOverlap(winner, m):
 			case winner.rank == m.rank && !matchAlike(winner, m):
 			case sameResult(winner, m) && !samePattern(winner, m):
-			case preferred(winner, m):
+			case isTriedFirst(winner, m):
 				m.excludeEncoded(winner, winner.path.partial)
 			case sameHostClass(winner, m) && samePattern(winner, m) &&
 				(winner.path.partial || winner.conditions != nil):
@@ -47,12 +47,12 @@ func (c *converter) prioritize(matches []*match) {
 				ifConditional = append(ifConditional, winner)
 			default:
 				m.excludeEncoded(winner, true)
-				c.yield(m, winner)
+				c.yieldTo(m, winner)
 			}
 		}
 		if m.when() != "" {
 			for _, winner := range ifConditional {
-				c.yield(m, winner)
+				c.yieldTo(m, winner)
 			}
 		}
 		if len(m.when()) > resource.MaxWhen {
@@ -65,7 +65,7 @@ func (c *converter) prioritize(matches []*match) {
 	}
 }
 
-func btoi(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}
@@ -76,10 +76,10 @@ func btoi(b bool) int {
 func findRivals(ordered []*match) [][]int {
 	const anyHost, someHost = "*", "" // the buckets of matches without exact hosts, and of all others
 	index := map[[2]string][]int{}
-	exact := func(m *match) bool { low, _ := hostClasses(m); return low == exactHost }
+	hasOnlyExactHosts := func(m *match) bool { low, _ := hostClasses(m); return low == exactHost }
 	for i, m := range ordered {
 		buckets := []string{anyHost}
-		if exact(m) {
+		if hasOnlyExactHosts(m) {
 			buckets = append([]string{someHost}, m.hosts...)
 		}
 		for _, host := range buckets {
@@ -89,7 +89,7 @@ func findRivals(ordered []*match) [][]int {
 	rivals := make([][]int, len(ordered))
 	for i, m := range ordered {
 		buckets := []string{anyHost, someHost}
-		if exact(m) {
+		if hasOnlyExactHosts(m) {
 			buckets = append([]string{anyHost}, m.hosts...)
 		}
 		for end := range len(m.path.literal) {
@@ -160,7 +160,7 @@ func hostClasses(m *match) (low, high int) {
 	}
 	low = exactHost
 	for _, host := range m.hosts {
-		class := exactHost - btoi(strings.HasPrefix(host, "*"))
+		class := exactHost - boolToInt(strings.HasPrefix(host, "*"))
 		low = min(low, class)
 		high = max(high, class)
 	}
@@ -183,8 +183,8 @@ func samePattern(a, b *match) bool {
 		resource.ParsePattern(a.path.pattern).Equivalent(resource.ParsePattern(b.path.pattern))
 }
 
-// preferred reports whether the gateway is certain to try a before b.
-func preferred(a, b *match) bool {
+// isTriedFirst reports whether the gateway is certain to try a before b.
+func isTriedFirst(a, b *match) bool {
 	low, _ := hostClasses(a)
 	if _, high := hostClasses(b); low > high {
 		return true
@@ -194,8 +194,8 @@ func preferred(a, b *match) bool {
 	return sameHostClass(a, b) && (longerPrefix || narrowerRest)
 }
 
-// yield leaves to the winner all requests that both match.
-func (c *converter) yield(m, winner *match) {
+// yieldTo leaves to the winner all requests that both match.
+func (c *converter) yieldTo(m, winner *match) {
 	var tests []string // what the winner requires beyond m
 	if !(winner.path.isPrefix() && strings.HasPrefix(m.path.literal, winner.path.literal)) &&
 		winner.path.test != m.path.test {

@@ -28,11 +28,11 @@ func (c *converter) consumerName(o *object, wanted string) string {
 
 // keyName names a key. In a project, it is not numbered, because a number may be the name of a key from key create,
 // which the project would replace. The name of a key from a variable reveals nothing about its value.
-func (c *converter) keyName(u *consumer, key expanded, hash string) string {
+func (c *converter) keyName(cons *consumer, key expanded, hash string) string {
 	if c.Project {
-		return c.uniqueName("key", withDigest(u.name, cmp.Or(key.variable, hash)))
+		return c.uniqueName("key", withDigest(cons.name, cmp.Or(key.variable, hash)))
 	}
-	return c.uniqueName("key", u.name)
+	return c.uniqueName("key", cons.name)
 }
 
 func withDigest(name, identity string) string {

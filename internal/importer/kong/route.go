@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// output is a route resource whose steps are not final.
-type output struct {
+// pendingRoute is a route resource whose steps are not final.
+type pendingRoute struct {
 	*resource.Route
 	steps []step
 }
@@ -41,14 +41,14 @@ func (c *converter) convertRoutes() {
 	}
 	clearIdentityOnOpenRoutes(chains)
 	c.prioritize(matches)
-	var outputs []*output
-	merged := map[string]*output{}
+	var outputs []*pendingRoute
+	merged := map[string]*pendingRoute{}
 	named := map[*route]bool{}
 	for _, m := range matches {
 		if m.shadowed {
 			continue
 		}
-		out, v, blocks := c.convertMatch(m)
+		out, variant, blocks := c.convertMatch(m)
 		key := fmt.Sprintf("%p %s %s", m.route, encode(out.Route), encode(out.steps))
 		if twin := merged[key]; twin != nil &&
 			len(twin.Paths) < min(resource.MaxPaths, resource.MaxHostPaths/max(len(m.hosts), 1)) {
@@ -64,8 +64,8 @@ func (c *converter) convertRoutes() {
 		for _, f := range blocks {
 			f.Routes = append(f.Routes, out.Name)
 		}
-		if v != nil {
-			v.routes = append(v.routes, out)
+		if variant != nil {
+			variant.routes = append(variant.routes, out)
 		}
 		c.add(m.route.start, out.Route)
 	}
@@ -73,8 +73,8 @@ func (c *converter) convertRoutes() {
 		if s.variants == nil && s.enabled && s.scheme != "" && len(s.addresses()) > 0 {
 			s.variant(s.path, false)
 		}
-		for _, v := range s.variants {
-			v.hoist()
+		for _, variant := range s.variants {
+			variant.hoistSteps()
 		}
 	}
 	for _, out := range outputs {
@@ -85,9 +85,9 @@ func (c *converter) convertRoutes() {
 }
 
 // convertMatch returns a route without name and paths, its service, and the reasons why it responds 501.
-func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*Finding) {
+func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceVariant, blocks []*Finding) {
 	r := m.route
-	out = &output{
+	out = &pendingRoute{
 		Route: &resource.Route{Namespace: c.Namespace, Hosts: m.hosts, Methods: m.methods, When: m.when()},
 		steps: slices.Clone(m.steps),
 	}
@@ -97,12 +97,12 @@ func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*F
 	}
 	switch {
 	case r.service != nil && len(r.service.addresses()) > 0:
-		path, problem := out.forward(m)
+		path, problem := out.convertPath(m)
 		if problem != nil {
 			blocks = append(blocks, problem)
 		}
-		v = r.service.variant(path, m.preserveHost)
-		out.Service = v.Name
+		variant = r.service.variant(path, m.preserveHost)
+		out.Service = variant.Name
 		if m.preserveHost {
 			out.PreserveHost = resource.On
 		} else if c.PreserveHost {
@@ -121,13 +121,13 @@ func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*F
 	if blocks != nil {
 		out.steps = slices.Insert(out.steps, 0, c.blockingStep(blocks))
 	}
-	open := m.openPreflights && (m.methods == nil || slices.Contains(m.methods, "OPTIONS"))
-	admitsGuests := open || !slices.ContainsFunc(out.steps, func(s step) bool { return s.guard })
+	hasOpenPreflights := m.openPreflights && (m.methods == nil || slices.Contains(m.methods, "OPTIONS"))
+	admitsGuests := hasOpenPreflights || !slices.ContainsFunc(out.steps, func(s step) bool { return s.guard })
 	out.Public = c.DenyByDefault && blocks == nil && admitsGuests
 	for i, s := range out.steps {
 		out.steps[i].guard = s.guard && s.policy == "caddy" && c.DenyByDefault // the server knows the other policies
 	}
-	return out, v, blocks
+	return out, variant, blocks
 }
 
 // blockingStep returns the first step of a route that must not serve requests. Removing it leaves the converted rest.
@@ -148,15 +148,15 @@ func (c *converter) blockingStep(blocks []*Finding) step {
 	return s
 }
 
-// forward sets how the route changes the path, and returns the path that the URLs of its service need.
-func (out *output) forward(m *match) (servicePath string, problem *Finding) {
+// convertPath sets how the route changes the path, and returns the path that the URLs of its service need.
+func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Finding) {
 	r := m.route
 	rule := m.path
 	base := m.route.service.path
 	strips := m.strips && (rule.test != "" || m.concatenates)
 	s := directives("request_header -X-Forwarded-Prefix")
 	stripsFixedPrefix := strips && rule.regexp == "" && rule.literal != "/"
-	if prefix, ok := token(patternEscape.Replace(rule.literal)); ok && stripsFixedPrefix {
+	if prefix, ok := caddyfileToken(patternEscape.Replace(rule.literal)); ok && stripsFixedPrefix {
 		s = directives("request_header X-Forwarded-Prefix " + prefix)
 		s.local = true
 	}
@@ -211,28 +211,28 @@ const dropParents = `uri path_regexp (?i)(/([.]|%2e)([.]|%2e))+(/|$) /`
 
 // replacePath adds a last step that replaces what the rule's regular expression and a suffix match. The route matches
 // the decoded path and that step the encoded one, so a first step rejects the paths that would pass unchanged.
-func (out *output) replacePath(rule pathRule, suffix, replacement string) bool {
+func (out *pendingRoute) replacePath(rule pathRule, suffix, replacement string) bool {
 	encoded, ok := rule.encodedTest()
 	if !ok {
 		return false
 	}
-	find, ok := token(rule.regexp + suffix)
-	replace, alsoOK := token(replacement)
-	if ok && alsoOK {
+	find, ok := caddyfileToken(rule.regexp + suffix)
+	replace, replaceOK := caddyfileToken(replacement)
+	if ok && replaceOK {
 		reject := directives(
 			`error "ambiguous percent-encoding in the path" 400`,
-		).only(and("{uri}.contains('%')", rule.test, not(encoded)))
+		).onlyIf(and("{uri}.contains('%')", rule.test, not(encoded)))
 		s := directives("uri path_regexp "+find+" "+replace, dropParents)
 		s.local = true
 		out.steps = slices.Concat([]step{reject}, out.steps, []step{s})
 	}
-	return ok && alsoOK
+	return ok && replaceOK
 }
 
 var uriCapture = regexp.MustCompile(`\$\(\s*uri_captures(?:\.(\w+)|\[\s*["']?(\w+)["']?\s*\])\s*\)`)
 
 // replaceURI converts the template of request-transformer's replace.uri, which is the whole upstream path.
-func (out *output) replaceURI(rule pathRule, template string) bool {
+func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
 	fixed := uriCapture.ReplaceAllString(template, "x")
 	if _, err := resource.ParseRewrite(fixed); err != nil || strings.ContainsAny(fixed, "${") {
 		return false
@@ -273,13 +273,13 @@ func (out *output) replaceURI(rule pathRule, template string) bool {
 
 var wordStart = regexp.MustCompile(`^\w`)
 
-// hoist moves the steps that end all routes of a service to the service, where they run at the same point.
-func (v *variant) hoist() {
+// hoistSteps moves the steps that end all routes of a service to the service, where they run at the same point.
+func (v *serviceVariant) hoistSteps() {
 	var shared []step
 	for len(v.routes) > 0 && len(v.routes[0].steps) > 0 {
 		last := v.routes[0].steps[len(v.routes[0].steps)-1]
 		encoded := encode(last)
-		if slices.ContainsFunc(v.routes, func(out *output) bool {
+		if slices.ContainsFunc(v.routes, func(out *pendingRoute) bool {
 			n := len(out.steps)
 			return n == 0 || out.steps[n-1].local || !bytes.Equal(encode(out.steps[n-1]), encoded)
 		}) {

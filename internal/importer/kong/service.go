@@ -24,14 +24,14 @@ type service struct {
 
 	settings resource.Service
 	// variants has a resource for each URL path that routes need. Most services have one.
-	variants []*variant
+	variants []*serviceVariant
 }
 
-type variant struct {
+type serviceVariant struct {
 	*resource.Service
 	path         string
 	preserveHost bool
-	routes       []*output
+	routes       []*pendingRoute
 }
 
 var schemes = map[string]string{
@@ -60,10 +60,10 @@ func (s *service) readAddress() {
 	protocol := cmp.Or(s.text("protocol"), "http")
 	s.host, s.port, s.path = s.text("host"), s.integer("port", 80), s.text("path")
 	if s.has("url") {
-		errs := len(s.conv.errs)
+		errsBefore := len(s.conv.errs)
 		u, err := url.Parse(s.text("url"))
 		if err != nil || u.Hostname() == "" {
-			if len(s.conv.errs) == errs {
+			if len(s.conv.errs) == errsBefore {
 				s.invalid("url", "must be an absolute URL such as http://orders:8080")
 			}
 			return
@@ -138,15 +138,15 @@ func (s *service) addresses() []string {
 }
 
 // variant returns the resource whose URLs have a path. With preserveHost, it lacks the upstream's host_header.
-func (s *service) variant(path string, preserveHost bool) *variant {
+func (s *service) variant(path string, preserveHost bool) *serviceVariant {
 	u := s.conv.upstreams[s.host]
 	preserveHost = preserveHost && u != nil && u.has("host_header")
-	if i := slices.IndexFunc(s.variants, func(v *variant) bool {
+	if i := slices.IndexFunc(s.variants, func(v *serviceVariant) bool {
 		return v.path == path && v.preserveHost == preserveHost
 	}); i >= 0 {
 		return s.variants[i]
 	}
-	v := &variant{Service: new(s.settings), path: path, preserveHost: preserveHost}
+	v := &serviceVariant{Service: new(s.settings), path: path, preserveHost: preserveHost}
 	v.Name = s.name
 	v.Namespace = s.conv.Namespace
 	if len(s.variants) > 0 {

@@ -77,8 +77,8 @@ func guardStep(lines ...string) step {
 	return s
 }
 
-// only adds a condition to a step.
-func (s step) only(condition string) step {
+// onlyIf adds a condition to a step.
+func (s step) onlyIf(condition string) step {
 	s.when = and(condition, s.when)
 	return s
 }
@@ -89,8 +89,9 @@ var (
 	headerName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]*$`)
 )
 
-// token quotes a string for a Caddyfile. It fails if Caddy would change the string, as it does with placeholders.
-func token(text string) (quoted string, ok bool) {
+// caddyfileToken quotes a string for a Caddyfile. It fails if Caddy would change the string, as it does with
+// placeholders.
+func caddyfileToken(text string) (quoted string, ok bool) {
 	switch {
 	case strings.ContainsAny(text, "{}\r\n"):
 		return "", false
@@ -119,20 +120,20 @@ func quoteAll(texts []string) string {
 	return strings.Join(quoted, ", ")
 }
 
-var withoutBraces = strings.NewReplacer(`\\`, `\\`, `\{`, `\x7b`, `\}`, `\x7d`)
+var braceEscaper = strings.NewReplacer(`\\`, `\\`, `\{`, `\x7b`, `\}`, `\x7d`)
 
 // literalRegexp returns a regular expression without braces that matches a string.
-func literalRegexp(text string) string { return withoutBraces.Replace(regexp.QuoteMeta(text)) }
+func literalRegexp(text string) string { return braceEscaper.Replace(regexp.QuoteMeta(text)) }
 
-// braceless rewrites a regular expression without the braces that conditions and directives cannot have. It fails
-// for syntax that only PCRE has.
-func braceless(expr string) (string, bool) {
+// withoutRegexpBraces rewrites a regular expression without the braces that conditions and directives cannot have. It
+// fails for syntax that only PCRE has.
+func withoutRegexpBraces(expr string) (string, bool) {
 	re, err := syntax.Parse(expr, syntax.Perl)
 	if err != nil {
 		return "", false
 	}
 	if strings.ContainsAny(expr, "{}") {
-		expr = withoutBraces.Replace(re.Simplify().String())
+		expr = braceEscaper.Replace(re.Simplify().String())
 	}
 	return expr, !strings.ContainsAny(expr, "{}") && len(expr) < resource.MaxWhen/2
 }

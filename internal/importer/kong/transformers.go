@@ -20,14 +20,14 @@ var (
 	sensitiveName = regexp.MustCompile(`(?i)auth|key|token|secret|pass|pwd|cookie|signature|credential`)
 )
 
-// secret reports whether the value must not appear in a resource that any reader can see.
-func (e edit) secret() bool {
+// isSecret reports whether the value must not appear in a resource that any reader can see.
+func (e edit) isSecret() bool {
 	setsValue := e.action != "remove" && e.action != "rename"
 	return setsValue && (e.value.external || sensitiveName.MatchString(e.name))
 }
 
 // readEdits reads the entries for some targets.
-func readEdits(p *plugin, v *conversion, targets ...string) (edits []edit) {
+func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) {
 	for _, action := range actions {
 		section := p.config.child(action)
 		for _, target := range targets {
@@ -43,52 +43,52 @@ func readEdits(p *plugin, v *conversion, targets ...string) (edits []edit) {
 					(action != "rename" || headerName.MatchString(e.value.text))
 				switch {
 				case target == "headers" && !validNames:
-					v.blocks = append(v.blocks, p.conv.report(
+					result.blocks = append(result.blocks, p.conv.report(
 						Blocked, node.Line, "%s: a header name has unsupported characters", section.label,
 					))
 				case action == "remove" || e.value.text != "":
 					edits = append(edits, e)
 				// Kong adds no header without a value
 				case (action != "add" && action != "append") || target != "headers":
-					v.blocks = append(
-						v.blocks, p.conv.report(Blocked, node.Line, "%s: an entry has no value", section.label),
+					result.blocks = append(
+						result.blocks, p.conv.report(Blocked, node.Line, "%s: an entry has no value", section.label),
 					)
 				}
 			}
 		}
 		if action == "replace" && slices.Contains(targets, "querystring") {
-			readURI(p, v, section)
+			readURI(p, result, section)
 		}
 	}
 	return edits
 }
 
-func readURI(p *plugin, v *conversion, section *object) {
+func readURI(p *plugin, result *conversion, section *object) {
 	node := section.scalar("uri")
 	if node == nil {
 		return
 	}
 	if unset := p.conv.expand(node).unset; unset != strings.ToUpper(unset) { // a common misspelling of a capture
-		v.blocks = append(v.blocks, p.conv.report(
+		result.blocks = append(result.blocks, p.conv.report(
 			Blocked, node.Line, "%s: uri has ${%s}, which Kong does not replace; write $(uri_captures.%[2]s)",
 			section.label, unset,
 		))
 	} else if uri := p.conv.require(node); uri.text != "" {
-		v.uri = &template{uri, node.Line}
+		result.uri = &template{uri, node.Line}
 	}
 }
 
 // convertRequestTransformer uses directives for headers with fixed values, and a module for anything else.
-func convertRequestTransformer(p *plugin, v *conversion) {
+func convertRequestTransformer(p *plugin, result *conversion) {
 	if method := p.config.text("http_method"); method != "" {
 		method = strings.ToUpper(method)
 		if !methodName.MatchString(method) {
 			p.config.invalid("http_method", "must be a method such as POST")
 		}
-		v.steps = append(v.steps, directives("method "+method))
+		result.steps = append(result.steps, directives("method "+method))
 	}
-	edits := slices.DeleteFunc(readEdits(p, v, "headers", "querystring"), func(e edit) bool {
-		v.changesIdentity = v.changesIdentity || strings.EqualFold(e.name, identityHeader) ||
+	edits := slices.DeleteFunc(readEdits(p, result, "headers", "querystring"), func(e edit) bool {
+		result.changesIdentity = result.changesIdentity || strings.EqualFold(e.name, identityHeader) ||
 			strings.EqualFold(e.value.text, identityHeader)
 		if e.target == "headers" && (e.action == "rename" || e.action == "replace") {
 			p.config.reportDropped(e.action, e.name)
@@ -96,67 +96,67 @@ func convertRequestTransformer(p *plugin, v *conversion) {
 		if e.target != "headers" || !strings.EqualFold(e.name, "Host") {
 			return false
 		}
-		if host, ok := token(e.value.text); e.action == "replace" && ok && !strings.Contains(host, "$(") {
-			v.steps = append(v.steps, directives("request_header Host "+host))
-			v.preserveHost = true
+		if host, ok := caddyfileToken(e.value.text); e.action == "replace" && ok && !strings.Contains(host, "$(") {
+			result.steps = append(result.steps, directives("request_header Host "+host))
+			result.preserveHost = true
 		} else if e.action == "replace" || e.action == "append" {
-			v.blocks = append(v.blocks, p.conv.report(
+			result.blocks = append(result.blocks, p.conv.report(
 				Blocked, e.value.line, "%s: Host can only be replaced by a fixed value", p.label,
 			))
 		}
 		return true
 	})
 	if slices.ContainsFunc(edits, func(e edit) bool {
-		_, ok := token(e.value.text)
+		_, ok := caddyfileToken(e.value.text)
 		hasDirective := e.target == "headers" && e.action != "rename"
-		plainValue := ok && !e.secret() && !strings.Contains(e.value.text, "$(")
+		plainValue := ok && !e.isSecret() && !strings.Contains(e.value.text, "$(")
 		return !hasDirective || !plainValue
 	}) {
-		p.conv.transformerModule(p, v, edits)
+		p.conv.transformerModule(p, result, edits)
 		return
 	}
 	var lines []string
 	flush := func() {
 		if lines != nil {
-			v.steps = append(v.steps, directives(lines...))
+			result.steps = append(result.steps, directives(lines...))
 			lines = nil
 		}
 	}
 	for i, e := range edits {
-		value, _ := token(e.value.text)
+		value, _ := caddyfileToken(e.value.text)
 		present := "header({" + quote(e.name) + ": '*'})"
-		other := func(action string, sameValue bool) func(edit) bool {
+		sameHeader := func(action string, sameValue bool) func(edit) bool {
 			return func(o edit) bool {
 				return o.action == action && strings.EqualFold(o.name, e.name) &&
 					(!sameValue || o.value.text == e.value.text)
 			}
 		}
-		firstAdd := slices.IndexFunc(edits, other("add", false))
+		firstAdd := slices.IndexFunc(edits, sameHeader("add", false))
 		switch {
 		case e.action == "remove":
 			lines = append(lines, "request_header -"+e.name)
 		case e.action == "append":
 			lines = append(lines, "request_header +"+e.name+" "+value)
-		case e.action == "add" && i == firstAdd && slices.ContainsFunc(edits, other("remove", false)),
+		case e.action == "add" && i == firstAdd && slices.ContainsFunc(edits, sameHeader("remove", false)),
 			// together, they set the header
 			e.action == "replace" && firstAdd >= 0 && edits[firstAdd].value.text == e.value.text:
 			lines = append(lines, "request_header "+e.name+" "+value)
-		case e.action == "add" && slices.ContainsFunc(edits, other("replace", true)) && i == firstAdd:
+		case e.action == "add" && slices.ContainsFunc(edits, sameHeader("replace", true)) && i == firstAdd:
 		case e.action == "add":
 			flush()
-			v.steps = append(v.steps, directives("request_header "+e.name+" "+value).only(not(present)))
+			result.steps = append(result.steps, directives("request_header "+e.name+" "+value).onlyIf(not(present)))
 		default:
 			flush()
-			v.steps = append(v.steps, directives("request_header "+e.name+" "+value).only(present))
+			result.steps = append(result.steps, directives("request_header "+e.name+" "+value).onlyIf(present))
 		}
 	}
 	flush()
 }
 
-func convertResponseTransformer(p *plugin, v *conversion) {
+func convertResponseTransformer(p *plugin, result *conversion) {
 	var lines []string
-	for _, e := range readEdits(p, v, "headers") {
-		value, ok := token(e.value.text)
+	for _, e := range readEdits(p, result, "headers") {
+		value, ok := caddyfileToken(e.value.text)
 		switch {
 		case e.action == "remove" || e.action == "rename":
 			lines = append(lines, "header -"+e.name)
@@ -175,6 +175,6 @@ func convertResponseTransformer(p *plugin, v *conversion) {
 	}
 	if lines != nil {
 		slices.Reverse(lines) // deferred directives run from last to first
-		v.steps = []step{directives(lines...)}
+		result.steps = []step{directives(lines...)}
 	}
 }

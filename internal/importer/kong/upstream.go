@@ -52,10 +52,10 @@ func (u *upstream) addTarget(o *object) {
 // proxy returns the field proxy of a service, or nil.
 func (u *upstream) proxy(scheme string, preserveHost bool) json.RawMessage {
 	var proxy, host options
-	selection := u.selection()
+	selection := u.selectionPolicy()
 	if slices.Min(u.weights) != slices.Max(u.weights) {
 		if selection == nil {
-			selection = u.weighted()
+			selection = u.weightedPolicy()
 		} else {
 			u.conv.report(Omitted, u.line("targets"), "%s: the weight of targets counts only for round-robin", u.label)
 		}
@@ -76,7 +76,7 @@ func (u *upstream) proxy(scheme string, preserveHost bool) json.RawMessage {
 	return encode(proxy)
 }
 
-func (u *upstream) selection() options {
+func (u *upstream) selectionPolicy() options {
 	algorithm := u.choice(
 		"algorithm", "round-robin", "consistent-hashing", "least-connections", "latency", "sticky-sessions",
 	)
@@ -115,7 +115,7 @@ func (u *upstream) selection() options {
 	return nil
 }
 
-func (u *upstream) weighted() options {
+func (u *upstream) weightedPolicy() options {
 	// Caddy sends as many consecutive requests to an upstream as its weight, so small weights spread them better.
 	divisor := 0
 	for _, w := range u.weights {

@@ -27,7 +27,7 @@ type variable struct {
 const markerStart, markerEnd = "\ue000", "\ue001"
 
 var (
-	reference = regexp.MustCompile(
+	variableReference = regexp.MustCompile(
 		`\$\{\{[^}\n]*\}\}|\$?\$(?:\{([A-Za-z_]\w*)(?:(:?[-?])([^}\n]*))?\}|([A-Z_][A-Z0-9_]*)\b)`,
 	)
 	deckEnv = regexp.MustCompile(
@@ -35,9 +35,9 @@ var (
 	)
 	hasContent = regexp.MustCompile(`(?m)^\s*[^\s#]`)
 	marker     = regexp.MustCompile(markerStart + `(\d+)` + markerEnd)
-	// lowerCase is a variable only as a whole value. Within a string, it is more likely a literal.
-	lowerCase = regexp.MustCompile(`^\$(\$?)([A-Z_][A-Z0-9_]*[a-z]\w*|[a-z]\w*)$`)
-	vaultEnv  = regexp.MustCompile(`^\{vault://env/([\w-]+)\}$`)
+	// lowerCaseVariable is a variable only as a whole value. Within a string, it is more likely a literal.
+	lowerCaseVariable = regexp.MustCompile(`^\$(\$?)([A-Z_][A-Z0-9_]*[a-z]\w*|[a-z]\w*)$`)
+	vaultEnv          = regexp.MustCompile(`^\{vault://env/([\w-]+)\}$`)
 )
 
 // parse returns the root of the only document in a text, and the number of its lines. Nodes have the lines of the text
@@ -47,7 +47,7 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 	origins := []int{0}         // for each line of rendered
 	for line := range bytes.Lines(text) {
 		lines++
-		plain := reference.ReplaceAllFunc(line, c.mark)
+		plain := variableReference.ReplaceAllFunc(line, c.markVariable)
 		line = plain
 		if hasContent.Match(line) {
 			line = marker.ReplaceAllFunc(line, func(found []byte) []byte { return c.render(found, offset+lines) })
@@ -83,12 +83,12 @@ func renumber(node *yaml.Node, to func(line int) int) {
 	}
 }
 
-// mark returns the marker for a reference.
-func (c *converter) mark(found []byte) []byte {
+// markVariable returns the marker for a reference.
+func (c *converter) markVariable(found []byte) []byte {
 	if bytes.HasPrefix(found, []byte("$$")) {
 		return found[1:]
 	}
-	m := reference.FindStringSubmatch(string(found))
+	m := variableReference.FindStringSubmatch(string(found))
 	v := variable{name: cmp.Or(m[1], m[4]), fallback: m[3], hasDefault: strings.HasSuffix(m[2], "-")}
 	if deck := deckEnv.FindStringSubmatch(string(found)); deck != nil {
 		v.name, v.pipeline = deck[1], strings.Split(deck[2], "|")
@@ -185,7 +185,7 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 	name := ""
 	if m := vaultEnv.FindStringSubmatch(node.Value); m != nil {
 		name = strings.ToUpper(strings.ReplaceAll(m[1], "-", "_"))
-	} else if m := lowerCase.FindStringSubmatch(node.Value); m != nil && m[1] != "" {
+	} else if m := lowerCaseVariable.FindStringSubmatch(node.Value); m != nil && m[1] != "" {
 		return expanded{text: node.Value[1:]}
 	} else if m != nil {
 		name = m[2]
