@@ -41,9 +41,8 @@ func convertIPRestriction(p *plugin, result *conversion) {
 }
 
 func convertSizeLimit(p *plugin, result *conversion) {
-	unit := map[string]string{"megabytes": "MiB", "kilobytes": "KiB"}[p.config.choice(
-		"size_unit", "megabytes", "kilobytes", "bytes",
-	)]
+	kongUnit := p.config.choice("size_unit", "megabytes", "kilobytes", "bytes")
+	unit := map[string]string{"megabytes": "MiB", "kilobytes": "KiB"}[kongUnit]
 	size := p.config.integer("allowed_payload_size", 128)
 	if size <= 0 { // which Caddy takes for no limit
 		p.unsupported(result, true, "allowed_payload_size")
@@ -63,9 +62,8 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 		name = "service-" + p.service.name
 	}
 	by := ""
-	switch kind := config.choice(
-		"limit_by", "consumer", "credential", "ip", "service", "header", "path", "consumer-group",
-	); {
+	kind := config.choice("limit_by", "consumer", "credential", "ip", "service", "header", "path", "consumer-group")
+	switch {
 	case kind == "ip":
 		by = "{client_ip}"
 	case kind == "service":
@@ -93,17 +91,18 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 			)
 		}
 	}
-	for _, window := range [][2]string{
+	for _, period := range []struct{ field, window string }{
 		{"second", "1s"}, {"minute", "1m"}, {"hour", "1h"}, {"day", "day"}, {"month", "month"},
 	} {
-		if !config.has(window[0]) {
+		if !config.has(period.field) {
 			continue
 		}
-		limit := config.integer(window[0], 0)
+
+		limit := config.integer(period.field, 0)
 		if limit < 1 {
-			config.invalid(window[0], "must be at least 1")
+			config.invalid(period.field, "must be at least 1")
 		}
-		o := options{{"limit", limit}, {"window", window[1]}}.with("by", by).with("name", name)
+		o := options{{"limit", limit}, {"window", period.window}}.with("by", by).with("name", name)
 		result.steps = append(result.steps, step{policy: "rate-limit", options: o})
 	}
 	if result.steps == nil && config.has("year") {

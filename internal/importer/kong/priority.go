@@ -76,7 +76,10 @@ func boolToInt(b bool) int {
 func findRivals(ordered []*match) [][]int {
 	const anyHost, someHost = "*", "" // the buckets of matches without exact hosts, and of all others
 	index := map[[2]string][]int{}
-	hasOnlyExactHosts := func(m *match) bool { low, _ := hostClasses(m); return low == exactHost }
+	hasOnlyExactHosts := func(m *match) bool {
+		low, _ := hostClasses(m)
+		return low == exactHost
+	}
 	for i, m := range ordered {
 		buckets := []string{anyHost}
 		if hasOnlyExactHosts(m) {
@@ -197,13 +200,12 @@ func isTriedFirst(a, b *match) bool {
 // yieldTo leaves to the winner all requests that both match.
 func (c *converter) yieldTo(m, winner *match) {
 	var tests []string // what the winner requires beyond m
-	if !(winner.path.isPrefix() && strings.HasPrefix(m.path.literal, winner.path.literal)) &&
-		winner.path.test != m.path.test {
+	impliesPath := winner.path.isPrefix() && strings.HasPrefix(m.path.literal, winner.path.literal)
+	if !impliesPath && winner.path.test != m.path.test {
 		tests = append(tests, winner.path.test)
 	}
-	if winner.hosts != nil &&
-		(m.hosts == nil ||
-			slices.ContainsFunc(m.hosts, func(host string) bool { return !coversHost(winner.hosts, host) })) {
+	isOutsideWinner := func(host string) bool { return !coversHost(winner.hosts, host) }
+	if winner.hosts != nil && (m.hosts == nil || slices.ContainsFunc(m.hosts, isOutsideWinner)) {
 		tests = append(tests, hostTest("{host}", winner.hosts))
 	}
 	for _, condition := range winner.conditions {

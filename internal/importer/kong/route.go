@@ -50,8 +50,8 @@ func (c *converter) convertRoutes() {
 		}
 		out, variant, blocks := c.convertMatch(m)
 		key := fmt.Sprintf("%p %s %s", m.route, encode(out.Route), encode(out.steps))
-		if twin := merged[key]; twin != nil &&
-			len(twin.Paths) < min(resource.MaxPaths, resource.MaxHostPaths/max(len(m.hosts), 1)) {
+		maxPaths := min(resource.MaxPaths, resource.MaxHostPaths/max(len(m.hosts), 1))
+		if twin := merged[key]; twin != nil && len(twin.Paths) < maxPaths {
 			twin.Paths = append(twin.Paths, m.path.pattern)
 			continue
 		}
@@ -60,7 +60,9 @@ func (c *converter) convertRoutes() {
 		if named[m.route] {
 			out.Name = c.uniqueName("route", m.route.name)
 		}
-		merged[key], named[m.route], outputs = out, true, append(outputs, out)
+		merged[key] = out
+		named[m.route] = true
+		outputs = append(outputs, out)
 		for _, f := range blocks {
 			f.Routes = append(f.Routes, out.Name)
 		}
@@ -279,10 +281,11 @@ func (v *serviceVariant) hoistSteps() {
 	for len(v.routes) > 0 && len(v.routes[0].steps) > 0 {
 		last := v.routes[0].steps[len(v.routes[0].steps)-1]
 		encoded := encode(last)
-		if slices.ContainsFunc(v.routes, func(out *pendingRoute) bool {
+		endsDifferently := func(out *pendingRoute) bool {
 			n := len(out.steps)
 			return n == 0 || out.steps[n-1].local || !bytes.Equal(encode(out.steps[n-1]), encoded)
-		}) {
+		}
+		if slices.ContainsFunc(v.routes, endsDifferently) {
 			break
 		}
 		shared = slices.Insert(shared, 0, last)

@@ -58,7 +58,9 @@ func (c *converter) loadService(o *object) {
 // readAddress reads url, which overrides protocol, host, port and path.
 func (s *service) readAddress() {
 	protocol := cmp.Or(s.text("protocol"), "http")
-	s.host, s.port, s.path = s.text("host"), s.integer("port", 80), s.text("path")
+	s.host = s.text("host")
+	s.port = s.integer("port", 80)
+	s.path = s.text("path")
 	if s.has("url") {
 		errsBefore := len(s.conv.errs)
 		u, err := url.Parse(s.text("url"))
@@ -71,7 +73,9 @@ func (s *service) readAddress() {
 		if u.User != nil || u.RawQuery != "" {
 			s.conv.report(Differs, s.line("url"), "%s: the user and the query of url are left out, as in Kong", s.label)
 		}
-		protocol, s.host, s.path = u.Scheme, u.Hostname(), u.EscapedPath()
+		protocol = u.Scheme
+		s.host = u.Hostname()
+		s.path = u.EscapedPath()
 		if s.port, err = strconv.Atoi(u.Port()); err != nil {
 			s.port = defaultPort(schemes[protocol])
 		}
@@ -112,8 +116,8 @@ func (s *service) readSettings() {
 	}
 	s.settings.RequestTimeout = milliseconds(s.integer("read_timeout", defaultTimeout))
 	s.settings.ConnectTimeout = milliseconds(s.integer("connect_timeout", defaultTimeout))
-	if n := s.integer("write_timeout", defaultTimeout); n != defaultTimeout &&
-		milliseconds(n) != s.settings.RequestTimeout {
+	writeTimeout := s.integer("write_timeout", defaultTimeout)
+	if writeTimeout != defaultTimeout && milliseconds(writeTimeout) != s.settings.RequestTimeout {
 		s.conv.report(
 			Omitted, s.line("write_timeout"),
 			"%s: write_timeout differs from read_timeout, which also limits uploads here", s.label,
@@ -141,9 +145,8 @@ func (s *service) addresses() []string {
 func (s *service) variant(path string, preserveHost bool) *serviceVariant {
 	u := s.conv.upstreams[s.host]
 	preserveHost = preserveHost && u != nil && u.has("host_header")
-	if i := slices.IndexFunc(s.variants, func(v *serviceVariant) bool {
-		return v.path == path && v.preserveHost == preserveHost
-	}); i >= 0 {
+	isWanted := func(v *serviceVariant) bool { return v.path == path && v.preserveHost == preserveHost }
+	if i := slices.IndexFunc(s.variants, isWanted); i >= 0 {
 		return s.variants[i]
 	}
 	v := &serviceVariant{Service: new(s.settings), path: path, preserveHost: preserveHost}
@@ -153,9 +156,8 @@ func (s *service) variant(path string, preserveHost bool) *serviceVariant {
 		v.Name = s.conv.uniqueName("service", s.name)
 	}
 	for _, address := range s.addresses() {
-		v.URLs = append(
-			v.URLs, s.scheme+"://"+strings.TrimSuffix(address, ":"+strconv.Itoa(defaultPort(s.scheme)))+path,
-		)
+		host := strings.TrimSuffix(address, ":"+strconv.Itoa(defaultPort(s.scheme)))
+		v.URLs = append(v.URLs, s.scheme+"://"+host+path)
 	}
 	if u != nil {
 		v.Proxy = u.proxy(s.scheme, preserveHost)

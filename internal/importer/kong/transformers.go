@@ -35,7 +35,8 @@ func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) 
 				e := edit{action: action, target: target, value: template{p.conv.require(node), node.Line}}
 				e.value.external = e.value.external || p.conv.hasRendered(node)
 				name, value, _ := strings.Cut(e.value.text, ":")
-				e.name, e.value.text = strings.TrimSpace(name), strings.TrimLeft(value, ":")
+				e.name = strings.TrimSpace(name)
+				e.value.text = strings.TrimLeft(value, ":")
 				if target == "headers" || action == "rename" {
 					e.value.text = strings.TrimSpace(e.value.text)
 				}
@@ -106,12 +107,13 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		}
 		return true
 	})
-	if slices.ContainsFunc(edits, func(e edit) bool {
+	needsModule := func(e edit) bool {
 		_, ok := caddyfileToken(e.value.text)
 		hasDirective := e.target == "headers" && e.action != "rename"
 		plainValue := ok && !e.isSecret() && !strings.Contains(e.value.text, "$(")
 		return !hasDirective || !plainValue
-	}) {
+	}
+	if slices.ContainsFunc(edits, needsModule) {
 		p.conv.transformerModule(p, result, edits)
 		return
 	}

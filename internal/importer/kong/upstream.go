@@ -18,7 +18,8 @@ type upstream struct {
 
 func (c *converter) loadUpstream(o *object) {
 	o.inherit(c.defaults.node("upstream"))
-	u, name := &upstream{object: o}, o.text("name")
+	u := &upstream{object: o}
+	name := o.text("name")
 	if name == "" {
 		o.invalid("name", "is required")
 	}
@@ -43,9 +44,9 @@ func (u *upstream) addTarget(o *object) {
 	}
 	o.checkFields("target")
 	u.blocks = append(u.blocks, o.blocks...)
-	if o.omitted == nil && weight > 0 &&
-		!slices.Contains(u.addresses, address) {
-		u.addresses, u.weights = append(u.addresses, address), append(u.weights, weight)
+	if o.omitted == nil && weight > 0 && !slices.Contains(u.addresses, address) {
+		u.addresses = append(u.addresses, address)
+		u.weights = append(u.weights, weight)
 	}
 }
 
@@ -80,9 +81,9 @@ func (u *upstream) selectionPolicy() options {
 	algorithm := u.choice(
 		"algorithm", "round-robin", "consistent-hashing", "least-connections", "latency", "sticky-sessions",
 	)
-	switch hashOn := u.choice(
-		"hash_on", "none", "ip", "path", "header", "consumer", "cookie", "query_arg", "uri_capture",
-	); {
+	hashOn := u.choice("hash_on", "none", "ip", "path", "header", "consumer", "cookie", "query_arg", "uri_capture")
+
+	switch {
 	case algorithm == "least-connections":
 		return options{{"policy", "least_conn"}}
 	case algorithm == "latency":
@@ -151,7 +152,11 @@ func (u *upstream) activeChecks(scheme string) options {
 		return nil
 	}
 	for i, name := range []string{"interval", "tcp_failures", "timeouts"} {
-		if n, used := unhealthy.number(name, 0), []float64{interval, float64(fails)}[min(i, 1)]; n != 0 && n != used {
+		used := float64(fails)
+		if i == 0 {
+			used = interval
+		}
+		if n := unhealthy.number(name, 0); n != 0 && n != used {
 			u.conv.report(
 				Omitted, unhealthy.line(name),
 				"%s: %s is %v here, because there is one interval and one limit of failures", unhealthy.label, name,

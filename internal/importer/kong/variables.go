@@ -91,7 +91,8 @@ func (c *converter) markVariable(found []byte) []byte {
 	m := variableReference.FindStringSubmatch(string(found))
 	v := variable{name: cmp.Or(m[1], m[4]), fallback: m[3], hasDefault: strings.HasSuffix(m[2], "-")}
 	if deck := deckEnv.FindStringSubmatch(string(found)); deck != nil {
-		v.name, v.pipeline = deck[1], strings.Split(deck[2], "|")
+		v.name = deck[1]
+		v.pipeline = strings.Split(deck[2], "|")
 	}
 	c.variables = append(c.variables, v)
 	return []byte(markerStart + strconv.Itoa(len(c.variables)-1) + markerEnd)
@@ -106,7 +107,8 @@ func (c *converter) render(found []byte, line int) []byte {
 	}
 	v := c.variables[i]
 	value := c.Getenv(v.name)
-	c.rendered[value], c.renderedLines[line] = v.name, true
+	c.rendered[value] = v.name
+	c.renderedLines[line] = true
 	for _, command := range v.pipeline[1:] {
 		switch words := strings.Fields(command); words[0] {
 		case "toBool":
