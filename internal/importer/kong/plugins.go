@@ -11,6 +11,7 @@ import (
 	"strings"
 )
 
+// convertCorrelationID converts the plugin correlation-id.
 func convertCorrelationID(p *plugin, result *conversion) {
 	name := cmp.Or(p.config.text("header_name"), "Kong-Request-ID")
 	echo := p.config.flag("echo_downstream", false)
@@ -18,13 +19,16 @@ func convertCorrelationID(p *plugin, result *conversion) {
 		p.unsupported(result, false, "header_name")
 		return
 	}
+
 	p.config.reportDropped("header_name", name)
 	result.steps = []step{directives("request_header " + name + " {http.request.uuid}").onlyIf("{header." + name + "} == ''")}
-	if echo { // errors get only the first, and the second replaces the upstream's value
+	// Error responses get only the first directive. The second, which is deferred, replaces the upstream's value.
+	if echo {
 		result.steps = append(result.steps, directives("header "+name+" {header."+name+"}", "header >"+name+" {header."+name+"}"))
 	}
 }
 
+// convertIPRestriction converts the plugin ip-restriction. Only an allow list makes it a guard.
 func convertIPRestriction(p *plugin, result *conversion) {
 	var o options
 	for _, names := range [][2]string{{"allow", "whitelist"}, {"deny", "blacklist"}} {
@@ -34,24 +38,27 @@ func convertIPRestriction(p *plugin, result *conversion) {
 		}
 		o.set(names[0], ranges)
 	}
+
 	if o == nil {
 		p.config.invalid("allow", "or deny is required")
 	}
 	result.steps = []step{{policy: "ip", options: o, guard: len(o) > 0 && o[0].name == "allow"}}
 }
 
+// convertSizeLimit converts the plugin request-size-limiting.
 func convertSizeLimit(p *plugin, result *conversion) {
 	kongUnit := p.config.choice("size_unit", "megabytes", "kilobytes", "bytes")
 	unit := map[string]string{"megabytes": "MiB", "kilobytes": "KiB"}[kongUnit]
 	size := p.config.integer("allowed_payload_size", 128)
-	if size <= 0 { // which Caddy takes for no limit
+	if size <= 0 { // Caddy would take that for no limit
 		p.unsupported(result, true, "allowed_payload_size")
 		return
 	}
 	result.steps = []step{directives("request_body {", "  max_size "+strconv.Itoa(size)+unit, "}")}
 }
 
-// convertRateLimit names each limit after the plugin's route and service, which in Kong select the counters.
+// convertRateLimit converts the plugin rate-limiting to one step for each period. It names each limit after the
+// plugin's route or service, because in Kong those select the counters.
 func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 	config := p.config
 	name := "global"
@@ -61,6 +68,7 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 	case p.service != nil:
 		name = "service-" + p.service.name
 	}
+
 	by := ""
 	kind := config.choice("limit_by", "consumer", "credential", "ip", "service", "header", "path", "consumer-group")
 	switch {
@@ -91,6 +99,7 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 			)
 		}
 	}
+
 	for _, period := range []struct{ field, window string }{
 		{"second", "1s"}, {"minute", "1m"}, {"hour", "1h"}, {"day", "day"}, {"month", "month"},
 	} {
@@ -105,6 +114,7 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 		o := options{{"limit", limit}, {"window", period.window}}.with("by", by).with("name", name)
 		result.steps = append(result.steps, step{policy: "rate-limit", options: o})
 	}
+
 	if result.steps == nil && config.has("year") {
 		p.unsupported(result, true, "year")
 	} else if result.steps == nil {
@@ -115,6 +125,7 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 // placeholderLike matches what Caddy would expand or reject in a response body. A JSON object does not match.
 var placeholderLike = regexp.MustCompile("\\{[^{}\"]+\\}|\\{\\$|\\\\[{}]|`")
 
+// convertTermination converts the plugin request-termination.
 func convertTermination(p *plugin, result *conversion) {
 	config := p.config
 	status := config.integer("status_code", 503)
@@ -123,14 +134,17 @@ func convertTermination(p *plugin, result *conversion) {
 	if status < 200 || status > 599 {
 		config.invalid("status_code", "must be from 200 to 599")
 	}
+
 	message := config.text("message")
-	if message == "" && status >= 400 { // an error would not get the headers of response-transformer
+	// A response with a body is used, because the directive error would not get the headers of response-transformer.
+	if message == "" && status >= 400 {
 		message = http.StatusText(status)
 	}
 	if body == "" && message != "" {
 		body = string(encode(options{{"message", message}}))
 		contentType = ""
 	}
+
 	quotedType, ok := caddyfileToken(cmp.Or(contentType, "application/json"))
 	if !ok || placeholderLike.MatchString(body) {
 		p.conv.report(
@@ -139,12 +153,14 @@ func convertTermination(p *plugin, result *conversion) {
 		)
 		body = ""
 	}
+
 	s := directives("header Content-Type "+quotedType, fmt.Sprintf("respond * `%s` %d", body, status))
 	if body == "" && status >= 400 {
 		s = directives("error " + strconv.Itoa(status))
 	} else if body == "" {
 		s = directives("respond " + strconv.Itoa(status))
 	}
+
 	switch trigger := config.text("trigger"); {
 	case trigger == "":
 		result.responds = true
@@ -158,6 +174,7 @@ func convertTermination(p *plugin, result *conversion) {
 	result.steps = []step{s}
 }
 
+// convertRedirect converts the plugin redirect.
 func convertRedirect(p *plugin, result *conversion) {
 	location := p.config.text("location")
 	status := p.config.integer("status_code", 301)
@@ -167,10 +184,12 @@ func convertRedirect(p *plugin, result *conversion) {
 		p.config.invalid("location", "must be an absolute URL")
 		return
 	}
+
 	if p.config.flag("keep_incoming_path", false) {
 		location = u.Scheme + "://" + u.Host
 		suffix = "{uri}"
 	}
+
 	if quoted, _ := caddyfileToken(location); quoted != location || status/100 != 3 {
 		p.unsupported(result, true, "location")
 		return
@@ -193,6 +212,7 @@ func droppedIfBlank(code string) (header string, ok bool) {
 	if m == nil {
 		return "", false
 	}
+
 	local := m[1]
 	read := m[2]
 	cleared := m[6]
@@ -200,7 +220,8 @@ func droppedIfBlank(code string) (header string, ok bool) {
 	return read, testsWhatItRead && read == cleared && headerName.MatchString(read)
 }
 
-// convertFunction reports the Lua of pre-function and post-function, by phase.
+// convertFunction converts the plugins pre-function and post-function. Apart from one known snippet, their Lua is only
+// reported, and blocks the route if it may reject requests.
 func convertFunction(p *plugin, result *conversion) {
 	for _, key := range p.config.keys {
 		for _, node := range p.config.scalars(key.Value) {

@@ -21,15 +21,17 @@ const demoted = -1
 func (c *converter) prioritize(matches []*match) {
 	for _, m := range matches {
 		if m.inexact != nil && !m.guarded {
-			// it protects nothing, so it need not take requests from routes that work
+			// It protects nothing, so it need not take requests from routes that work.
 			m.rank = rank{expression: demoted}
 		}
 	}
+
 	// Kong leaves ties to chance. Of two that match alike, a guarded route wins here, then the first in the file.
 	ordered := slices.Clone(matches)
 	slices.SortStableFunc(ordered, func(a, b *match) int {
 		return cmp.Or(b.rank.compare(a.rank), cmp.Compare(boolToInt(b.guarded), boolToInt(a.guarded)))
 	})
+
 	rivals := findRivals(ordered)
 	for i, m := range ordered {
 		var ifConditional []*match
@@ -43,18 +45,21 @@ func (c *converter) prioritize(matches []*match) {
 			case sameHostClass(winner, m) && samePattern(winner, m) &&
 				(winner.path.partial || winner.conditions != nil):
 				m.excludeEncoded(winner, true)
-				// routes with conditions are tried by name, before the one without
+				// Routes with conditions are tried in order of name, and before the one without. So m needs to exclude
+				// the winner only if it has a condition itself.
 				ifConditional = append(ifConditional, winner)
 			default:
 				m.excludeEncoded(winner, true)
 				c.yieldTo(m, winner)
 			}
 		}
+
 		if m.when() != "" {
 			for _, winner := range ifConditional {
 				c.yieldTo(m, winner)
 			}
 		}
+
 		if len(m.when()) > resource.MaxWhen {
 			c.fail(
 				m.route.start,
@@ -72,7 +77,8 @@ func boolToInt(b bool) int {
 	return 0
 }
 
-// findRivals returns, for each match, the earlier ones whose literal and hosts allow a common request.
+// findRivals returns, for each match, the indexes of the earlier ones whose literal prefix and hosts allow a common
+// request.
 func findRivals(ordered []*match) [][]int {
 	const anyHost, someHost = "*", "" // the buckets of matches without exact hosts, and of all others
 	index := map[[2]string][]int{}
@@ -80,6 +86,7 @@ func findRivals(ordered []*match) [][]int {
 		low, _ := hostClasses(m)
 		return low == exactHost
 	}
+
 	for i, m := range ordered {
 		buckets := []string{anyHost}
 		if hasOnlyExactHosts(m) {
@@ -89,6 +96,8 @@ func findRivals(ordered []*match) [][]int {
 			index[[2]string{host, m.path.literal}] = append(index[[2]string{host, m.path.literal}], i)
 		}
 	}
+
+	// Each match looks up all prefixes of its literal, so a pair is found by the one with the longer literal.
 	rivals := make([][]int, len(ordered))
 	for i, m := range ordered {
 		buckets := []string{anyHost, someHost}
@@ -118,12 +127,14 @@ func matchAlike(a, b *match) bool {
 // sameResult reports whether it makes no difference to a request that m serves it instead of winner.
 func sameResult(winner, m *match) bool { return winner.chain == m.chain && !m.strips && m.uri == nil }
 
-// mayOverlap reports whether a request may match both. One literal is a prefix of the other.
+// mayOverlap reports whether a request may match both a and b, given that the literal of one is a prefix of the
+// other's.
 func mayOverlap(a, b *match) bool {
 	endsBefore := func(x, y *match) bool { return x.path.exact && len(x.path.literal) < len(y.path.literal) }
 	if endsBefore(a, b) || endsBefore(b, a) {
 		return false
 	}
+
 	if a.methods != nil && b.methods != nil &&
 		!slices.ContainsFunc(a.methods, func(m string) bool { return slices.Contains(b.methods, m) }) {
 		return false
@@ -143,6 +154,7 @@ func patternsOverlap(a, b *match) bool {
 	return budget.Exhausted() || (found && a.path.matches(example) && b.path.matches(example))
 }
 
+// coversHost reports whether hosts, which are nil for any host, include host, directly or by a wildcard.
 func coversHost(hosts []string, host string) bool {
 	return hosts == nil || slices.ContainsFunc(hosts, func(h string) bool {
 		return h == host || (strings.HasPrefix(h, "*") && strings.HasSuffix(host, h[1:]))
@@ -161,6 +173,7 @@ func hostClasses(m *match) (low, high int) {
 	if m.hosts == nil {
 		return noHost, noHost
 	}
+
 	low = exactHost
 	for _, host := range m.hosts {
 		class := exactHost - boolToInt(strings.HasPrefix(host, "*"))
@@ -177,6 +190,7 @@ func sameHostClass(a, b *match) bool {
 	return (lowA == exactHost && lowB == exactHost) || slices.Equal(a.hosts, b.hosts)
 }
 
+// samePattern reports whether two matches have the same pattern, apart from the names of parameters.
 func samePattern(a, b *match) bool {
 	if a.path.pattern == b.path.pattern {
 		return true
@@ -192,27 +206,31 @@ func isTriedFirst(a, b *match) bool {
 	if _, high := hostClasses(b); low > high {
 		return true
 	}
+
 	longerPrefix := len(a.path.literal) > len(b.path.literal)
 	narrowerRest := a.path.literal == b.path.literal && !a.path.plainWildcard() && b.path.plainWildcard()
 	return sameHostClass(a, b) && (longerPrefix || narrowerRest)
 }
 
-// yieldTo leaves to the winner all requests that both match.
+// yieldTo changes m so that it leaves to the winner all requests that both match, and reports notable cases.
 func (c *converter) yieldTo(m, winner *match) {
 	var tests []string // what the winner requires beyond m
 	impliesPath := winner.path.isPrefix() && strings.HasPrefix(m.path.literal, winner.path.literal)
 	if !impliesPath && winner.path.test != m.path.test {
 		tests = append(tests, winner.path.test)
 	}
+
 	isOutsideWinner := func(host string) bool { return !coversHost(winner.hosts, host) }
 	if winner.hosts != nil && (m.hosts == nil || slices.ContainsFunc(m.hosts, isOutsideWinner)) {
 		tests = append(tests, hostTest("{host}", winner.hosts))
 	}
+
 	for _, condition := range winner.conditions {
 		if !slices.Contains(m.conditions, condition) {
 			tests = append(tests, condition)
 		}
 	}
+
 	switch {
 	case winner.inexact != nil && tests == nil && winner.methods == nil:
 		m.shadowed = true
@@ -234,6 +252,7 @@ func (c *converter) yieldTo(m, winner *match) {
 		}
 		m.exclude(and(tests...))
 	}
+
 	switch {
 	case m.chain == winner.chain:
 	case m.shadowed && m.rank.expression == demoted:
@@ -260,14 +279,16 @@ func (c *converter) yieldTo(m, winner *match) {
 	}
 }
 
+// exclude keeps the match from taking the requests for which condition holds.
 func (m *match) exclude(condition string) {
 	if exclusion := not(condition); !slices.Contains(m.exclusions, exclusion) {
 		m.exclusions = append(m.exclusions, exclusion)
 	}
 }
 
-// excludeEncoded keeps a match from taking the requests that a guarded winner misses. Unlike its test, its pattern
-// does not miss an encoded slash.
+// excludeEncoded keeps m from taking the requests that a guarded winner misses because of percent-encoding; see
+// [pathRule.missed]. byTest says that the winner is selected by its test. Its pattern, unlike its test, does not miss
+// an encoded slash.
 func (m *match) excludeEncoded(winner *match, byTest bool) {
 	var escapes []string
 	for _, r := range winner.path.missed {
@@ -275,6 +296,7 @@ func (m *match) excludeEncoded(winner *match, byTest bool) {
 			escapes = append(escapes, strconv.FormatInt(int64(r), 16))
 		}
 	}
+
 	mayAvoidGuard := winner.guarded && winner.chain != m.chain
 	if mayAvoidGuard && escapes != nil && winner.path.test != m.path.test {
 		m.exclude(and(

@@ -17,6 +17,7 @@ func (c *converter) consumerName(o *object, wanted string) string {
 	if !c.Project || hasValidName {
 		return c.uniqueNameReported("consumer", wanted, o.start)
 	}
+
 	// A custom ID may equal the username of another consumer.
 	name := withDigest(validName("consumer", wanted), cmp.Or(o.text("username"), "\x00"+wanted))
 	if c.uniqueName("consumer", name) != name {
@@ -35,6 +36,7 @@ func (c *converter) keyName(cons *consumer, key expanded, hash string) string {
 	return c.uniqueName("key", cons.name)
 }
 
+// withDigest appends a short hash of identity to a name.
 func withDigest(name, identity string) string {
 	return fmt.Sprintf("%.64s-%.4x", name, sha256.Sum256([]byte(identity)))
 }
@@ -44,12 +46,13 @@ var foreignReference = regexp.MustCompile(
 	`^([\w+.-]+://.*|(vault|arn):.+|\$[\w.-]+|%\w+%|ENC\[.*\]|<.+>|#\{.+\}#?|\(\(.+\)\)|__\w+__)$`,
 )
 
-// rejectReference fails in a project if the file has a reference in place of a credential. Once it is converted to a
-// hash or a secret, nothing can tell that anyone could guess it.
+// rejectReference fails in a project if the file has an unexpanded reference in place of a credential. Anyone could
+// guess such a value, and that can no longer be noticed once it has been converted to a hash or a secret.
 func (c *converter) rejectReference(line int, what string, value expanded) {
 	if !c.Project || value.external || value.variable != "" {
 		return
 	}
+
 	text := strings.TrimPrefix(strings.TrimSpace(value.text), "Bearer ")
 	if resource.Unexpanded(text) || foreignReference.MatchString(text) {
 		c.fail(

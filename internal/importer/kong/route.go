@@ -18,6 +18,7 @@ type pendingRoute struct {
 	steps []step
 }
 
+// convertRoutes converts all routes with their plugins and services.
 func (c *converter) convertRoutes() {
 	var chains []*chain
 	var matches []*match
@@ -36,11 +37,15 @@ func (c *converter) convertRoutes() {
 			matches = append(matches, c.matches(ch)...)
 		}
 	}
+
 	if c.errs != nil {
 		return
 	}
+
 	clearIdentityOnOpenRoutes(chains)
 	c.prioritize(matches)
+
+	// Each match becomes a route. Matches that differ only in their paths are merged into one.
 	var outputs []*pendingRoute
 	merged := map[string]*pendingRoute{}
 	named := map[*route]bool{}
@@ -48,6 +53,7 @@ func (c *converter) convertRoutes() {
 		if m.shadowed {
 			continue
 		}
+
 		out, variant, blocks := c.convertMatch(m)
 		key := fmt.Sprintf("%p %s %s", m.route, encode(out.Route), encode(out.steps))
 		maxPaths := min(resource.MaxPaths, resource.MaxHostPaths/max(len(m.hosts), 1))
@@ -55,6 +61,7 @@ func (c *converter) convertRoutes() {
 			twin.Paths = append(twin.Paths, m.path.pattern)
 			continue
 		}
+
 		out.Name = m.route.name
 		out.Paths = []string{m.path.pattern}
 		if named[m.route] {
@@ -63,6 +70,7 @@ func (c *converter) convertRoutes() {
 		merged[key] = out
 		named[m.route] = true
 		outputs = append(outputs, out)
+
 		for _, f := range blocks {
 			f.Routes = append(f.Routes, out.Name)
 		}
@@ -71,6 +79,8 @@ func (c *converter) convertRoutes() {
 		}
 		c.add(m.route.start, out.Route)
 	}
+
+	// A service without routes is converted too.
 	for _, s := range c.services {
 		if s.variants == nil && s.enabled && s.scheme != "" && len(s.addresses()) > 0 {
 			s.variant(s.path, false)
@@ -79,6 +89,7 @@ func (c *converter) convertRoutes() {
 			variant.hoistSteps()
 		}
 	}
+
 	for _, out := range outputs {
 		if len(out.steps) > 0 {
 			out.Use = encode(out.steps)
@@ -93,10 +104,12 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 		Route: &resource.Route{Namespace: c.Namespace, Hosts: m.hosts, Methods: m.methods, When: m.when()},
 		steps: slices.Clone(m.steps),
 	}
+
 	blocks = slices.Clone(m.blocks)
 	if m.inexact != nil {
 		blocks = append(blocks, m.inexact)
 	}
+
 	switch {
 	case r.service != nil && len(r.service.addresses()) > 0:
 		path, problem := out.convertPath(m)
@@ -114,6 +127,7 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 		c.report(Differs, r.start, "%s has no upstream and responds 503, as in Kong", r.label)
 		out.steps = append(out.steps, guardStep("error 503"))
 	}
+
 	if len(out.steps) >= resource.MaxSteps || len(encode(out.steps)) > resource.MaxUseSize-1024 {
 		blocks = append(
 			blocks, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.label),
@@ -123,6 +137,7 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 	if blocks != nil {
 		out.steps = slices.Insert(out.steps, 0, c.blockingStep(blocks))
 	}
+
 	hasOpenPreflights := m.openPreflights && (m.methods == nil || slices.Contains(m.methods, "OPTIONS"))
 	admitsGuests := hasOpenPreflights || !slices.ContainsFunc(out.steps, func(s step) bool { return s.guard })
 	out.Public = c.DenyByDefault && blocks == nil && admitsGuests
@@ -132,7 +147,8 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 	return out, variant, blocks
 }
 
-// blockingStep returns the first step of a route that must not serve requests. Removing it leaves the converted rest.
+// blockingStep returns the first step of a route that must not serve requests. If the user removes it, the rest of the
+// route is converted and works.
 func (c *converter) blockingStep(blocks []*Finding) step {
 	var lines []int
 	file := c.position(blocks[0].Line).File
@@ -141,6 +157,7 @@ func (c *converter) blockingStep(blocks []*Finding) step {
 			lines = append(lines, at.Line)
 		}
 	}
+
 	lines = slices.Compact(slices.Sorted(slices.Values(lines)))
 	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(lines[:min(len(lines), 10)]), "[]"), " ", ", ")
 	s := guardStep(fmt.Sprintf(
@@ -156,6 +173,7 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	rule := m.path
 	base := m.route.service.path
 	strips := m.strips && (rule.test != "" || m.concatenates)
+
 	s := directives("request_header -X-Forwarded-Prefix")
 	stripsFixedPrefix := strips && rule.regexp == "" && rule.literal != "/"
 	if prefix, ok := caddyfileToken(patternEscape.Replace(rule.literal)); ok && stripsFixedPrefix {
@@ -163,6 +181,7 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 		s.local = true
 	}
 	out.steps = slices.Insert(out.steps, 0, s)
+
 	switch {
 	case m.uri != nil:
 		if !out.replaceURI(rule, m.uri.text) {
@@ -197,6 +216,7 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	default:
 		out.StripPath = true
 	}
+
 	// If nothing remains of the path, Kong keeps the request's trailing slash, and the gateway that of the URL.
 	switch trimmed := strings.TrimSuffix(base, "/"); {
 	case base == "" || m.concatenates:
@@ -218,6 +238,7 @@ func (out *pendingRoute) replacePath(rule pathRule, suffix, replacement string) 
 	if !ok {
 		return false
 	}
+
 	find, ok := caddyfileToken(rule.regexp + suffix)
 	replace, replaceOK := caddyfileToken(replacement)
 	if ok && replaceOK {
@@ -239,7 +260,9 @@ func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
 	if _, err := resource.ParseRewrite(fixed); err != nil || strings.ContainsAny(fixed, "${") {
 		return false
 	}
+
 	ok := true
+	// substitute returns the template with each capture replaced. following is the text after the capture.
 	substitute := func(replacement func(group, following string) string) string {
 		var b strings.Builder
 		done := 0
@@ -250,6 +273,7 @@ func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
 		}
 		return b.String() + template[done:]
 	}
+
 	if !rule.partial || fixed == template {
 		rewrite := substitute(func(group, _ string) string {
 			ok = ok && rule.params[group] != ""
@@ -260,6 +284,7 @@ func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
 		}
 		return ok
 	}
+
 	re := regexp.MustCompile(rule.regexp)
 	replacement := substitute(func(group, following string) string {
 		n, err := strconv.Atoi(group)
@@ -288,11 +313,13 @@ func (v *serviceVariant) hoistSteps() {
 		if slices.ContainsFunc(v.routes, endsDifferently) {
 			break
 		}
+
 		shared = slices.Insert(shared, 0, last)
 		for _, out := range v.routes {
 			out.steps = out.steps[:len(out.steps)-1]
 		}
 	}
+
 	if shared != nil {
 		v.Use = encode(shared)
 	}

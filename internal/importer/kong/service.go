@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
+// service is a Kong service.
 type service struct {
 	*object
 	name    string
@@ -27,6 +28,7 @@ type service struct {
 	variants []*serviceVariant
 }
 
+// serviceVariant is one of the service resources that a Kong service becomes.
 type serviceVariant struct {
 	*resource.Service
 	path         string
@@ -34,20 +36,24 @@ type serviceVariant struct {
 	routes       []*pendingRoute
 }
 
+// schemes maps Kong's protocols to the schemes of upstream URLs, or to "" if they are not based on HTTP.
 var schemes = map[string]string{
 	"http": "http", "https": "https", "ws": "http", "wss": "https", "grpc": "h2c", "grpcs": "https",
 	"tcp": "", "tls": "", "tls_passthrough": "", "udp": "",
 }
 
+// loadService reads a service and the routes that are nested in it.
 func (c *converter) loadService(o *object) {
 	o.inherit(c.defaults.node("service"))
 	s := &service{object: o}
 	s.name = c.uniqueNameReported("service", o.text("name"), o.start)
 	o.label = "service " + s.name
 	s.enabled = o.flag("enabled", true)
+
 	o.checkFields("service")
 	s.readAddress()
 	s.readSettings()
+
 	c.register("service", s, o, "name")
 	c.services = append(c.services, s)
 	for _, r := range o.children("routes", "route") {
@@ -61,6 +67,7 @@ func (s *service) readAddress() {
 	s.host = s.text("host")
 	s.port = s.integer("port", 80)
 	s.path = s.text("path")
+
 	if s.has("url") {
 		errsBefore := len(s.conv.errs)
 		u, err := url.Parse(s.text("url"))
@@ -70,6 +77,7 @@ func (s *service) readAddress() {
 			}
 			return
 		}
+
 		if u.User != nil || u.RawQuery != "" {
 			s.conv.report(Differs, s.line("url"), "%s: the user and the query of url are left out, as in Kong", s.label)
 		}
@@ -80,6 +88,7 @@ func (s *service) readAddress() {
 			s.port = defaultPort(schemes[protocol])
 		}
 	}
+
 	var known bool
 	s.scheme, known = schemes[protocol]
 	if !known {
@@ -91,6 +100,7 @@ func (s *service) readAddress() {
 	if s.path != "" && (s.path[0] != '/' || strings.ContainsAny(s.path, "?#")) {
 		s.invalid("path", "must begin with a slash and have no query")
 	}
+
 	if s.path == "/" {
 		s.path = ""
 	}
@@ -104,16 +114,19 @@ func defaultPort(scheme string) int {
 	return 80
 }
 
+// readSettings converts the retries, timeouts and TLS options.
 func (s *service) readSettings() {
 	const defaultTimeout = 60000
 	milliseconds := func(n int) resource.Duration {
 		return resource.Duration(time.Duration(min(n, math.MaxInt32)) * time.Millisecond)
 	}
+
 	s.settings.Retries = s.integer("retries", 5)
 	if s.settings.Retries > resource.MaxRetries {
 		s.settings.Retries = resource.MaxRetries
 		s.conv.report(Omitted, s.line("retries"), "%s: retries above %d", s.label, resource.MaxRetries)
 	}
+
 	s.settings.RequestTimeout = milliseconds(s.integer("read_timeout", defaultTimeout))
 	s.settings.ConnectTimeout = milliseconds(s.integer("connect_timeout", defaultTimeout))
 	writeTimeout := s.integer("write_timeout", defaultTimeout)
@@ -123,10 +136,12 @@ func (s *service) readSettings() {
 			"%s: write_timeout differs from read_timeout, which also limits uploads here", s.label,
 		)
 	}
+
 	s.settings.TLSSkipVerify = !s.flag("tls_verify", true) && s.scheme == "https"
 	if u := s.conv.upstreams[s.host]; u != nil {
 		s.blocks = append(s.blocks, u.blocks...)
 	}
+
 	if cert, ok := resolveRefField[*object](s.object, "client_certificate", "certificate"); ok {
 		pair := strings.TrimSpace(cert.text("cert")) + "\n" + strings.TrimSpace(cert.text("key"))
 		s.settings.ClientCertificate = s.conv.addSecret(cert.start, s.name+"-client", pair, "")
@@ -141,7 +156,8 @@ func (s *service) addresses() []string {
 	return []string{net.JoinHostPort(s.host, strconv.Itoa(s.port))}
 }
 
-// variant returns the resource whose URLs have a path. With preserveHost, it lacks the upstream's host_header.
+// variant returns the resource whose URLs have the given path, and creates it on first use. With preserveHost, it lacks
+// the upstream's host_header.
 func (s *service) variant(path string, preserveHost bool) *serviceVariant {
 	u := s.conv.upstreams[s.host]
 	preserveHost = preserveHost && u != nil && u.has("host_header")
@@ -149,12 +165,14 @@ func (s *service) variant(path string, preserveHost bool) *serviceVariant {
 	if i := slices.IndexFunc(s.variants, isWanted); i >= 0 {
 		return s.variants[i]
 	}
+
 	v := &serviceVariant{Service: new(s.settings), path: path, preserveHost: preserveHost}
 	v.Name = s.name
 	v.Namespace = s.conv.Namespace
 	if len(s.variants) > 0 {
 		v.Name = s.conv.uniqueName("service", s.name)
 	}
+
 	for _, address := range s.addresses() {
 		host := strings.TrimSuffix(address, ":"+strconv.Itoa(defaultPort(s.scheme)))
 		v.URLs = append(v.URLs, s.scheme+"://"+host+path)
@@ -162,6 +180,7 @@ func (s *service) variant(path string, preserveHost bool) *serviceVariant {
 	if u != nil {
 		v.Proxy = u.proxy(s.scheme, preserveHost)
 	}
+
 	s.variants = append(s.variants, v)
 	s.conv.add(s.start, v.Service)
 	return v

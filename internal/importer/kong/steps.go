@@ -28,6 +28,7 @@ func (o options) with(name string, value any) options {
 	return append(slices.Clip(o), option{name, value})
 }
 
+// set is like with, but changes o.
 func (o *options) set(name string, value any) { *o = o.with(name, value) }
 
 // MarshalJSON implements [json.Marshaler].
@@ -39,6 +40,7 @@ func (o options) MarshalJSON() ([]byte, error) {
 	return []byte("{" + strings.Join(members, ",") + "}"), nil
 }
 
+// encode returns a value as JSON.
 func encode(value any) json.RawMessage {
 	data, err := resource.PlainJSON(value)
 	if err != nil {
@@ -47,7 +49,7 @@ func encode(value any) json.RawMessage {
 	return data
 }
 
-// step is an element of a list use.
+// step is an element of a `use` list.
 type step struct {
 	policy  string
 	options any
@@ -149,6 +151,7 @@ func compare(placeholder, operator, text string) string {
 	return placeholder + "." + operator + "(" + quote(text) + ")"
 }
 
+// anchored adds the anchors to a regular expression that make it act like the given operator of [compare].
 func anchored(operator, expr string) string {
 	if operator == "==" || operator == "startsWith" {
 		expr = "^" + expr
@@ -164,6 +167,7 @@ func and(conditions ...string) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(conditions), func(c string) bool { return c == "" }), " && ")
 }
 
+// or joins conditions as alternatives, in parentheses.
 func or(conditions ...string) string {
 	if len(conditions) == 1 {
 		return conditions[0]
@@ -171,6 +175,7 @@ func or(conditions ...string) string {
 	return "(" + strings.Join(conditions, " || ") + ")"
 }
 
+// not negates a condition, and adds parentheses where they are needed.
 func not(condition string) string {
 	if strings.HasPrefix(condition, "!") || strings.Contains(condition, " && ") ||
 		strings.Contains(condition, " == ") ||

@@ -26,7 +26,7 @@ func (e edit) isSecret() bool {
 	return setsValue && (e.value.external || sensitiveName.MatchString(e.name))
 }
 
-// readEdits reads the entries for some targets.
+// readEdits reads the entries of a transformer for the given targets, in the order in which Kong applies them.
 func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) {
 	for _, action := range actions {
 		section := p.config.child(action)
@@ -40,6 +40,7 @@ func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) 
 				if target == "headers" || action == "rename" {
 					e.value.text = strings.TrimSpace(e.value.text)
 				}
+
 				validNames := headerName.MatchString(e.name) &&
 					(action != "rename" || headerName.MatchString(e.value.text))
 				switch {
@@ -49,7 +50,7 @@ func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) 
 					))
 				case action == "remove" || e.value.text != "":
 					edits = append(edits, e)
-				// Kong adds no header without a value
+					// An empty value is harmless only for a header to add, which Kong then skips.
 				case (action != "add" && action != "append") || target != "headers":
 					result.blocks = append(
 						result.blocks, p.conv.report(Blocked, node.Line, "%s: an entry has no value", section.label),
@@ -64,6 +65,7 @@ func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) 
 	return edits
 }
 
+// readURI reads replace.uri of request-transformer.
 func readURI(p *plugin, result *conversion, section *object) {
 	node := section.scalar("uri")
 	if node == nil {
@@ -88,12 +90,15 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		}
 		result.steps = append(result.steps, directives("method "+method))
 	}
+
+	// Edits of Host are converted here, and removed from the list.
 	edits := slices.DeleteFunc(readEdits(p, result, "headers", "querystring"), func(e edit) bool {
 		result.changesIdentity = result.changesIdentity || strings.EqualFold(e.name, identityHeader) ||
 			strings.EqualFold(e.value.text, identityHeader)
 		if e.target == "headers" && (e.action == "rename" || e.action == "replace") {
 			p.config.reportDropped(e.action, e.name)
 		}
+
 		if e.target != "headers" || !strings.EqualFold(e.name, "Host") {
 			return false
 		}
@@ -107,6 +112,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		}
 		return true
 	})
+
 	needsModule := func(e edit) bool {
 		_, ok := caddyfileToken(e.value.text)
 		hasDirective := e.target == "headers" && e.action != "rename"
@@ -117,6 +123,8 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		p.conv.transformerModule(p, result, edits)
 		return
 	}
+
+	// Unconditional directives are collected into one step. A conditional one needs its own.
 	var lines []string
 	flush := func() {
 		if lines != nil {
@@ -124,6 +132,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 			lines = nil
 		}
 	}
+
 	for i, e := range edits {
 		value, _ := caddyfileToken(e.value.text)
 		present := "header({" + quote(e.name) + ": '*'})"
@@ -133,6 +142,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 					(!sameValue || o.value.text == e.value.text)
 			}
 		}
+
 		firstAdd := slices.IndexFunc(edits, sameHeader("add", false))
 		switch {
 		case e.action == "remove":
@@ -140,7 +150,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		case e.action == "append":
 			lines = append(lines, "request_header +"+e.name+" "+value)
 		case e.action == "add" && i == firstAdd && slices.ContainsFunc(edits, sameHeader("remove", false)),
-			// together, they set the header
+			// A replace and an add with the same value together set the header, so the add is skipped below.
 			e.action == "replace" && firstAdd >= 0 && edits[firstAdd].value.text == e.value.text:
 			lines = append(lines, "request_header "+e.name+" "+value)
 		case e.action == "add" && slices.ContainsFunc(edits, sameHeader("replace", true)) && i == firstAdd:
@@ -155,6 +165,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 	flush()
 }
 
+// convertResponseTransformer converts the plugin response-transformer.
 func convertResponseTransformer(p *plugin, result *conversion) {
 	var lines []string
 	for _, e := range readEdits(p, result, "headers") {

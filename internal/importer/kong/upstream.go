@@ -10,6 +10,7 @@ import (
 	"time"
 )
 
+// upstream is a Kong upstream: a load balancer over targets, which services refer to by their host.
 type upstream struct {
 	*object
 	addresses []string
@@ -23,6 +24,7 @@ func (c *converter) loadUpstream(o *object) {
 	if name == "" {
 		o.invalid("name", "is required")
 	}
+
 	o.label = "upstream " + name
 	o.checkFields("upstream")
 	c.register("upstream", u, o, "name")
@@ -32,6 +34,7 @@ func (c *converter) loadUpstream(o *object) {
 	}
 }
 
+// addTarget adds a target, unless it is omitted, has no weight, or is listed already. The default port is Kong's.
 func (u *upstream) addTarget(o *object) {
 	o.inherit(u.conv.defaults.node("target"))
 	address := o.text("target")
@@ -42,6 +45,7 @@ func (u *upstream) addTarget(o *object) {
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address = net.JoinHostPort(strings.Trim(address, "[]"), "8000")
 	}
+
 	o.checkFields("target")
 	u.blocks = append(u.blocks, o.blocks...)
 	if o.omitted == nil && weight > 0 && !slices.Contains(u.addresses, address) {
@@ -61,22 +65,26 @@ func (u *upstream) proxy(scheme string, preserveHost bool) json.RawMessage {
 			u.conv.report(Omitted, u.line("targets"), "%s: the weight of targets counts only for round-robin", u.label)
 		}
 	}
+
 	proxy.set("load_balancing", options{}.with("selection_policy", selection))
 	if name := u.text("host_header"); name != "" {
 		host = options{{"Host", []string{name}}}
 	}
+
 	if checks := u.activeChecks(scheme); checks != nil {
 		proxy.set("health_checks", options{{"active", checks.with("headers", host)}})
 	}
 	if host != nil && !preserveHost {
 		proxy.set("headers", options{{"request", options{{"set", host}}}})
 	}
+
 	if proxy == nil {
 		return nil
 	}
 	return encode(proxy)
 }
 
+// selectionPolicy returns Caddy's selection policy for the upstream's algorithm, or nil for round robin.
 func (u *upstream) selectionPolicy() options {
 	algorithm := u.choice(
 		"algorithm", "round-robin", "consistent-hashing", "least-connections", "latency", "sticky-sessions",
@@ -116,6 +124,7 @@ func (u *upstream) selectionPolicy() options {
 	return nil
 }
 
+// weightedPolicy returns a weighted round robin, with the weights divided by their greatest common divisor.
 func (u *upstream) weightedPolicy() options {
 	// Caddy sends as many consecutive requests to an upstream as its weight, so small weights spread them better.
 	divisor := 0
@@ -124,6 +133,7 @@ func (u *upstream) weightedPolicy() options {
 			divisor, w = w, divisor%w
 		}
 	}
+
 	weights := slices.Clone(u.weights)
 	for i := range weights {
 		weights[i] /= divisor
@@ -138,6 +148,7 @@ func (u *upstream) activeChecks(scheme string) options {
 	unhealthy := o.child("unhealthy")
 	interval := healthy.number("interval", 0)
 	fails := unhealthy.integer("http_failures", 0)
+
 	switch {
 	case interval <= 0 || max(fails, unhealthy.integer("tcp_failures", 0), unhealthy.integer("timeouts", 0)) <= 0,
 		slices.ContainsFunc(u.omitted, func(path string) bool {
@@ -151,6 +162,7 @@ func (u *upstream) activeChecks(scheme string) options {
 		)
 		return nil
 	}
+
 	for i, name := range []string{"interval", "tcp_failures", "timeouts"} {
 		used := float64(fails)
 		if i == 0 {
@@ -164,6 +176,7 @@ func (u *upstream) activeChecks(scheme string) options {
 			)
 		}
 	}
+
 	u.conv.report(Differs, o.start, "%s: a check fails unless http_path responds with 2xx", o.label)
 	return options{
 		{"uri", cmp.Or(o.text("http_path"), "/")},

@@ -44,7 +44,7 @@ var (
 // before substitution, plus offset.
 func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, err error) {
 	var rendered, marked []byte // with and without the values of decK's templates
-	origins := []int{0}         // for each line of rendered
+	origins := []int{0}         // the original line of each line of rendered
 	for line := range bytes.Lines(text) {
 		lines++
 		plain := variableReference.ReplaceAllFunc(line, c.markVariable)
@@ -52,21 +52,25 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 		if hasContent.Match(line) {
 			line = marker.ReplaceAllFunc(line, func(found []byte) []byte { return c.render(found, offset+lines) })
 		}
+
 		rendered = append(rendered, line...)
 		marked = append(marked, plain...)
 		for range bytes.Lines(line) {
 			origins = append(origins, lines)
 		}
 	}
+
 	origin := func(line int) int { return origins[min(line, len(origins)-1)] }
 	if root, err = parseYAML(rendered); err == nil {
 		renumber(root, func(line int) int { return offset + origin(line) })
 		return root, lines, nil
 	}
+
+	// If the text is invalid even without the values, report that error.
 	if _, err := parseYAML(marked); err != nil {
 		return nil, 0, err
 	}
-	// err may quote it
+	// Otherwise a value has caused the error. The parser's message may quote that value, so it is replaced.
 	hidden := &manifest.Error{
 		Err: errors.New("the value of a variable makes the YAML invalid; check its quotes and indentation"),
 	}
@@ -76,6 +80,7 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 	return nil, 0, hidden
 }
 
+// renumber replaces the line numbers of a node and its descendants.
 func renumber(node *yaml.Node, to func(line int) int) {
 	node.Line = to(node.Line)
 	for _, child := range node.Content {
@@ -83,7 +88,7 @@ func renumber(node *yaml.Node, to func(line int) int) {
 	}
 }
 
-// markVariable returns the marker for a reference.
+// markVariable records a reference to a variable, and returns its marker. $$ is an escaped dollar sign.
 func (c *converter) markVariable(found []byte) []byte {
 	if bytes.HasPrefix(found, []byte("$$")) {
 		return found[1:]
@@ -94,6 +99,7 @@ func (c *converter) markVariable(found []byte) []byte {
 		v.name = deck[1]
 		v.pipeline = strings.Split(deck[2], "|")
 	}
+
 	c.variables = append(c.variables, v)
 	return []byte(markerStart + strconv.Itoa(len(c.variables)-1) + markerEnd)
 }
@@ -105,10 +111,12 @@ func (c *converter) render(found []byte, line int) []byte {
 	if !isTemplate || c.Getenv(c.variables[i].name) == "" {
 		return found
 	}
+
 	v := c.variables[i]
 	value := c.Getenv(v.name)
 	c.rendered[value] = v.name
 	c.renderedLines[line] = true
+
 	for _, command := range v.pipeline[1:] {
 		switch words := strings.Fields(command); words[0] {
 		case "toBool":
@@ -116,7 +124,7 @@ func (c *converter) render(found []byte, line int) []byte {
 				value = strconv.FormatBool(flag)
 			}
 		case "indent":
-			n, _ := strconv.Atoi(words[1]) // see deckEnv
+			n, _ := strconv.Atoi(words[1]) // deckEnv has matched digits
 			value = strings.ReplaceAll(value, "\n", "\n"+strings.Repeat(" ", n))
 		}
 	}
@@ -128,10 +136,12 @@ func (c *converter) spread(list, item *yaml.Node) []*yaml.Node {
 	if list.Style&yaml.FlowStyle == 0 || item.Kind != yaml.ScalarNode || item.Style != 0 {
 		return []*yaml.Node{item}
 	}
+
 	e := c.expand(item)
 	if !e.external || e.unset != "" || !strings.ContainsAny(e.text, `,"'`) {
 		return []*yaml.Node{item}
 	}
+
 	parsed, err := parseYAML([]byte("[" + e.text + "]"))
 	if err != nil {
 		c.fail(
@@ -140,6 +150,7 @@ func (c *converter) spread(list, item *yaml.Node) []*yaml.Node {
 		)
 		return nil
 	}
+
 	c.renderedLines[item.Line] = true
 	renumber(parsed, func(int) int { return item.Line })
 	return parsed.Content
@@ -155,6 +166,7 @@ func (c *converter) hasRendered(node *yaml.Node) bool {
 	return c.renderedLines[node.Line]
 }
 
+// parseYAML returns the root node of a document in YAML or JSON, with line numbers where possible.
 func parseYAML(text []byte) (*yaml.Node, error) {
 	// This explains syntax errors, rejects duplicate keys, and bounds nesting and the expansion of aliases.
 	data, err := manifest.JSON(text)
@@ -164,6 +176,7 @@ func parseYAML(text []byte) (*yaml.Node, error) {
 	if json.Valid(text) {
 		return manifest.YAML(text)
 	}
+
 	var document yaml.Node
 	if yaml.Unmarshal(text, &document) == nil && len(document.Content) == 1 {
 		return document.Content[0], nil
@@ -179,11 +192,13 @@ type expanded struct {
 	unset    string // the first variable without a value
 }
 
+// expand returns the value of a scalar, with its variables and references to Kong's vault env replaced.
 func (c *converter) expand(node *yaml.Node) (e expanded) {
 	if name := c.rendered[node.Value]; name != "" && c.renderedLines[node.Line] &&
 		!strings.HasPrefix(node.Value, "{vault://") {
 		return expanded{text: node.Value, variable: name}
 	}
+
 	name := ""
 	if m := vaultEnv.FindStringSubmatch(node.Value); m != nil {
 		name = strings.ToUpper(strings.ReplaceAll(m[1], "-", "_"))
@@ -192,15 +207,18 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 	} else if m != nil {
 		name = m[2]
 	}
+
 	if name != "" {
 		if value := c.Getenv(name); value != "" {
 			return expanded{text: value, external: true, variable: name}
 		}
 		return expanded{unset: name}
 	}
+
 	if strings.HasPrefix(node.Value, "{vault://") {
 		c.fail(node.Line, "only the vault env can be read; replace the reference with a variable such as ${NAME}")
 	}
+
 	e.text = marker.ReplaceAllStringFunc(node.Value, func(found string) string {
 		i, err := strconv.Atoi(strings.Trim(found, markerStart+markerEnd))
 		if err != nil || i >= len(c.variables) {
@@ -211,6 +229,7 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 			c.fail(node.Line, `unsupported template; write ${{ env "DECK_NAME" }}`)
 			return ""
 		}
+
 		e.external = true
 		value := c.Getenv(v.name)
 		switch {
