@@ -17,8 +17,8 @@ let access: Access = { author: "", role: "read", namespaces: [] };
 
 /** Asks the server; one that has no roles lets everybody do everything. */
 export async function loadAccess(): Promise<Access> {
-  access = await data<Access>("access").catch((e: ApiError) => {
-    if (e.status !== 404) throw e;
+  access = await data<Access>("access").catch((error: ApiError) => {
+    if (error.status !== 404) throw error;
     return { author: "", role: "admin", namespaces: ["*"] };
   });
   return access;
@@ -26,10 +26,8 @@ export async function loadAccess(): Promise<Access> {
 
 /** Whether resources of a namespace can be changed; of any, if none is given. */
 export function mayWrite(namespace?: string): boolean {
-  return (
-    access.role !== "read" &&
-    (namespace === undefined || isEverywhere() || access.namespaces.includes(namespace))
-  );
+  if (access.role === "read") return false;
+  return namespace === undefined || isEverywhere() || access.namespaces.includes(namespace);
 }
 
 /** Whether that is for all namespaces, as the cluster is. */
@@ -45,5 +43,6 @@ export function listed(): Kind[] {
 /** The namespace that new resources get. */
 export function home(): string {
   if (scope()) return scope();
-  return isEverywhere() || access.namespaces.includes("default") ? "default" : access.namespaces[0]!;
+  const hasDefault = isEverywhere() || access.namespaces.includes("default");
+  return hasDefault ? "default" : access.namespaces[0]!;
 }

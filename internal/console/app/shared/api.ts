@@ -34,7 +34,7 @@ export interface Options {
 }
 
 const tokenKey = "dgate-token";
-let asking: Promise<void> | undefined;
+let pendingPrompt: Promise<void> | undefined;
 let askForToken: (refused: boolean) => Promise<string> = () =>
   Promise.reject(new Error("cannot prompt for a token"));
 
@@ -58,30 +58,32 @@ export async function request(path: string, options: Options = {}): Promise<Resp
       body: options.body === undefined ? null : JSON.stringify(options.body),
       signal: options.signal ?? null,
       cache: "no-store",
-    }).catch(unreachable);
+    }).catch(throwUnreachable);
     if (response.ok) return response;
     if (response.status >= 500) void probe();
-    if (response.status !== 401 || !response.headers.get("WWW-Authenticate")?.startsWith("Bearer"))
-      throw await failure(response);
+    const wantsToken = response.status === 401 && response.headers.get("WWW-Authenticate")?.startsWith("Bearer");
+    if (!wantsToken) throw await errorOf(response);
     if (sessionStorage.getItem(tokenKey) === token) await renewToken(token !== null);
   }
 }
 
-function unreachable(e: Error): never {
-  if (e.name === "AbortError") throw e;
+function throwUnreachable(error: Error): never {
+  if (error.name === "AbortError") throw error;
   void probe();
   throw new ApiError(0, "The server is not responding.");
 }
 
 /** Asks for a token once, however many requests need it. */
 function renewToken(refused: boolean): Promise<void> {
-  asking ??= askForToken(refused)
+  pendingPrompt ??= askForToken(refused)
     .then((token) => sessionStorage.setItem(tokenKey, token))
-    .finally(() => (asking = undefined));
-  return asking;
+    .finally(() => {
+      pendingPrompt = undefined;
+    });
+  return pendingPrompt;
 }
 
-async function failure(response: Response): Promise<ApiError> {
+async function errorOf(response: Response): Promise<ApiError> {
   const text = await response.text();
   // A login in front of the admin API, such as dgate_oidc, sends only a page load to its provider.
   if (response.status === 401 && !text) return new ApiError(401, "Your session has ended. Reload the page to log in.");
@@ -95,7 +97,9 @@ async function failure(response: Response): Promise<ApiError> {
 
 /** The member `data` of an answer. */
 export async function data<T>(path: string, options?: Options): Promise<T> {
-  return (await (await request(path, options)).json()).data as T;
+  const response = await request(path, options);
+  const body = await response.json();
+  return body.data as T;
 }
 
 /** Like `data`, for responses with users' JSON, whose numbers must not be rounded. */
@@ -104,7 +108,8 @@ export async function exactData<T>(path: string): Promise<T> {
 }
 
 async function exactBody<T>(path: string, options?: Options) {
-  const text = await (await request(path, options)).text().catch(unreachable);
+  const response = await request(path, options);
+  const text = await response.text().catch(throwUnreachable);
   return parse(text) as { data: T } & Warned;
 }
 

@@ -22,8 +22,8 @@ export class Bounded<T> {
   }
 
   /** All that fit, oldest first. */
-  filter(fits: (item: T) => boolean): T[] {
-    return this.items.filter(fits);
+  filter(matches: (item: T) => boolean): T[] {
+    return this.items.filter(matches);
   }
 
   clear() {

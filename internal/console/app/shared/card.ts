@@ -18,26 +18,26 @@ interface Options<T> {
 }
 
 /** Milliseconds between polls and between retries. */
-const interval = 3000;
+const pollInterval = 3000;
 
 export function card<T>({ title, action, live, load, render }: Options<T>): Card {
   const body = h("div", { class: "card-body" }, h("p", { class: "muted" }, "Loading …"));
-  let closed = false,
-    timer = 0,
-    shown = "";
+  let closed = false;
+  let timer = 0;
+  let shownJSON = "";
   const refresh = async () => {
-    let again = live;
+    let repeat = live;
     try {
       const value = await load();
       const json = JSON.stringify([value]);
-      if (json !== shown && !closed) fill(body, ...render(value)); // otherwise focus and selection stay
-      shown = json;
-    } catch (e) {
-      fill(body, h("p", { class: "muted" }, (e as Error).message));
-      shown = "";
-      again ||= e instanceof ApiError && e.temporary;
+      if (json !== shownJSON && !closed) fill(body, ...render(value)); // otherwise focus and selection stay
+      shownJSON = json;
+    } catch (error) {
+      fill(body, h("p", { class: "muted" }, (error as Error).message));
+      shownJSON = "";
+      repeat ||= error instanceof ApiError && error.temporary;
     }
-    if (again && !closed) timer = setTimeout(refresh, interval);
+    if (repeat && !closed) timer = setTimeout(refresh, pollInterval);
   };
   void refresh();
   return {

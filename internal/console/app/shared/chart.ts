@@ -35,27 +35,23 @@ export class Chart {
   }
 
   /** Draws the values of each line, oldest first. `least` is how much the chart has room for at least. */
-  draw(values: number[][], least: number) {
-    this.top = scale(Math.max(least, ...values.map((v) => Math.max(...v))), this.top);
+  draw(values: number[][], minTop: number) {
+    this.top = nextTop(Math.max(minTop, ...values.map((v) => Math.max(...v))), this.top);
     values.forEach((line, i) => {
-      const paths = this.paths[i]!,
-        all = runs(line);
-      const y = (v: number) => (height - (v / this.top) * (height - 4)).toFixed(1);
+      const paths = this.paths[i]!;
+      const runs = runsOf(line);
+      const y = (value: number) => (height - (value / this.top) * (height - 4)).toFixed(1);
       if (paths.bars) {
-        paths.line.setAttribute("d", line.map((v, x) => (v ? `M${x} ${height}V${y(v)}` : "")).join(""));
+        paths.line.setAttribute("d", line.map((value, x) => (value ? `M${x} ${height}V${y(value)}` : "")).join(""));
         return;
       }
-      const points = all.map(({ start, values }) => values.map((v, x) => `${start + x} ${y(v)}`).join("L"));
-      paths.line.setAttribute("d", points.map((p) => `M${p}`).join(""));
-      paths.area?.setAttribute(
-        "d",
-        points
-          .map(
-            (p, n) =>
-              `M${all[n]!.start} ${height}L${p}L${all[n]!.start + all[n]!.values.length - 1} ${height}Z`,
-          )
-          .join(""),
-      );
+      const outlines = runs.map((run) => run.values.map((value, x) => `${run.start + x} ${y(value)}`).join("L"));
+      paths.line.setAttribute("d", outlines.map((outline) => `M${outline}`).join(""));
+      const areaBelow = (outline: string, n: number) => {
+        const run = runs[n]!;
+        return `M${run.start} ${height}L${outline}L${run.start + run.values.length - 1} ${height}Z`;
+      };
+      paths.area?.setAttribute("d", outlines.map(areaBelow).join(""));
     });
   }
 }
@@ -66,21 +62,21 @@ interface Run {
 }
 
 /** The parts of a line where there is something: nothing is no line at the bottom. */
-function runs(line: number[]): Run[] {
-  const all: Run[] = [];
+function runsOf(line: number[]): Run[] {
+  const runs: Run[] = [];
   line.forEach((value, i) => {
     if (!value) return;
-    const last = all.at(-1);
+    const last = runs.at(-1);
     if (last && last.start + last.values.length === i) last.values.push(value);
-    else all.push({ start: i, values: [value] });
+    else runs.push({ start: i, values: [value] });
   });
-  return all.map((run) =>
+  return runs.map((run) =>
     run.values.length > 1 ? run : { start: run.start - 0.5, values: [run.values[0]!, run.values[0]!] },
   );
 }
 
 /** The top of a chart: it grows at once, and shrinks only when much is free, so that lines do not jump. */
-function scale(max: number, top: number): number {
+function nextTop(max: number, top: number): number {
   return max > top || max < top / 3 ? max * 1.15 : top;
 }
 
@@ -89,8 +85,8 @@ export function figure(
   name: string,
   chart: Chart,
 ): { element: HTMLElement; value: HTMLElement; more: HTMLElement } {
-  const value = h("span", { class: "figure-value" }, "–"),
-    more = h("span", { class: "figure-more" });
+  const value = h("span", { class: "figure-value" }, "–");
+  const more = h("span", { class: "figure-more" });
   const element = h(
     "section",
     { class: "figure", "aria-label": name },

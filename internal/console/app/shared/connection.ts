@@ -4,9 +4,9 @@ const interval = { up: 5000, down: 1000 };
 const timeout = 10_000;
 
 const listeners = new Set<(connected: boolean) => void>();
-let connected = true,
-  probing = false,
-  timer = 0;
+let connected = true;
+let probing = false;
+let timer = 0;
 
 /** Calls a listener when the server is lost and when it returns. The result unsubscribes. */
 export function onConnection(listener: (connected: boolean) => void): () => void {

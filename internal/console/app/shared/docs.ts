@@ -58,5 +58,6 @@ export function ruleDocs(rule: string): HTMLElement {
 }
 
 function docsLink(path: string, label: string): HTMLElement {
-  return h("a", { class: "docs", href: manual + path, target: "_blank", rel: "noreferrer", "aria-label": label }, "Docs");
+  const href = manual + path;
+  return h("a", { class: "docs", href, target: "_blank", rel: "noreferrer", "aria-label": label }, "Docs");
 }

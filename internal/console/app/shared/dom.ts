@@ -16,7 +16,7 @@ export function h<K extends keyof HTMLElementTagNameMap>(
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes.on ?? {}))
     element.addEventListener(name, value as EventListener);
-  set(element, attributes);
+  setAttributes(element, attributes);
   fill(element, ...children);
   return element;
 }
@@ -28,12 +28,12 @@ export function svg<K extends keyof SVGElementTagNameMap>(
   ...children: Node[]
 ): SVGElementTagNameMap[K] {
   const element = document.createElementNS("http://www.w3.org/2000/svg", tag);
-  set(element, attributes);
+  setAttributes(element, attributes);
   element.append(...children);
   return element;
 }
 
-function set(element: Element, attributes: Attributes) {
+function setAttributes(element: Element, attributes: Attributes) {
   for (const [name, value] of Object.entries(attributes)) {
     if (name === "on" || value === false || value === undefined || value === null) continue;
     element.setAttribute(name, value === true ? "" : String(value));
@@ -44,17 +44,17 @@ function set(element: Element, attributes: Attributes) {
 export function fill(element: Element, ...children: Child[]) {
   element.replaceChildren(
     ...children
-      .filter((c) => c !== false && c !== null && c !== undefined && c !== "")
-      .map((c) => (c instanceof Node ? c : String(c))),
+      .filter((child) => child !== false && child !== null && child !== undefined && child !== "")
+      .map((child) => (child instanceof Node ? child : String(child))),
   );
 }
 
 /** Like `fill`, but children with the id of an old one get its focus and its horizontal scroll position. */
 export function redraw(element: Element, ...children: Child[]) {
-  const old = [...element.querySelectorAll("[id]")].map((e) => ({
-    id: e.id,
-    left: e.scrollLeft,
-    focused: e === document.activeElement,
+  const old = [...element.querySelectorAll("[id]")].map((descendant) => ({
+    id: descendant.id,
+    left: descendant.scrollLeft,
+    focused: descendant === document.activeElement,
   }));
   fill(element, ...children);
   for (const { id, left, focused } of old) {

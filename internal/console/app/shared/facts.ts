@@ -1,10 +1,10 @@
 import { type Child, h } from "./dom.ts";
 
 /** Names with their values; those without one are left out. */
-export function facts(all: [string, Child][]): HTMLElement {
+export function facts(entries: [string, Child][]): HTMLElement {
   return h(
     "dl",
     { class: "facts" },
-    ...all.filter(([, value]) => value).flatMap(([name, value]) => [h("dt", {}, name), h("dd", {}, value)]),
+    ...entries.filter(([, value]) => value).flatMap(([name, value]) => [h("dt", {}, name), h("dd", {}, value)]),
   );
 }

@@ -56,8 +56,10 @@ export class Filter {
 
   matches(seen: Seen): boolean {
     const { namespace, route, service, consumer } = this.query;
-    if (namespace ? seen.namespace !== namespace : !inScope(seen.namespace)) return false;
-    if ((route && (seen.route ?? noRoute) !== route) || (service && seen.service !== service)) return false;
+    const inNamespace = namespace ? seen.namespace === namespace : inScope(seen.namespace);
+    if (!inNamespace) return false;
+    if (route && (seen.route ?? noRoute) !== route) return false;
+    if (service && seen.service !== service) return false;
     if (consumer && seen.consumer !== consumer && seen.user !== consumer) return false;
     if (!this.words.length) return true;
     const text = [

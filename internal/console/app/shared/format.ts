@@ -12,18 +12,18 @@ export function duration(ns: number): string {
   if (!ns) return "0s";
   if (ns < 1e9) {
     const [unit, size] = units.find(([, size]) => ns >= size)!;
-    return trim(ns / size) + unit;
+    return formatDecimal(ns / size) + unit;
   }
   let text = "";
   for (const [unit, size] of units.slice(0, 3)) {
     const n = unit === "s" ? ns / size : Math.floor(ns / size);
-    if (n) text += trim(n) + unit;
+    if (n) text += formatDecimal(n) + unit;
     ns -= n * size;
   }
   return text;
 }
 
-function trim(n: number): string {
+function formatDecimal(n: number): string {
   return String(Number(n.toFixed(9)));
 }
 
@@ -31,7 +31,8 @@ function trim(n: number): string {
 export function took(ns: number): string {
   const [unit, size] = units.find(([unit, size]) => ns >= size && unit !== "m" && unit !== "h") ?? units[5]!;
   const n = ns / size;
-  return (n >= 99.95 || unit === "ns" ? Math.round(n) : n.toFixed(n < 9.995 ? 2 : 1)) + " " + unit;
+  if (n >= 99.95 || unit === "ns") return Math.round(n) + " " + unit;
+  return n.toFixed(n < 9.995 ? 2 : 1) + " " + unit;
 }
 
 /** A number in three digits at most, or whole. */
@@ -43,7 +44,8 @@ export function amount(n: number): string {
 export function percent(part: number, whole: number): string {
   if (!whole || !part) return "0 %";
   const share = (part / whole) * 100;
-  return (share < 0.1 ? "<0.1" : share < 9.95 ? share.toFixed(1) : Math.round(share)) + " %";
+  if (share < 0.1) return "<0.1 %";
+  return (share < 9.95 ? share.toFixed(1) : Math.round(share)) + " %";
 }
 
 const clockFormat = new Intl.DateTimeFormat("en-GB", {
@@ -70,21 +72,21 @@ export function date(time: string): string {
 
 /** How long ago something was. */
 export function ago(time: string): string {
-  const s = Math.max(0, (Date.now() - Date.parse(time)) / 1000);
+  const seconds = Math.max(0, (Date.now() - Date.parse(time)) / 1000);
   for (const [unit, size] of [
     ["day", 86400],
     ["hour", 3600],
     ["minute", 60],
   ] as const) {
-    const n = Math.floor(s / size);
+    const n = Math.floor(seconds / size);
     if (n) return `${n} ${unit}${n > 1 ? "s" : ""} ago`;
   }
   return "just now";
 }
 
 /** How many there are: "1 route", "7 routes". */
-export function count(n: number, one: string, many = one + "s"): string {
-  return `${n.toLocaleString("en")} ${n === 1 ? one : many}`;
+export function count(n: number, singular: string, plural = singular + "s"): string {
+  return `${n.toLocaleString("en")} ${n === 1 ? singular : plural}`;
 }
 
 /** The token counts of a language model. The input includes the cached ones. */

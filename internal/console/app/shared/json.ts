@@ -1,5 +1,5 @@
 /** Access to the source text of JSON numbers, which TypeScript's library does not declare yet. */
-interface Exact {
+interface JSONWithSource {
   parse(
     text: string,
     reviver: (key: string, value: unknown, context?: { source?: string }) => unknown,
@@ -8,23 +8,23 @@ interface Exact {
   isRawJSON?(value: unknown): boolean;
 }
 
-const exact = JSON as unknown as Exact;
+const json = JSON as unknown as JSONWithSource;
 
 /**
  * Parses JSON. A number that would not be written back as it was, such as a 64-bit integer, becomes an object that
  * JSON.stringify turns into the original digits.
  */
 export function parse(text: string): unknown {
-  return exact.parse(text, (_, value, context) =>
-    typeof value === "number" && context?.source && exact.rawJSON && context.source !== String(value)
-      ? exact.rawJSON(context.source)
+  return json.parse(text, (_, value, context) =>
+    typeof value === "number" && context?.source && json.rawJSON && context.source !== String(value)
+      ? json.rawJSON(context.source)
       : value,
   );
 }
 
 /** Whether a value is such a number. */
 export function isExact(value: unknown): boolean {
-  return exact.isRawJSON?.(value) ?? false;
+  return json.isRawJSON?.(value) ?? false;
 }
 
 /** Whether a value is a number of either kind. */
@@ -39,7 +39,7 @@ export function isObject(value: unknown): value is Record<string, unknown> {
 
 /** Whether parse may have rounded an integer in a value, as it does in browsers without JSON.rawJSON. */
 export function isRounded(value: unknown): boolean {
-  if (exact.rawJSON) return false;
+  if (json.rawJSON) return false;
   if (typeof value === "number") return Math.abs(value) > Number.MAX_SAFE_INTEGER;
   return typeof value === "object" && value !== null && Object.values(value).some(isRounded);
 }

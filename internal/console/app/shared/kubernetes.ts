@@ -12,9 +12,11 @@ export function kubernetesNote(resource: Resource): Child {
   const tags = (resource.tags ?? []) as string[];
   // A tag is too short for the whole reason, which is encoded as in a query.
   const reason = tags.map((tag) => /^invalid-\d+:(.*)/.exec(tag)?.[1] ?? "").join("");
-  const fault = reason && `It responds with 500, because its source is invalid: ${new URLSearchParams(`r=${reason}`).get("r")}. `;
+  const fault =
+    reason && `It responds with 500, because its source is invalid: ${new URLSearchParams(`r=${reason}`).get("r")}. `;
   const sources = tags.flatMap((tag) => /^kubernetes:(\w+)\/(.+)/.exec(tag)?.slice(1).join(" ") ?? []);
-  return note(`${fault}The controller undoes changes made here. Change ${sources.join(" or ") || "its source in Kubernetes"} instead.`);
+  const origin = sources.join(" or ") || "its source in Kubernetes";
+  return note(`${fault}The controller undoes changes made here. Change ${origin} instead.`);
 }
 
 /** Tells that a promotion will not last. */

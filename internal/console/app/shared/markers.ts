@@ -13,22 +13,22 @@ export interface Marker {
 }
 
 /** The least distance between two buttons, in pixels. Closer markers share one. */
-const spacing = 28;
+const minSpacing = 28;
 
 /** Groups markers, which are sorted newest first, so that their buttons do not overlap. */
-function groups(markers: Marker[], distance: number): Marker[][] {
-  const all: Marker[][] = [];
+function groupNearby(markers: Marker[], distance: number): Marker[][] {
+  const groups: Marker[][] = [];
   for (const marker of markers) {
-    const last = all.at(-1);
+    const last = groups.at(-1);
     if (last && last[0]!.time - marker.time < distance) last.push(marker);
-    else all.push([marker]);
+    else groups.push([marker]);
   }
-  return all;
+  return groups;
 }
 
 /** MarkerLane is a row of buttons above a chart. It is one tab stop, and the arrow keys move within it. */
 export class MarkerLane {
-  readonly element = h("div", { class: "markers", role: "group", on: { keydown: (e) => this.press(e) } });
+  readonly element = h("div", { class: "markers", role: "group", on: { keydown: (event) => this.onKeyDown(event) } });
   private readonly open: (markers: Marker[]) => void;
   private readonly describe: (share: number, lines: HTMLElement[]) => void;
 
@@ -40,19 +40,19 @@ export class MarkerLane {
   }
 
   draw(markers: Marker[], { from, to }: Period) {
-    const distance = ((to - from) * spacing) / Math.max(1, this.element.clientWidth);
-    const buttons = groups(markers, distance).map((group, i) =>
+    const distance = ((to - from) * minSpacing) / Math.max(1, this.element.clientWidth);
+    const buttons = groupNearby(markers, distance).map((group, i) =>
       this.button(group, (group[0]!.time - from) / (to - from), i === 0),
     );
     refill(this.element, ...buttons.reverse());
   }
 
   private button(group: Marker[], share: number, newest: boolean): HTMLElement {
-    const first = group[0]!,
-      line = (m: Marker) => `${clock(new Date(m.time))} ${m.text}`;
+    const first = group[0]!;
+    const line = (marker: Marker) => `${clock(new Date(marker.time))} ${marker.text}`;
     const show = () =>
       this.describe(share, [
-        ...group.slice(0, 4).map((m) => h("p", {}, line(m))),
+        ...group.slice(0, 4).map((marker) => h("p", {}, line(marker))),
         h(
           "p",
           { class: "muted" },
@@ -60,16 +60,19 @@ export class MarkerLane {
         ),
       ]);
     const hide = () => this.describe(share, []);
-    const size = group.length > 99 ? "99+" : group.length > 1 && group.length,
-      exact = group.length > 99 ? ` (${group.length})` : "";
+    const capped = group.length > 99;
+    const size = capped ? "99+" : group.length > 1 && group.length;
+    const exactSize = capped ? ` (${group.length})` : "";
+    const label = size ? `${size} changes and events${exactSize}, the last at ${line(first)}` : `At ${line(first)}`;
+    const kinds = (["canary", "problem"] as const).filter((kind) => group.some((marker) => marker[kind]));
     const button = h(
       "button",
       {
         type: "button",
-        class: ["marker", ...(["canary", "problem"] as const).filter((kind) => group.some((m) => m[kind]))].join(" "),
+        class: ["marker", ...kinds].join(" "),
         tabindex: newest ? 0 : -1,
         "data-key": first.key,
-        "aria-label": size ? `${size} changes and events${exact}, the last at ${line(first)}` : `At ${line(first)}`,
+        "aria-label": label,
         on: { click: () => this.open(group), pointerenter: show, focus: show, pointerleave: hide, blur: hide },
       },
       h("span", {}, size),
@@ -78,11 +81,11 @@ export class MarkerLane {
     return button;
   }
 
-  private press(e: KeyboardEvent) {
-    const at = e.target as Element;
-    const next = { ArrowLeft: at.previousElementSibling, ArrowRight: at.nextElementSibling }[e.key];
+  private onKeyDown(event: KeyboardEvent) {
+    const focused = event.target as Element;
+    const next = { ArrowLeft: focused.previousElementSibling, ArrowRight: focused.nextElementSibling }[event.key];
     if (!(next instanceof HTMLElement)) return;
-    e.preventDefault();
+    event.preventDefault();
     next.focus();
   }
 }

@@ -2,8 +2,8 @@ import type { Finding } from "./api.ts";
 import { ruleDocs } from "./docs.ts";
 import { button, h } from "./dom.ts";
 
-const place = h("div", { class: "notices", role: "status" });
-document.body.append(place);
+const container = h("div", { class: "notices", role: "status" });
+document.body.append(container);
 
 /** Reports a success for a few seconds. With warnings, the notice stays until it is closed. */
 export function tell(text: string, warnings: Finding[] = []) {
@@ -23,14 +23,15 @@ export function fail(error: unknown) {
   show(error instanceof Error ? error.message : String(error), "notice bad", 0);
 }
 
-function show(text: string, kind: string, time: number, warnings: Finding[] = []) {
+function show(text: string, className: string, timeout: number, warnings: Finding[] = []) {
   const notice = h(
     "div",
-    { class: kind },
+    { class: className },
     h("div", {}, text, ...warningLines(warnings)),
     button("Close", () => notice.remove(), { class: "quiet" }),
   );
   // Unread warnings stay, but not so many that they cover the page.
-  place.replaceChildren(...[...place.children].filter((old) => old.querySelector(".warn")).slice(-2), notice);
-  if (time) setTimeout(() => notice.remove(), time);
+  const unread = [...container.children].filter((old) => old.querySelector(".warn"));
+  container.replaceChildren(...unread.slice(-2), notice);
+  if (timeout) setTimeout(() => notice.remove(), timeout);
 }

@@ -58,7 +58,7 @@ export interface Resource {
 export const { kinds, policies } = registry;
 
 export function kindOf(name: string): Kind | undefined {
-  return kinds.find((k) => k.name === name);
+  return kinds.find((kind) => kind.name === name);
 }
 
 /** The values that name a resource, in the order of the path. */
@@ -88,7 +88,7 @@ export function labelOf({ name, label }: { name: string; label?: string }): stri
   return title(
     words.replaceAll(
       /\b(ca|id|ip|json|jwks|pkce|tls|ttl|uri|url)(s?)\b/g,
-      (_, word: string, s: string) => word.toUpperCase() + s,
+      (_, word: string, plural: string) => word.toUpperCase() + plural,
     ),
   );
 }

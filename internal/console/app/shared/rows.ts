@@ -11,7 +11,12 @@ export interface RowsOptions<T> {
   more?(): void;
 }
 
-let lists = 0;
+let listsCreated = 0;
+
+function nextListId(): string {
+  listsCreated++;
+  return `rows-${listsCreated}`;
+}
 
 /**
  * Rows shows a long list: only what can be seen is in the page. It has the focus as a whole, and the arrow keys
@@ -19,18 +24,18 @@ let lists = 0;
  */
 export class Rows<T extends object> {
   readonly element: HTMLElement;
-  private readonly space = h("div", { class: "rows-space", role: "presentation" });
+  private readonly spacer = h("div", { class: "rows-space", role: "presentation" });
   private readonly options: RowsOptions<T>;
-  private readonly id = `rows-${++lists}`;
+  private readonly id = nextListId();
   private readonly rows = new Map<T, HTMLElement>();
-  private readonly resized = new ResizeObserver(() => this.draw());
+  private readonly resizeObserver = new ResizeObserver(() => this.draw());
   private count = 0;
-  private at: (i: number) => T = () => {
+  private itemAtIndex: (i: number) => T = () => {
     throw new RangeError();
   };
   private active: T | undefined;
   private pressed: T | undefined;
-  private made = 0;
+  private rowsCreated = 0;
 
   constructor(options: RowsOptions<T>) {
     this.options = options;
@@ -43,25 +48,25 @@ export class Rows<T extends object> {
         "aria-label": options.label,
         on: {
           scroll: eachFrame(() => this.draw()),
-          keydown: (e) => {
-            if (this.press(e.key)) e.preventDefault();
+          keydown: (event) => {
+            if (this.press(event.key)) event.preventDefault();
           },
-          mousedown: (e) => {
-            this.pressed = this.itemAt(e);
+          mousedown: (event) => {
+            this.pressed = this.itemUnder(event);
           },
-          click: (e) => this.click(e),
+          click: (event) => this.click(event),
         },
       },
-      this.space,
+      this.spacer,
     );
-    this.resized.observe(this.element);
+    this.resizeObserver.observe(this.element);
   }
 
   /** Shows a list. `added` is how many came before the first one: what people look at stays where it is. */
   set(count: number, at: (i: number) => T, added = 0) {
     this.count = count;
-    this.at = at;
-    this.space.style.height = `${count * this.options.height}px`;
+    this.itemAtIndex = at;
+    this.spacer.style.height = `${count * this.options.height}px`;
     if (added && this.element.scrollTop > 0) this.element.scrollTop += added * this.options.height;
     this.draw();
   }
@@ -83,13 +88,13 @@ export class Rows<T extends object> {
   }
 
   close() {
-    this.resized.disconnect();
+    this.resizeObserver.disconnect();
   }
 
-  private mark(item: T | undefined, on: boolean) {
+  private mark(item: T | undefined, selected: boolean) {
     const row = item && this.rows.get(item);
-    row?.setAttribute("aria-selected", String(on));
-    if (on && row) this.element.setAttribute("aria-activedescendant", row.id);
+    row?.setAttribute("aria-selected", String(selected));
+    if (selected && row) this.element.setAttribute("aria-activedescendant", row.id);
   }
 
   private draw() {
@@ -99,29 +104,30 @@ export class Rows<T extends object> {
       this.count,
       Math.ceil((this.element.scrollTop + this.element.clientHeight) / height) + 4,
     );
-    const gone = new Map(this.rows);
+    const outOfView = new Map(this.rows);
     for (let i = first; i < last; i++) {
-      const item = this.at(i);
+      const item = this.itemAtIndex(i);
       let row = this.rows.get(item);
       if (!row) {
-        row = this.make(item);
-        this.space.append(row);
+        row = this.createRow(item);
+        this.spacer.append(row);
       }
-      gone.delete(item);
+      outOfView.delete(item);
       row.style.transform = `translateY(${i * height}px)`;
       row.setAttribute("aria-posinset", String(i + 1));
       row.setAttribute("aria-setsize", String(this.count));
     }
     if (last === this.count) this.options.more?.();
-    for (const [item, row] of gone) {
+    for (const [item, row] of outOfView) {
       row.remove();
       this.rows.delete(item);
     }
   }
 
-  private make(item: T): HTMLElement {
+  private createRow(item: T): HTMLElement {
     const row = this.options.row(item);
-    row.id = `${this.id}-${++this.made}`;
+    this.rowsCreated++;
+    row.id = `${this.id}-${this.rowsCreated}`;
     row.classList.add("row");
     row.setAttribute("role", "option");
     row.setAttribute("aria-selected", String(item === this.active));
@@ -129,14 +135,14 @@ export class Rows<T extends object> {
     return row;
   }
 
-  private itemAt(e: MouseEvent): T | undefined {
-    const row = (e.target as Element).closest(".row");
+  private itemUnder(event: MouseEvent): T | undefined {
+    const row = (event.target as Element).closest(".row");
     return [...this.rows].find(([, element]) => element === row)?.[0];
   }
 
   /** Opens the row that the button was pressed on: another one may be there when it is let go. */
-  private click(e: MouseEvent) {
-    const item = this.pressed ?? this.itemAt(e);
+  private click(event: MouseEvent) {
+    const item = this.pressed ?? this.itemUnder(event);
     this.pressed = undefined;
     if (!item) return;
     this.select(item);
@@ -165,14 +171,17 @@ export class Rows<T extends object> {
   private move(step: number) {
     const { height } = this.options;
     let i = -1;
-    for (let n = 0; this.active && n < this.count && i < 0; n++) if (this.at(n) === this.active) i = n;
-    i = i < 0 && Math.abs(step) < this.count ? Math.ceil(this.element.scrollTop / height) : i + step;
+    for (let n = 0; this.active && n < this.count && i < 0; n++) {
+      if (this.itemAtIndex(n) === this.active) i = n;
+    }
+    const startAtVisible = i < 0 && Math.abs(step) < this.count;
+    i = startAtVisible ? Math.ceil(this.element.scrollTop / height) : i + step;
     i = Math.min(Math.max(i, 0), this.count - 1);
     const top = i * height;
     if (top < this.element.scrollTop) this.element.scrollTop = top;
-    const below = top + height - this.element.clientHeight;
-    if (below > this.element.scrollTop) this.element.scrollTop = below;
+    const minScrollTop = top + height - this.element.clientHeight;
+    if (minScrollTop > this.element.scrollTop) this.element.scrollTop = minScrollTop;
     this.draw();
-    this.select(this.at(i));
+    this.select(this.itemAtIndex(i));
   }
 }

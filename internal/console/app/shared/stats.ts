@@ -7,39 +7,42 @@ export function eachSecond(second: number, value: (second: number) => number): n
 }
 
 /** Four classes of latencies for each doubling, from a microsecond to three hours. */
-const classes = 134;
+const bucketCount = 134;
 
-function classOf(ns: number): number {
-  return Math.min(classes - 1, Math.max(0, Math.round(4 * Math.log2(ns / 1000))));
+function bucketOf(ns: number): number {
+  return Math.min(bucketCount - 1, Math.max(0, Math.round(4 * Math.log2(ns / 1000))));
 }
 
 /** Series counts requests, failures and latencies by the second. It has the same size all the time. */
 export class Series {
   private readonly counts = new Uint32Array(span);
   private readonly failures = new Uint32Array(span);
-  private readonly latencies = new Uint16Array(span * classes);
-  private readonly halves = new Float64Array(span);
-  private readonly highs = new Float64Array(span);
+  private readonly latencies = new Uint16Array(span * bucketCount);
+  private readonly medians = new Float64Array(span);
+  private readonly p95s = new Float64Array(span);
   private newest = 0;
 
   add(second: number, ns: number, failed: boolean) {
     this.advance(second);
-    const at = second % span;
-    this.counts[at]!++;
-    if (failed) this.failures[at]!++;
-    this.latencies[at * classes + classOf(ns)]!++;
+    const slot = second % span;
+    this.counts[slot]!++;
+    if (failed) this.failures[slot]!++;
+    this.latencies[slot * bucketCount + bucketOf(ns)]!++;
   }
 
   /** Forgets what is too old at a second. */
   advance(second: number) {
     if (second > this.newest) {
-      this.halves[this.newest % span] = this.quantile(0.5, this.newest + 1);
-      this.highs[this.newest % span] = this.quantile(0.95, this.newest + 1);
+      this.medians[this.newest % span] = this.quantile(0.5, this.newest + 1);
+      this.p95s[this.newest % span] = this.quantile(0.95, this.newest + 1);
     }
     for (let s = Math.max(this.newest + 1, second - span + 1); s <= second; s++) {
-      const at = s % span;
-      this.counts[at] = this.failures[at] = this.halves[at] = this.highs[at] = 0;
-      this.latencies.fill(0, at * classes, (at + 1) * classes);
+      const slot = s % span;
+      this.counts[slot] = 0;
+      this.failures[slot] = 0;
+      this.medians[slot] = 0;
+      this.p95s[slot] = 0;
+      this.latencies.fill(0, slot * bucketCount, (slot + 1) * bucketCount);
     }
     this.newest = Math.max(this.newest, second);
   }
@@ -59,34 +62,35 @@ export class Series {
 
   /** The latency that half of the requests of the second before stayed below, and 95 % of them. */
   half(second: number): number {
-    return this.halves[(second - 1) % span]!;
+    return this.medians[(second - 1) % span]!;
   }
 
   high(second: number): number {
-    return this.highs[(second - 1) % span]!;
+    return this.p95s[(second - 1) % span]!;
   }
 
   /** The latency that a share of the requests stay below, in nanoseconds; 0 without requests. */
   quantile(share: number, second: number, seconds = 1): number {
-    const all = new Uint32Array(classes);
+    const histogram = new Uint32Array(bucketCount);
     let count = 0;
     for (let s = second - seconds; s < second; s++) {
-      for (let c = 0, at = (s % span) * classes; c < classes; c++) {
-        all[c]! += this.latencies[at + c]!;
-        count += this.latencies[at + c]!;
+      const offset = (s % span) * bucketCount;
+      for (let bucket = 0; bucket < bucketCount; bucket++) {
+        histogram[bucket]! += this.latencies[offset + bucket]!;
+        count += this.latencies[offset + bucket]!;
       }
     }
-    let left = count * share;
-    for (let c = 0; c < classes && count; c++) {
-      left -= all[c]!;
-      if (left <= 0) return 1000 * 2 ** (c / 4);
+    let remaining = count * share;
+    for (let bucket = 0; bucket < bucketCount && count; bucket++) {
+      remaining -= histogram[bucket]!;
+      if (remaining <= 0) return 1000 * 2 ** (bucket / 4);
     }
     return 0;
   }
 
-  private sum(of: Uint32Array, second: number, seconds: number): number {
+  private sum(values: Uint32Array, second: number, seconds: number): number {
     let sum = 0;
-    for (let s = second - seconds; s < second; s++) sum += of[s % span]!;
+    for (let s = second - seconds; s < second; s++) sum += values[s % span]!;
     return sum;
   }
 }
@@ -104,7 +108,8 @@ export class SeriesMap {
     let found = this.series.get(name);
     if (!found) {
       if (this.series.size >= this.max) this.forgetOldest();
-      this.series.set(name, (found = new Series()));
+      found = new Series();
+      this.series.set(name, found);
     }
     return found;
   }
@@ -114,10 +119,14 @@ export class SeriesMap {
   }
 
   private forgetOldest() {
-    let oldest = "",
-      seen = Infinity;
-    for (const [name, series] of this.series)
-      if (series.lastSeen < seen) [oldest, seen] = [name, series.lastSeen];
-    this.series.delete(oldest);
+    let oldestName = "";
+    let oldestSeen = Infinity;
+    for (const [name, series] of this.series) {
+      if (series.lastSeen < oldestSeen) {
+        oldestName = name;
+        oldestSeen = series.lastSeen;
+      }
+    }
+    this.series.delete(oldestName);
   }
 }

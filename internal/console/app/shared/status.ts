@@ -1,4 +1,6 @@
 /** The class of a status, for its colour. */
 export function statusClass(status: number): string {
-  return status >= 500 ? "bad" : status >= 400 ? "warn" : "";
+  if (status >= 500) return "bad";
+  if (status >= 400) return "warn";
+  return "";
 }

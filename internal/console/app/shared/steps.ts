@@ -8,8 +8,8 @@ export interface Step {
 }
 
 /** Steps with their times; `whole` is how long all took. */
-export function stepList(steps: Step[], whole = 0): HTMLElement {
-  const longest = Math.max(whole, ...steps.map((s) => s.took));
+export function stepList(steps: Step[], total = 0): HTMLElement {
+  const longest = Math.max(total, ...steps.map((step) => step.took));
   return h(
     "ol",
     { class: "steps" },

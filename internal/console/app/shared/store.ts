@@ -5,21 +5,21 @@ import { scope } from "./scope.ts";
 import { servicesOf, stepModules } from "./use.ts";
 
 /** Names with numbers in their order: r2 comes before r10. */
-const order = new Intl.Collator("en", { numeric: true });
+const naturalOrder = new Intl.Collator("en", { numeric: true });
 
 /** The resources of a kind in a namespace, or in all for "*", sorted by name. */
-export async function list(of: Kind | string, namespace = scope() || "*"): Promise<Resource[]> {
-  const kind = typeof of === "string" ? kindOf(of)! : of;
+export async function list(kindOrName: Kind | string, namespace = scope() || "*"): Promise<Resource[]> {
+  const kind = typeof kindOrName === "string" ? kindOf(kindOrName)! : kindOrName;
   const all = await exactData<Resource[]>(
     `${api(kind.name)}?namespace=${kind.keys.length > 1 ? encodeURIComponent(namespace) : "*"}`,
   );
-  return all.sort((a, b) => order.compare(nameOf(kind, a), nameOf(kind, b)));
+  return all.sort((a, b) => naturalOrder.compare(nameOf(kind, a), nameOf(kind, b)));
 }
 
 /** All resources but documents, kind by kind, as far as whoever asks may see them. */
 export function everything(): { kind: Kind; resources: Promise<Resource[]> }[] {
-  const hidden = (e: ApiError) => (e.status === 403 ? [] : Promise.reject(e));
-  return listed().map((kind) => ({ kind, resources: list(kind, "*").catch(hidden) }));
+  const emptyIfForbidden = (error: ApiError) => (error.status === 403 ? [] : Promise.reject(error));
+  return listed().map((kind) => ({ kind, resources: list(kind, "*").catch(emptyIfForbidden) }));
 }
 
 /** How many documents are read at once. */
@@ -40,8 +40,9 @@ export interface Dependent {
 export async function dependents(kind: Kind, resource: Resource): Promise<Dependent[]> {
   if (kind.name === "token") return [];
   const users = new Map<string, Dependent[]>();
-  const candidates = listed().filter((k) => k.name !== "namespace");
-  const lists = await Promise.all(candidates.map((k) => list(k, String(resource.namespace ?? resource.name))));
+  const candidates = listed().filter((other) => other.name !== "namespace");
+  const namespace = String(resource.namespace ?? resource.name);
+  const lists = await Promise.all(candidates.map((other) => list(other, namespace)));
   for (const [i, kind] of candidates.entries()) {
     for (const resource of lists[i]!) {
       const user = { kind, resource };
@@ -60,25 +61,26 @@ export async function dependents(kind: Kind, resource: Resource): Promise<Depend
     }
   };
   visit({ kind, resource });
-  const collections = [...found, { kind, resource }].filter((d) => d.kind.name === "collection");
-  const contents = await Promise.all(collections.map((d) => documentsOf(d.resource)));
+  const collections = [...found, { kind, resource }].filter((dependent) => dependent.kind.name === "collection");
+  const contents = await Promise.all(collections.map((dependent) => documentsOf(dependent.resource)));
   return [...contents.flat(), ...found];
 }
 
 /** How many documents can be deleted with their collection. */
-const mostDocuments = 1000;
+const maxDocuments = 1000;
 
 async function documentsOf(collection: Resource): Promise<Dependent[]> {
-  const kind = kindOf("document")!,
-    name = nameOf(kindOf("collection")!, collection),
-    all: Resource[] = [];
+  const kind = kindOf("document")!;
+  const name = nameOf(kindOf("collection")!, collection);
+  const all: Resource[] = [];
   for (let more = true; more;) {
     const page = await documents([String(collection.namespace), name], all.length);
     all.push(...page);
     more = page.length === pageSize;
-    if (all.length > mostDocuments)
+    if (all.length > maxDocuments)
       throw new Error(
-        `The collection ${name} has more than ${mostDocuments} documents. Delete them first, with dgate-cli document delete --all`,
+        `The collection ${name} has more than ${maxDocuments} documents. ` +
+          `Delete them first, with dgate-cli document delete --all`,
       );
   }
   return all.map((resource) => ({ kind, resource }));

@@ -30,7 +30,8 @@ export class StoredFailures {
 
   async reload() {
     this.loading.abort();
-    const { signal } = (this.loading = new AbortController());
+    this.loading = new AbortController();
+    const { signal } = this.loading;
     try {
       const { events, more, missing } = await stats<Failures>("failures", { ...this.query, limit: "1000" }, signal);
       this.events = new Map(events.map((seen) => [keyOf(seen), seen]));
@@ -41,8 +42,8 @@ export class StoredFailures {
       ]
         .filter(Boolean)
         .join(" ");
-    } catch (e) {
-      this.note = `Earlier failed requests cannot be loaded. ${(e as Error).message}`;
+    } catch (error) {
+      this.note = `Earlier failed requests cannot be loaded. ${(error as Error).message}`;
     }
     if (!signal.aborted) this.loaded();
   }

@@ -35,7 +35,7 @@ export interface Seen {
 }
 
 /** How long a page that nobody looks at goes on watching: what is watched costs the gateway something. */
-const patience = 60_000;
+const hiddenTimeout = 60_000;
 
 /** What passes through the gateway, for all views. */
 export const requests = new Bounded<Seen>(5000);
@@ -52,8 +52,8 @@ export let problem = "Connecting …";
 export const begun = now();
 
 const listeners = new Set<(added: Seen[]) => void>();
-let watching: AbortController | undefined;
-let leaving = 0;
+let connection: AbortController | undefined;
+let stopTimer = 0;
 
 /** Calls a listener with the requests that have come, for each batch. */
 export function listen(listener: (added: Seen[]) => void): () => void {
@@ -74,24 +74,31 @@ export function now(): number {
 /** Watches from now on, while somebody looks at the page. */
 export function watch() {
   document.addEventListener("visibilitychange", () => {
-    clearTimeout(leaving);
-    if (document.hidden) leaving = setTimeout(() => (watching?.abort(), (watching = undefined)), patience);
+    clearTimeout(stopTimer);
+    if (document.hidden) stopTimer = setTimeout(stop, hiddenTimeout);
     else start();
   });
   start();
 }
 
 function start() {
-  if (watching) return;
-  const controller = (watching = new AbortController());
-  void run(controller.signal);
+  if (connection) return;
+  connection = new AbortController();
+  void run(connection.signal);
+}
+
+function stop() {
+  connection?.abort();
+  connection = undefined;
 }
 
 async function run(signal: AbortSignal) {
   while (!signal.aborted) {
-    await read(signal).catch((e: Error) => (problem = e.message));
+    await read(signal).catch((error: Error) => {
+      problem = error.message;
+    });
     if (signal.aborted) return;
-    tell([]);
+    notifyListeners([]);
     await new Promise((resolve) => setTimeout(resolve, 1000));
   }
 }
@@ -100,17 +107,17 @@ async function read(signal: AbortSignal) {
   const response = await request("tail", { signal });
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   problem = "";
-  let rest = "";
+  let partialLine = "";
   for (;;) {
     const { done, value } = await reader.read();
     if (done) throw new Error("The server closed the connection.");
-    const texts = (rest + value).split("\n");
-    rest = texts.pop()!;
-    for (const text of texts) if (text) take(JSON.parse(text));
+    const batches = (partialLine + value).split("\n");
+    partialLine = batches.pop()!;
+    for (const text of batches) if (text) addBatch(JSON.parse(text));
   }
 }
 
-function take(batch: { events?: Seen[]; missed?: number }) {
+function addBatch(batch: { events?: Seen[]; missed?: number }) {
   const second = now();
   const added: Seen[] = [];
   for (const event of batch.events ?? []) {
@@ -123,7 +130,7 @@ function take(batch: { events?: Seen[]; missed?: number }) {
     count(event, second);
   }
   missed += batch.missed ?? 0;
-  tell(added);
+  notifyListeners(added);
 }
 
 function count(event: Seen, second: number) {
@@ -138,6 +145,6 @@ function count(event: Seen, second: number) {
     services.get(`${event.namespace}/${event.service}`).add(second, event.took ?? 0, attemptFailed);
 }
 
-function tell(added: Seen[]) {
+function notifyListeners(added: Seen[]) {
   for (const listener of listeners) listener(added);
 }

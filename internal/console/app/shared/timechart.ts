@@ -43,24 +43,24 @@ export class TimeChart<P = Counts> {
   private readonly options: ChartOptions<P>;
   private readonly note = h("span", { class: "muted" });
   private readonly drawing = svg("svg", { preserveAspectRatio: "none", "aria-hidden": true });
-  private readonly values = h("div", { class: "axis-y", "aria-hidden": true });
-  private readonly times = h("div", { class: "axis-x", "aria-hidden": true });
+  private readonly valueAxis = h("div", { class: "axis-y", "aria-hidden": true });
+  private readonly timeAxis = h("div", { class: "axis-x", "aria-hidden": true });
   private readonly cursor = h("div", { class: "cursor", hidden: true });
-  private readonly tip = h("div", { class: "tip", hidden: true, "aria-hidden": true });
+  private readonly tooltip = h("div", { class: "tip", hidden: true, "aria-hidden": true });
   private readonly plot: HTMLElement;
   private readonly lane: MarkerLane;
-  private readonly resized = new ResizeObserver(eachFrame(() => this.render()));
+  private readonly resizeObserver = new ResizeObserver(eachFrame(() => this.render()));
   private series: Series<P> | undefined;
   private markers: Marker[] = [];
   private selected: Period | undefined;
   /** The point under the pointer or the keyboard's cursor. */
-  private at = Infinity;
+  private cursorIndex = Infinity;
 
   constructor(options: ChartOptions<P>) {
     this.options = options;
     const openMarkers = (markers: Marker[]) => options.openMarkers?.(markers);
     this.lane = new MarkerLane(`Changes on the chart ${options.title}`, openMarkers, (share, lines) =>
-      this.showTip(share, lines),
+      this.showTooltip(share, lines),
     );
     this.plot = h(
       "div",
@@ -72,32 +72,33 @@ export class TimeChart<P = Counts> {
         "aria-valuemin": 0,
         "aria-valuenow": 0,
         on: {
-          pointermove: (e) => this.point(this.under(e)),
-          pointerleave: () => this.leave(),
-          click: (e) => this.open(this.under(e)),
-          focus: () => this.plot.matches(":focus-visible") && this.point(this.at),
-          blur: () => this.leave(),
-          keydown: (e) => this.press(e),
+          pointermove: (event) => this.moveCursor(this.indexUnder(event)),
+          pointerleave: () => this.hideCursor(),
+          click: (event) => this.open(this.indexUnder(event)),
+          focus: () => this.plot.matches(":focus-visible") && this.moveCursor(this.cursorIndex),
+          blur: () => this.hideCursor(),
+          keydown: (event) => this.onKeyDown(event),
         },
       },
       this.drawing,
       this.cursor,
     );
-    const legend = h("ul", { class: "legend" }, ...options.measures.map((m) => h("li", { class: m.tone }, m.name)));
+    const entries = options.measures.map((measure) => h("li", { class: measure.tone }, measure.name));
+    const legend = h("ul", { class: "legend" }, ...entries);
     this.element = h(
       "section",
       { class: "card tile time-chart" },
       h("header", {}, h("h2", {}, options.title), this.note, legend),
-      h("div", { class: "canvas" }, this.plot, this.lane.element, this.values, this.times, this.tip),
+      h("div", { class: "canvas" }, this.plot, this.lane.element, this.valueAxis, this.timeAxis, this.tooltip),
     );
-    this.resized.observe(this.plot);
+    this.resizeObserver.observe(this.plot);
   }
 
   /** Draws a series. The markers are sorted newest first, and `note` states the unit. */
   draw(series: Series<P>, markers: Marker[], note: string) {
     this.series = series;
     const { from, to } = this.span();
-    this.markers = markers.filter((m) => m.time >= from && m.time <= to);
+    this.markers = markers.filter((marker) => marker.time >= from && marker.time <= to);
     fill(this.note, note);
     this.render();
   }
@@ -109,7 +110,7 @@ export class TimeChart<P = Counts> {
   }
 
   close() {
-    this.resized.disconnect();
+    this.resizeObserver.disconnect();
   }
 
   private span(): Period {
@@ -123,18 +124,18 @@ export class TimeChart<P = Counts> {
 
   private render() {
     if (!this.series?.points.length) return;
-    const { measures, shape, least, formatTick } = this.options,
-      { points } = this.series,
-      span = this.span();
-    const rows = points.map((point) => measures.map((m) => m.value(point)));
+    const { measures, shape, least, formatTick } = this.options;
+    const { points } = this.series;
+    const span = this.span();
+    const rows = points.map((point) => measures.map((measure) => measure.value(point)));
     const tops = rows.map((row) =>
-      row.reduce<number>((top, v = 0) => (shape === "bars" ? top + v : Math.max(top, v)), 0),
+      row.reduce<number>((top, value = 0) => (shape === "bars" ? top + value : Math.max(top, value)), 0),
     );
-    const ticks = valueTicks(Math.max(least, ...tops)),
-      top = ticks.at(-1)!;
-    const share = (time: number) => (time - span.from) / (span.to - span.from),
-      x = (time: number) => share(time) * points.length;
-    const scaled = rows.map((row) => row.map((v) => (v === undefined ? v : (v / top) * height)));
+    const ticks = valueTicks(Math.max(least, ...tops));
+    const top = ticks.at(-1)!;
+    const share = (time: number) => (time - span.from) / (span.to - span.from);
+    const x = (time: number) => share(time) * points.length;
+    const scaled = rows.map((row) => row.map((value) => (value === undefined ? value : (value / top) * height)));
     const { selected } = this;
     this.drawing.setAttribute("viewBox", `0 0 ${points.length} ${height}`);
     fill(
@@ -146,72 +147,74 @@ export class TimeChart<P = Counts> {
         }),
       svg("path", {
         class: "grid",
-        d: ticks.map((v) => `M0 ${height - (v / top) * height}H${points.length}`).join(""),
+        d: ticks.map((value) => `M0 ${height - (value / top) * height}H${points.length}`).join(""),
       }),
       svg("path", {
         class: "marked",
-        d: [...new Set(this.markers.map((m) => `M${x(m.time).toFixed(1)} 0V${height}`))].join(""),
+        d: [...new Set(this.markers.map((marker) => `M${x(marker.time).toFixed(1)} 0V${height}`))].join(""),
       }),
       ...(shape === "bars" ? bars(scaled) : lines(scaled)).map((d, i) =>
         svg("path", { class: `${shape} ${measures[i]!.tone}`, d }),
       ),
     );
-    fill(this.values, ...ticks.map((v) => placed(formatTick(v), "bottom", v / top)));
+    fill(this.valueAxis, ...ticks.map((value) => axisLabel(formatTick(value), "bottom", value / top)));
     const labels = timeTicks(span, Math.max(2, this.plot.clientWidth / 80));
-    fill(this.times, ...labels.map(({ time, label }) => placed(label, "left", share(time))));
+    fill(this.timeAxis, ...labels.map(({ time, label }) => axisLabel(label, "left", share(time))));
     this.lane.draw(this.markers, span);
     this.plot.setAttribute("aria-valuemax", String(points.length - 1));
-    if (!this.cursor.hidden) this.point(this.at);
+    if (!this.cursor.hidden) this.moveCursor(this.cursorIndex);
   }
 
-  private under(e: MouseEvent): number {
+  private indexUnder(event: MouseEvent): number {
     const { left, width } = this.plot.getBoundingClientRect();
-    return Math.floor(((e.clientX - left) / width) * (this.series?.points.length ?? 0));
+    return Math.floor(((event.clientX - left) / width) * (this.series?.points.length ?? 0));
   }
 
   /** Moves the cursor to a point, or to the nearest one, and describes it. */
-  private point(i: number) {
+  private moveCursor(i: number) {
     if (!this.series?.points.length) return;
-    const { points } = this.series,
-      { measures, format } = this.options;
-    this.at = Math.min(Math.max(i, 0), points.length - 1);
-    const period = periodText(this.periodOf(this.at));
-    const rows = measures.map((m) => {
-      const value = m.value(points[this.at]!);
-      return { ...m, text: value === undefined ? "–" : format(value) };
+    const { points } = this.series;
+    const { measures, format } = this.options;
+    this.cursorIndex = Math.min(Math.max(i, 0), points.length - 1);
+    const period = periodText(this.periodOf(this.cursorIndex));
+    const rows = measures.map((measure) => {
+      const value = measure.value(points[this.cursorIndex]!);
+      return { ...measure, text: value === undefined ? "–" : format(value) };
     });
-    this.cursor.style.left = `${(this.at / points.length) * 100}%`;
+    this.cursor.style.left = `${(this.cursorIndex / points.length) * 100}%`;
     this.cursor.style.width = `${100 / points.length}%`;
     this.cursor.hidden = false;
-    this.plot.setAttribute("aria-valuenow", String(this.at));
-    this.plot.setAttribute("aria-valuetext", [period, ...rows.map((r) => `${r.name}: ${r.text}`)].join(", "));
-    this.showTip((this.at + 0.5) / points.length, [
+    this.plot.setAttribute("aria-valuenow", String(this.cursorIndex));
+    const readings = rows.map((row) => `${row.name}: ${row.text}`);
+    this.plot.setAttribute("aria-valuetext", [period, ...readings].join(", "));
+    this.showTooltip((this.cursorIndex + 0.5) / points.length, [
       h("p", {}, h("b", {}, period)),
-      h("ul", { class: "legend" }, ...rows.map((r) => h("li", { class: r.tone }, r.name, h("b", {}, r.text)))),
+      h("ul", { class: "legend" }, ...rows.map((row) => h("li", { class: row.tone }, row.name, h("b", {}, row.text)))),
     ]);
   }
 
-  private leave() {
-    this.cursor.hidden = this.tip.hidden = true;
+  private hideCursor() {
+    this.tooltip.hidden = true;
+    this.cursor.hidden = true;
   }
 
   /** Shows the tooltip beside a share of the width, on the side that has more room. */
-  private showTip(share: number, lines: Child[]) {
-    fill(this.tip, ...lines);
-    this.tip.hidden = !lines.length;
-    const width = this.plot.clientWidth,
-      own = this.tip.offsetWidth;
-    const left = share > 0.5 ? share * width - own - 16 : share * width + 16;
-    this.tip.style.left = `${Math.max(0, Math.min(left, width - own))}px`;
+  private showTooltip(share: number, lines: Child[]) {
+    fill(this.tooltip, ...lines);
+    this.tooltip.hidden = !lines.length;
+    const width = this.plot.clientWidth;
+    const tooltipWidth = this.tooltip.offsetWidth;
+    const left = share > 0.5 ? share * width - tooltipWidth - 16 : share * width + 16;
+    this.tooltip.style.left = `${Math.max(0, Math.min(left, width - tooltipWidth))}px`;
   }
 
   private open(i: number) {
     if (!this.series?.points.length) return;
-    this.point(i);
-    this.options.openPeriod?.(this.periodOf(this.at));
+    this.moveCursor(i);
+    this.options.openPeriod?.(this.periodOf(this.cursorIndex));
   }
 
-  private press(e: KeyboardEvent) {
+  private onKeyDown(event: KeyboardEvent) {
     const moves: Record<string, number> = {
       ArrowLeft: -1,
       ArrowDown: -1,
@@ -222,15 +225,15 @@ export class TimeChart<P = Counts> {
       Home: -1e6,
       End: 1e6,
     };
-    const move = moves[e.key];
-    if (move) this.point(this.at + move);
-    else if (e.key === "Enter" || e.key === " ") this.open(this.at);
+    const move = moves[event.key];
+    if (move) this.moveCursor(this.cursorIndex + move);
+    else if (event.key === "Enter" || event.key === " ") this.open(this.cursorIndex);
     else return;
-    e.preventDefault();
+    event.preventDefault();
   }
 }
 
-function placed(text: string, side: "left" | "bottom", share: number): HTMLElement {
+function axisLabel(text: string, side: "left" | "bottom", share: number): HTMLElement {
   const label = h("span", {}, text);
   label.style[side] = `${share * 100}%`;
   return label;
@@ -239,19 +242,19 @@ function placed(text: string, side: "left" | "bottom", share: number): HTMLEleme
 type Row = (number | undefined)[];
 
 /** The least height of a bar, so that a few errors are visible among many requests. */
-const leastBar = 14;
+const minBarHeight = 14;
 
 /** One path for each measure, of stacked bars. */
 function bars(rows: Row[]): string[] {
   const paths = rows[0]!.map(() => "");
   rows.forEach((row, x) => {
-    let base = 0,
-      sum = 0;
-    row.forEach((value, m) => {
+    let base = 0;
+    let sum = 0;
+    row.forEach((value, column) => {
       if (!value) return;
       sum += value;
-      const top = Math.max(sum, base + leastBar);
-      paths[m] += `M${x + 0.12} ${height - base}V${height - top}h0.76V${height - base}Z`;
+      const top = Math.max(sum, base + minBarHeight);
+      paths[column] += `M${x + 0.12} ${height - base}V${height - top}h0.76V${height - base}Z`;
       base = top;
     });
   });
@@ -260,13 +263,13 @@ function bars(rows: Row[]): string[] {
 
 /** One path for each measure. A point without a value is a gap, and one between gaps is a dash. */
 function lines(rows: Row[]): string[] {
-  return rows[0]!.map((_, m) =>
+  return rows[0]!.map((_, column) =>
     rows
       .map((row, x) => {
-        if (row[m] === undefined) return "";
-        const y = height - row[m];
-        const start = rows[x - 1]?.[m] === undefined ? `M${x + 0.12} ${y}` : "";
-        return `${start}L${x + 0.5} ${y}${rows[x + 1]?.[m] === undefined ? "h0.38" : ""}`;
+        if (row[column] === undefined) return "";
+        const y = height - row[column];
+        const start = rows[x - 1]?.[column] === undefined ? `M${x + 0.12} ${y}` : "";
+        return `${start}L${x + 0.5} ${y}${rows[x + 1]?.[column] === undefined ? "h0.38" : ""}`;
       })
       .join(""),
   );

@@ -29,7 +29,11 @@ export function sharesOf(route: Resource | undefined): Share[] {
   const split = route?.split as { service?: string; weight: number; use?: Step[] }[] | undefined;
   if (!split) return [{ service: route?.service as string | undefined, steps: [], percent: "" }];
   const total = split.reduce((sum, entry) => sum + entry.weight, 0);
-  return split.map(({ service, weight, use }) => ({ service, steps: use ?? [], percent: percentText((100 * weight) / total) }));
+  return split.map(({ service, weight, use }) => ({
+    service,
+    steps: use ?? [],
+    percent: percentText((100 * weight) / total),
+  }));
 }
 
 export function percentText(percent: number): string {
