@@ -62,7 +62,7 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 				item.HeadComment = strings.Join(reasons[key.Name], "\n") +
 					"\nThe first step responds 501. Replace it with an equivalent, or remove it."
 			}
-			layout.resource(item)
+			layout.compactResource(item)
 		}
 	}
 	if slices.ContainsFunc(files, func(f File) bool { return f.Secret }) {
@@ -108,7 +108,7 @@ type layout struct {
 
 const shortLine = 90
 
-func (l *layout) resource(item *yaml.Node) {
+func (l *layout) compactResource(item *yaml.Node) {
 	var kept []*yaml.Node
 	for i := 0; i < len(item.Content); i += 2 {
 		key := item.Content[i]
@@ -120,24 +120,24 @@ func (l *layout) resource(item *yaml.Node) {
 			value.Value = seconds(d.Seconds())
 		case key.Value == "use":
 			for _, s := range value.Content {
-				l.step(s)
+				l.compactStep(s)
 			}
 		default:
-			inline(value)
+			inlineShort(value)
 		}
 		kept = append(kept, key, value)
 	}
 	item.Content = kept
 }
 
-func (l *layout) step(s *yaml.Node) {
+func (l *layout) compactStep(s *yaml.Node) {
 	policy := s.Content[0].Value
 	options := s.Content[1]
-	inline(options)
+	inlineShort(options)
 	if policy == "caddy" && strings.Contains(options.Value, "\n") {
 		options.Style = yaml.LiteralStyle
 	}
-	text := content(options)
+	text := flowText(options)
 	switch {
 	case options.Value == clearIdentity:
 		policy = "drop-identity-headers"
@@ -158,25 +158,25 @@ func (l *layout) step(s *yaml.Node) {
 	s.Content[1] = &yaml.Node{Kind: yaml.AliasNode, Alias: first, Value: first.Anchor}
 }
 
-// content approximates a value in flow style. Different values have different results.
-func content(node *yaml.Node) string {
+// flowText approximates a value in flow style. Different values have different results.
+func flowText(node *yaml.Node) string {
 	if node.Kind == yaml.ScalarNode {
 		return strconv.Quote(node.Value)
 	}
 	parts := make([]string, len(node.Content))
 	for i, child := range node.Content {
-		parts[i] = content(child)
+		parts[i] = flowText(child)
 	}
 	return "[" + strings.Join(parts, "") + "]"
 }
 
-// inline puts short lists and mappings on one line.
-func inline(node *yaml.Node) {
-	if text := content(node); node.Kind != yaml.ScalarNode && len(text) <= shortLine && !strings.Contains(text, `\n`) {
+// inlineShort puts short lists and mappings on one line.
+func inlineShort(node *yaml.Node) {
+	if text := flowText(node); node.Kind != yaml.ScalarNode && len(text) <= shortLine && !strings.Contains(text, `\n`) {
 		node.Style = yaml.FlowStyle
 		return
 	}
 	for _, child := range node.Content {
-		inline(child)
+		inlineShort(child)
 	}
 }
