@@ -82,7 +82,8 @@ func (r *Result) referToValue(obj resource.Object, item *yaml.Node) (files []Fil
 		secret, isSecret := obj.(*resource.Secret)
 		switch {
 		case key.Value == "hash" && variable != "":
-			key.Value, value.Value = "value", "{env."+variable+"}"
+			key.Value = "value"
+			value.Value = "{env." + variable + "}"
 		case key.Value == "data" && isSecret && variable != "":
 			value.Value = "{env." + variable + "}"
 		case key.Value == "data" && isSecret:
