@@ -18,12 +18,14 @@ func (c *converter) convertWorkspace(file *object) {
 	if c.Workspace == "" {
 		return
 	}
+
 	for _, obj := range c.Objects {
 		if tags := workspaceTags(obj); tags != nil {
 			*tags = append(*tags, workspaceTag+c.Workspace)
 		}
 	}
-	if c.Workspace == c.Namespace || c.Workspace == "default" { // which is all that most Kongs have
+
+	if c.Workspace == c.Namespace || c.Workspace == "default" { // most installations have only the default
 		return
 	}
 	const problem = "_workspace is %[1]s, but the namespace is %[2]s, whose keys would open its routes; " +
@@ -41,6 +43,7 @@ func (r *Result) CheckWorkspace(stored resource.Object) error {
 	if tags == nil || r.Workspace == "" {
 		return nil
 	}
+
 	for _, tag := range *tags {
 		if other, ok := strings.CutPrefix(tag, workspaceTag); ok && other != r.Workspace {
 			return fmt.Errorf(

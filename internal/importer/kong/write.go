@@ -37,10 +37,12 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 	if err := writer.Write(&plain, r.Objects); err != nil {
 		return nil, err
 	}
+
 	var document yaml.Node
 	if err := yaml.Unmarshal(plain.Bytes(), &document); err != nil {
 		return nil, err
 	}
+
 	root := document.Content[0]
 	layout := &layout{seen: map[string]*yaml.Node{}, anchors: map[string]int{}}
 	reasons := map[string][]string{}
@@ -51,6 +53,8 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 			)
 		}
 	}
+
+	// The root maps each kind's plural to its resources, which are in the same order as in r.Objects.
 	for i := 0; i < len(root.Content); i += 2 {
 		root.Content[i].HeadComment = ""
 		objs := slices.DeleteFunc(slices.Clone(r.Objects), func(obj resource.Object) bool {
@@ -65,15 +69,18 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 			layout.compactResource(item)
 		}
 	}
+
 	if slices.ContainsFunc(files, func(f File) bool { return f.Secret }) {
 		files = append(files, File{Name: "secrets/.gitignore", Content: []byte("*\n")})
 	}
+
 	root.HeadComment = ""
 	text, err := manifest.EncodeYAML(root)
 	return append(files, File{Name: ResourceFile, Content: text}), err
 }
 
-// referToValue makes a secret or key refer to its variable, or a secret to the file that it returns.
+// referToValue replaces the value of a secret or key in item with a reference: to its variable if it came from one, and
+// otherwise, for a secret, to a file. It returns that file.
 func (r *Result) referToValue(obj resource.Object, item *yaml.Node) (files []File) {
 	variable := r.sources[obj.Key()]
 	for i := 0; i < len(item.Content); i += 2 {
@@ -107,8 +114,10 @@ type layout struct {
 	anchors map[string]int        // how many anchors each policy has
 }
 
+// shortLine is the length up to which a list or mapping is written on one line.
 const shortLine = 90
 
+// compactResource shortens the YAML of one resource.
 func (l *layout) compactResource(item *yaml.Node) {
 	var kept []*yaml.Node
 	for i := 0; i < len(item.Content); i += 2 {
@@ -131,6 +140,7 @@ func (l *layout) compactResource(item *yaml.Node) {
 	item.Content = kept
 }
 
+// compactStep shortens the YAML of a step, and replaces options that an earlier step has too with an alias.
 func (l *layout) compactStep(s *yaml.Node) {
 	policy := s.Content[0].Value
 	options := s.Content[1]
@@ -138,6 +148,7 @@ func (l *layout) compactStep(s *yaml.Node) {
 	if policy == "caddy" && strings.Contains(options.Value, "\n") {
 		options.Style = yaml.LiteralStyle
 	}
+
 	text := flowText(options)
 	switch {
 	case options.Value == clearIdentity:
@@ -147,11 +158,13 @@ func (l *layout) compactStep(s *yaml.Node) {
 	case len(text) < shortLine*2/3 || !slices.Contains([]string{"cors", "jwt", "auth"}, policy):
 		return
 	}
+
 	first := l.seen[policy+" "+text]
 	if first == nil {
 		l.seen[policy+" "+text] = options
 		return
 	}
+
 	if first.Anchor == "" {
 		l.anchors[policy]++
 		first.Anchor = strings.TrimSuffix(policy+"-"+strconv.Itoa(l.anchors[policy]), "-1")
