@@ -24,7 +24,7 @@ type storedRoute struct {
 	strictPaths     bool       // the setting of the route's namespace
 	routeModules    moduleList // the modules in the route's field modules
 
-	// besideOtherApp is true if another service's route in the namespace has a path that begins with literal text.
+	// besideOtherApp is true if a route without this one's service has a path that begins with literal text.
 	besideOtherApp bool
 	// limitSpansLogins is true if a rate limit counts this route's users, and on another route those of another login.
 	limitSpansLogins bool
