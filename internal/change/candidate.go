@@ -131,7 +131,8 @@ func (w *Writer) currentDB(ctx context.Context) (*state.DB, error) {
 	return db, nil
 }
 
-// commitOps proposes operations on candidates, and waits until they are in effect on this node.
+// commitOps proposes operations without validating them, and waits until they are in effect on this node. It is for
+// records that are not resources, such as candidates and lists of instances.
 func (w *Writer) commitOps(ctx context.Context, ops ...state.Op) (index uint64, err error) {
 	outcome, err := w.Store.Propose(ctx, ops...)
 	err = cmp.Or(err, outcome.Err)

@@ -64,7 +64,7 @@ const joinGracePeriod = time.Hour
 //
 // For example, the nodes A and B list a service with retries: 1. The last two columns are the nodes' serials.
 //
-//	event                        verdict   stored retries   A   B
+//	event                        case      stored retries   A   B
 //	A starts                     edit      1                1   -
 //	B starts                     latest    1                1   1
 //	a command sets 9                       9                1   1

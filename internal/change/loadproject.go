@@ -178,8 +178,10 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 
 	project := l.statusOf(owner)
 	last := list.latest()
-	removedHere := last.Digest != "" && last.Serial == l.oldSerials[listingKey(key).Name] // this node's files had the latest edition
-	broughtBack := last.Digest == "" && last.Serial != 0                                  // a command has recreated it after its removal
+	// This node's files had the latest edition, so it is they that have removed the resource.
+	removedHere := last.Digest != "" && last.Serial == l.oldSerials[listingKey(key).Name]
+	// The resource has been stored again since its removal from the files was recorded.
+	broughtBack := last.Digest == "" && last.Serial != 0
 
 	switch {
 	// A member that conflicts with a listed resource cannot be in a missing file: it was renamed.

@@ -137,7 +137,9 @@ func (a *attempt) secretAfter(
 }
 
 // storedSecretUsers returns the stored resources that need a secret in after, but are not in after themselves.
-func storedSecretUsers(db *state.DB, after map[resource.Key]resource.Object) (users []resource.PolicyHolder, err error) {
+func storedSecretUsers(
+	db *state.DB, after map[resource.Key]resource.Object,
+) (users []resource.PolicyHolder, err error) {
 	secrets := map[string]map[string]bool{} // names by namespace
 	for key := range after {
 		if key.Kind != "secret" {

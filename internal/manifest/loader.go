@@ -254,7 +254,9 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 
 // readPayloadFile reads the file that a key such as payloadFile names, relative to the resource file, and replaces that
 // key with the field itself. ok is false if it has recorded an error.
-func (l *loader) readPayloadFile(kind *resource.Kind, node *yaml.Node, fields []member) (_ []member, src payloadFile, ok bool) {
+func (l *loader) readPayloadFile(
+	kind *resource.Kind, node *yaml.Node, fields []member,
+) (_ []member, src payloadFile, ok bool) {
 	for _, f := range kind.Fields {
 		i := slices.IndexFunc(fields, func(m member) bool { return m.name != f.Name && fieldOfKey(m.name) == f.Name })
 		if i < 0 || f.Type != "bytes" {

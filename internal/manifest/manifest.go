@@ -15,6 +15,19 @@
 //
 // Every error is reported with its file, line and field. The package does not know what is stored. Whether references
 // exist and modules compile is checked only when the resources are stored. [Write] turns resources into a file.
+//
+// # Source files
+//
+//   - manifest, loader: the path from [Reader.Read] to a decoded resource; start here
+//   - files, skipped: which files are read, and warnings about those that are not
+//   - parse, yamlerrors: parsing YAML and JSON, and explaining syntax errors
+//   - convert, scalar, json, yaml: converting between YAML nodes and JSON
+//   - placeholder, variables, steps, templates: expanding {env.NAME} and {file.PATH}
+//   - project, edition, namespace: the top-level keys, and the default namespace
+//   - bundle: adding the imports of modules
+//   - errors, locate, place, fieldline: finding the file and line of an error or warning
+//   - digest: detecting that the files have changed
+//   - write: writing resource files
 package manifest
 
 import (

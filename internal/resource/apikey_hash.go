@@ -34,7 +34,9 @@ func HashKey(text string) [sha256.Size]byte { return sha256.Sum256([]byte(text))
 func HashValue(text string) (hash string, err error) {
 	switch {
 	case len(text) < minKeyText || len(text) > maxKeyText:
-		err = Invalid("value", "", "must have %d to %d characters: a short one could be guessed", minKeyText, maxKeyText)
+		err = Invalid(
+			"value", "", "must have %d to %d characters: a short one could be guessed", minKeyText, maxKeyText,
+		)
 	case strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
 		err = Invalid("value", "", "may only contain printable ASCII without spaces")
 	}

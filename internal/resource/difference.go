@@ -74,7 +74,11 @@ func projectDifference(before, after Object) []Difference {
 	oldProject := before.Metadata().Project
 	newProject := after.Metadata().Project
 	if oldProject != newProject {
-		return []Difference{{Field: "project", Old: []byte(`"` + oldProject + `"`), New: []byte(`"` + newProject + `"`)}}
+		return []Difference{{
+			Field: "project",
+			Old:   []byte(`"` + oldProject + `"`),
+			New:   []byte(`"` + newProject + `"`),
+		}}
 	}
 	return nil
 }
@@ -155,12 +159,12 @@ func memberDifferences(at string, before, after json.RawMessage, depth int) (dif
 	names := maps.Clone(oldMembers)
 	maps.Copy(names, newMembers)
 	for _, name := range sortedKeys(names) {
+		path := at + memberSelector(name)
 		if name == "headers" && depth == stepDepth { // this policy can set a credential
-			path := at + memberSelector(name)
 			diffs = append(diffs, valueDetails(path, []string{name}, oldMembers[name], newMembers[name])...)
 			continue
 		}
-		diffs = append(diffs, memberDifferences(at+memberSelector(name), oldMembers[name], newMembers[name], depth-1)...)
+		diffs = append(diffs, memberDifferences(path, oldMembers[name], newMembers[name], depth-1)...)
 	}
 	return diffs
 }

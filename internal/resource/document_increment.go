@@ -59,7 +59,9 @@ func addToMember(object []byte, name string, amount int64) ([]byte, error) {
 			separator = ""
 		}
 		end := bytes.LastIndexByte(object, '}')
-		return slices.Concat(object[:end], []byte(separator), quoted, []byte(":"+strconv.FormatInt(amount, 10)+"}")), nil
+		return slices.Concat(
+			object[:end], []byte(separator), quoted, []byte(":"+strconv.FormatInt(amount, 10)+"}"),
+		), nil
 	}
 
 	before, err := strconv.ParseInt(string(object[from:to]), 10, 64)

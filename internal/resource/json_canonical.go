@@ -201,7 +201,9 @@ func (ms *memberSet) add(text []byte, m memberSpan) (replaced bool) {
 	name := text[m.from:m.nameEnd]
 	i, found := ms.indexByName[string(name)]
 	if ms.indexByName == nil {
-		i = slices.IndexFunc(ms.list, func(other memberSpan) bool { return bytes.Equal(text[other.from:other.nameEnd], name) })
+		i = slices.IndexFunc(ms.list, func(other memberSpan) bool {
+			return bytes.Equal(text[other.from:other.nameEnd], name)
+		})
 		found = i >= 0
 	}
 	if found {

@@ -40,7 +40,8 @@ func (c Credential) HeaderName() string {
 
 // HeaderValue returns the header's value for the value of the secret. The error completes "the secret …".
 func (c Credential) HeaderValue(secret string) (string, error) {
-	value := strings.TrimSpace(strings.TrimPrefix(secret, "\ufeff")) // editors may add a byte order mark and a final newline
+	// Editors may add a byte order mark and a final newline.
+	value := strings.TrimSpace(strings.TrimPrefix(secret, "\ufeff"))
 	if value == "" || strings.ContainsFunc(value, func(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7f }) {
 		return "", errors.New("must have one line without control characters")
 	}

@@ -14,7 +14,8 @@ var (
 	GuardWeakened = define("guard-weakened",
 		"A guard stays, but may admit more clients, because its options, its condition or the steps before it have "+
 			"changed. The same goes for a route's condition on the client.",
-		"Review the change. If it is intended, ignore this warning for that route, in this one deployment. "+guardNeverAdvice)
+		"Review the change. If it is intended, ignore this warning for that route, in this one deployment. "+
+			guardNeverAdvice)
 	OpaqueCondition = define("opaque-condition",
 		"A condition reads a placeholder such as `{vars.x}`, which may stand for anything. So a change to a route's "+
 			"condition, or to what a guard's condition could depend on, may admit more clients.",

@@ -97,7 +97,8 @@ func (l RateLimit) Findings() (f Findings) {
 	reads := func(name string) bool { return slices.Contains(by.Placeholders, name) }
 	if i := slices.IndexFunc(ephemeralPlaceholders, reads); i >= 0 {
 		f.Add(unstableLimitKey, "by",
-			"does not limit clients, because {%s} changes with each connection: write {client_ip}", ephemeralPlaceholders[i])
+			"does not limit clients, because {%s} changes with each connection: write {client_ip}",
+			ephemeralPlaceholders[i])
 	}
 	f.addIf(l.Calendar && reads("http.auth.user.id") && reads("http.auth.user.plan"), unstableLimitKey, "by",
 		"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans")

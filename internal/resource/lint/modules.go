@@ -102,7 +102,10 @@ func RouteHooks(route *resource.Route, hooks Hooks) (f Findings) {
 		)
 	}
 	if hooks.InFront && hooks.Cached {
-		add(workerNotCached, "modules", ": cache stores nothing, because Worker %s may reject other clients", hooks.Entry)
+		add(
+			workerNotCached, "modules", ": cache stores nothing, because Worker %s may reject other clients",
+			hooks.Entry,
+		)
 	}
 
 	for _, name := range hooks.Unused {

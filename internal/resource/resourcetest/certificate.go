@@ -110,7 +110,9 @@ func Chain(tb testing.TB, names ...string) (chain []string, key string) {
 
 	for i, template := range templates {
 		issuer := min(i+1, 2) // the root signs itself
-		der, err := x509.CreateCertificate(rand.Reader, template, templates[issuer], private[i].Public(), private[issuer])
+		der, err := x509.CreateCertificate(
+			rand.Reader, template, templates[issuer], private[i].Public(), private[issuer],
+		)
 		if err != nil {
 			tb.Fatal(err)
 		}
