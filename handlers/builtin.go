@@ -24,6 +24,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
+// init registers the built-in policies, and a directive for each one that is also a Caddy module.
 func init() {
 	llmSpec := llm.Spec()
 	llmSpec.Traits.Level = state.LevelTokens

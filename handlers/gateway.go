@@ -1,5 +1,11 @@
 // Package handlers provides the HTTP handlers that DGate adds to Caddy, and registers the built-in policies. Routing
 // and hooks are in internal/gateway.
+//
+// The handler dgate is in gateway.go, and serves requests in serve.go, with lifecycle.go and byport.go. The handler
+// dgate_js is in script.go, with files.go and limits.go. caddyfile.go parses both directives. upstreams.go provides
+// services to Caddy's reverse_proxy, builtin.go registers the policies, and policies.go runs them. explain.go and
+// unservedhost.go explain how a request would be routed. The files site*.go warn about sites whose directives let
+// requests bypass a guard or a rule.
 package handlers
 
 import (

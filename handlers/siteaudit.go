@@ -39,7 +39,8 @@ func auditInterceptions(ctx caddy.Context, report *audit.Report) {
 			hides := func(host string) bool {
 				return siteHides(server, host, &endpoint, hostsByNamespace[endpoint.Namespace])
 			}
-			if len(endpoint.Guards) > 0 && !strings.HasSuffix(endpoint.Caveat, siteCaveat) && slices.ContainsFunc(hosts, hides) {
+			mayNeedCaveat := len(endpoint.Guards) > 0 && !strings.HasSuffix(endpoint.Caveat, siteCaveat)
+if mayNeedCaveat && slices.ContainsFunc(hosts, hides) {
 				report.Endpoints[i].Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+siteCaveat, "; ")
 			}
 		}

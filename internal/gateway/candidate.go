@@ -115,7 +115,7 @@ func (m Match) ErrorFormat() string {
 	return resource.ErrorsJSON
 }
 
-// statusOf returns the error of a match as a status error, or nil if there is none.
+// asStatusError returns the error of a match as a status error, or nil if there is none.
 func asStatusError(err error) *httpmsg.StatusError {
 	status, _ := errors.AsType[*httpmsg.StatusError](err)
 	return status

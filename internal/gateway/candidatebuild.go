@@ -132,7 +132,8 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 		if cand.Runs() {
 			result.running[stored.record.Namespace] = cand
 		}
-		if until := stored.record.Ends.Add(replayGrace); stored.record.Mode == candidate.Rehearsal && until.After(rewindUntil) {
+		until := stored.record.Ends.Add(replayGrace)
+if stored.record.Mode == candidate.Rehearsal && until.After(rewindUntil) {
 			rewindUntil = until
 		}
 	}

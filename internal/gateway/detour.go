@@ -98,7 +98,8 @@ func (n *Namespace) service(ctx context.Context, namespace, name string) (*upstr
 			available = slices.Sorted(maps.Keys(n.Services))
 		}
 		return nil, fmt.Errorf(
-			"there is no service %q in the namespace %s%s", name, namespace, resource.Hint(name, "available:", available),
+			"there is no service %q in the namespace %s%s", name, namespace,
+resource.Hint(name, "available:", available),
 		)
 	}
 

@@ -3,6 +3,14 @@
 //
 // The table is immutable and swapped whole. A request keeps the one that it started with, and a change that fails to
 // compile leaves the previous one in place.
+//
+//   - Building the table (table.go): follow.go follows the store, compile.go, policies.go and split.go compile
+//     namespaces, chains and splits, swap.go puts a table in use, and progress.go lets callers wait for that.
+//     precompile.go compiles modules in the background.
+//   - Serving: match.go finds the route, and pipeline.go runs its last module and proxies, with identity.go,
+//     observer.go and origin.go. variants.go and detour.go reach other services than the route's.
+//   - Candidates: candidate.go, candidatebuild.go, rehearser.go and generations.go.
+//   - Reports: stats.go, servicehealth.go and inuse.go. scheduled.go runs the modules that have a schedule.
 package gateway
 
 import (

@@ -16,7 +16,9 @@ func cacheSafe(traits *policy.Traits, condition string) bool {
 	case condition == "" || traits.Phase == policy.PhaseLimit || traits.Phase == policy.PhaseDelivery:
 		return true
 	}
-	return traits.Phase != policy.PhaseAny && dependsOnlyOnURL(when.Reads(condition)) // a step without a phase can do anything
+
+// A step without a phase can do anything.
+return traits.Phase != policy.PhaseAny && dependsOnlyOnURL(when.Reads(condition))
 }
 
 // capturesDependOnlyOnURL reports whether the placeholders {re.*} of a chain are known to be determined by the URL:

@@ -36,7 +36,8 @@ func (run *run) serveGated(
 
 		// A proxy aborts with a panic if it cannot write a whole body. The client has received nothing, so the
 		// connection can stay open.
-		if panicValue := recover(); panicValue != nil && panicValue != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
+		panicValue := recover()
+if panicValue != nil && panicValue != http.ErrAbortHandler { //nolint:errorlint // compared as it is thrown
 			panic(panicValue)
 		}
 

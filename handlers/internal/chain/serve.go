@@ -303,7 +303,8 @@ func (l *link) extendRetryAfter(header http.Header, r *http.Request) {
 		if throttler, ok := st.handler.(policy.Throttler); ok {
 			request.StateOf(r).Enter(&l.chain, st.index)
 			seconds = max(seconds, int64(math.Ceil(throttler.RetryAfter(r).Seconds())))
-		} else if (!st.traits.KeepsRequest && !st.traits.ReportsUsage) || st.traits.Phase == policy.PhaseAuthentication {
+		} else if (!st.traits.KeepsRequest && !st.traits.ReportsUsage) ||
+st.traits.Phase == policy.PhaseAuthentication {
 			break
 		}
 	}

@@ -1,5 +1,11 @@
 // Package chain compiles the `use` lists of routes and runs requests through them. It knows policies only by their
 // traits.
+//
+// A [Set] (set.go) holds the compiled chains. compile.go builds one from the shared handlers and conditions in
+// parts.go, and admission.go, cachesafe.go, examine.go and setheaders.go analyze its steps. serve.go runs a request
+// through a chain: select.go decides which steps apply, gate.go enforces strictGuards, detour.go switches to the chain
+// of another service, and verify.go handles ambiguous paths. route.go evaluates the conditions of routes. explain.go
+// and lint.go describe steps without running them.
 package chain
 
 import (

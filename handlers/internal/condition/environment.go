@@ -196,6 +196,7 @@ func (in input) match(m matcher) ref.Val {
 }
 
 // The following methods make input an [interpreter.Activation] and a [ref.Val].
+
 func (in input) ResolveName(name string) (any, bool)    { return in, name == requestVar }
 func (input) Parent() interpreter.Activation            { return nil }
 func (input) ConvertToNative(reflect.Type) (any, error) { return nil, errors.ErrUnsupported }

@@ -94,7 +94,8 @@ func (d *decoder) decodeValue(field string, data json.RawMessage, t reflect.Type
 		t = t.Elem()
 	}
 
-	decodesItself := reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) && t.String() != stringListType
+	decodesItself := reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) &&
+t.String() != stringListType
 	takesObject := t.Kind() == reflect.Struct || t.Kind() == reflect.Map
 	switch {
 	case !decodesItself && data[0] == '{' && takesObject:
@@ -195,7 +196,8 @@ func decodeStrict(field string, data json.RawMessage, to any) error {
 			typeErr.Type = t
 		}
 		return resource.Invalid(
-			strings.TrimSuffix(field+"."+typeErr.Field, "."), "", "must be %s, not %s", describeType(typeErr.Type), typeErr.Value,
+			strings.TrimSuffix(field+"."+typeErr.Field, "."), "",
+"must be %s, not %s", describeType(typeErr.Type), typeErr.Value,
 		)
 	}
 	return resource.Invalid(field, "", "is invalid: %s", err)

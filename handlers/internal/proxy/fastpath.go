@@ -70,7 +70,8 @@ func fastPathSupports(proxyJSON json.RawMessage) bool {
 	for name := range options {
 		switch name {
 		case "load_balancing", "health_checks", "transport":
-		case "stream_timeout", "stream_buffer_size", "stream_close_delay": // only for upgrades, which use the reverse proxy
+case "stream_timeout", "stream_buffer_size", "stream_close_delay":
+// These concern only upgrades, which use the reverse proxy.
 		default:
 			return false
 		}
@@ -137,6 +138,7 @@ func (ir *interimResponses) end() {
 	ir.done = true
 }
 
+// forward sends a 1xx response to the client, unless the round trip has ended.
 func (ir *interimResponses) forward(status int, header textproto.MIMEHeader) error {
 	ir.mu.Lock()
 	defer ir.mu.Unlock()

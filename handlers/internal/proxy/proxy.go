@@ -1,6 +1,11 @@
 // Package proxy sends requests to the upstreams of services: on the fast path, with a shared Caddy reverse
 // proxy, or with the reverse proxy of one service. The last is in serviceproxy.go, and applies the service's proxy
 // field, with TLS options such as a private CA. [Transport] offers the fast path to Caddy's reverse_proxy directive.
+//
+// proxy.go chooses among the three, and call.go has the state of one request. The fast path is in fastpath*.go, and the
+// use of Caddy's reverse proxy in reverseproxy.go. connections.go and altnames.go make the connections. selection.go,
+// sticky.go and weighted.go balance the load. refcount.go and openproxies.go close proxies that are no longer used.
+// scripted.go sends the requests of scripts and health checks.
 package proxy
 
 import (

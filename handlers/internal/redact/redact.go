@@ -54,7 +54,11 @@ func Server(ctx caddy.Context) error {
 	app := found.(*caddyhttp.App)
 	err = wrapField(app, "logger", redactingCore{}) // servers that are provisioned later derive their loggers from it
 	for _, server := range app.Servers {
-		err = cmp.Or(err, wrapField(server, "errorLogger", redactingCore{}), wrapField(server, "accessLogger", redactingCore{}))
+		err = cmp.Or(
+err,
+wrapField(server, "errorLogger", redactingCore{}),
+wrapField(server, "accessLogger", redactingCore{}),
+)
 	}
 	return err
 }
@@ -151,6 +155,7 @@ func (p pendingEntry) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	return nil
 }
 
+// cleanFields returns a copy of fields in which URIs, requests and headers have no credentials.
 func (c redactingCore) cleanFields(fields []zapcore.Field) []zapcore.Field {
 	fields = slices.Clone(fields)
 	for i, f := range fields {

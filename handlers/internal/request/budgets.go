@@ -92,7 +92,9 @@ func (s *State) ChargeCost(ctx context.Context, cost float64) {
 func (s *State) Charge(ctx context.Context, count string, amount float64) {
 	budgets := s.Budgets()
 	for i, b := range budgets {
-		alreadyCharged := slices.ContainsFunc(budgets[:i], func(other Budget) bool { return other.Claim.Key == b.Claim.Key })
+		alreadyCharged := slices.ContainsFunc(budgets[:i], func(other Budget) bool {
+return other.Claim.Key == b.Claim.Key
+})
 		if alreadyCharged || b.Count != count {
 			continue
 		}

@@ -60,6 +60,7 @@ func CheckGlobalHeader(name string, values ...string) error {
 	return nil
 }
 
+// parseGlobalHeader checks a header, and expands the placeholders that do not depend on a request.
 func parseGlobalHeader(name string, values []string) (globalHeader, error) {
 	h := globalHeader{name: http.CanonicalHeaderKey(name)}
 	if err := CheckGlobalHeader(name, values...); err != nil {

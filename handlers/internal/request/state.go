@@ -1,5 +1,12 @@
 // Package request holds the per-request state that handlers and policies share, and helpers for requests,
 // responses and errors.
+//
+//   - The [State] is in state.go, with extra.go and chain.go. outcome.go and event.go describe a finished request.
+//   - Who the client is: identity.go, login.go, claims.go, passidentity.go, credentials.go and address.go. What it is
+//     charged: account.go and budgets.go.
+//   - Requests are prepared in normalize.go, and copied in detached.go and inherit.go. Their bodies are handled in
+//     upload.go, bodyidle.go and body.go.
+//   - Responses go through writer.go and globalheaders.go. errors.go and problem.go turn errors into responses.
 package request
 
 import (

@@ -1,5 +1,10 @@
 // Package rollout applies a candidate to live requests: a canary serves a share of them, and a
 // rehearsal replays requests without side effects and compares the results.
+//
+// rollout.go follows a live request, and upstreamcalls.go counts what only a canary can show. For a rehearsal,
+// recording.go records the request, queue.go schedules its replays, and replay.go and replayproxy.go run them.
+// compare.go compares their parts (parts.go), with the special cases in cold.go, undecided.go, responseform.go and
+// bodydiff.go.
 package rollout
 
 import (
@@ -49,7 +54,8 @@ type Request struct {
 // Begin matches a request in the candidate's table. It returns the match to serve, which is the candidate's for the
 // clients of a canary. The Request is nil if the candidate cannot affect r. r may get a new context.
 func Begin(
-	env Env, candidateTable *gateway.Candidate, namespace string, r *http.Request, state *request.State, live MatchResult,
+	env Env, candidateTable *gateway.Candidate, namespace string, r *http.Request, state *request.State,
+live MatchResult,
 ) (MatchResult, *Request) {
 	var cand MatchResult
 	cand.Match, cand.Err = env.Gateway.MatchCandidate(candidateTable, namespace, r)

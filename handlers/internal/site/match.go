@@ -46,6 +46,7 @@ func (w *walk) matchAny(sets caddyhttp.MatcherSets) match {
 	return best
 }
 
+// matchOne evaluates a matcher for the sample, unless its result is already implied by the way so far.
 func (w *walk) matchOne(matcher any) match {
 	if len(w.known) > 0 {
 		if result, ok := w.known[matcherKey(matcher)]; ok {

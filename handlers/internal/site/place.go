@@ -5,6 +5,10 @@
 // the rules that some of them avoid.
 //
 // It reads provisioned routes, so it cannot be asked before the whole server is provisioned.
+//
+// Places are in place.go, earlier.go and later.go, and intercept.go finds a handler that an earlier directive hides.
+// Sites are in site.go: follow.go and match.go follow a sample, role.go classifies the handlers that it meets, and
+// accessrule.go and hidden.go draw the conclusions.
 package site
 
 import (

@@ -46,6 +46,7 @@ func Sites(server *caddyhttp.Server) []*Site {
 	return sites
 }
 
+// newSite returns the site that consists of routes, with the samples that their matchers suggest.
 func newSite(server *caddyhttp.Server, routes caddyhttp.RouteList) *Site {
 	s := &Site{tree: tree{server: server}, routes: routes}
 
@@ -99,6 +100,7 @@ func (p *patterns) addRoutes(t tree, routes caddyhttp.RouteList, stripped string
 	}
 }
 
+// addMatchers adds the hosts and paths that matchers name, also within a "not". The paths get the prefix stripped.
 func (p *patterns) addMatchers(sets caddyhttp.MatcherSets, stripped string) {
 	for _, matcher := range slices.Concat(sets...) {
 		switch m := matcher.(type) {

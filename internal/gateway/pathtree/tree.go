@@ -153,6 +153,7 @@ func fold(s string) string { return string(AppendFolded(nil, s)) }
 // VisitPrefix calls visit once for the values of all patterns that may match a path that begins with prefix.
 func (t *Tree[T]) VisitPrefix(prefix string, visit func(T)) { t.visitPrefix(fold(prefix), visit) }
 
+// visitPrefix is VisitPrefix for a folded prefix, which starts at the label of t.
 func (t *Tree[T]) visitPrefix(prefix string, visit func(T)) {
 	if t == nil {
 		return

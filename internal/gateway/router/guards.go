@@ -41,7 +41,9 @@ func (g Guard) Header() string { return g.header }
 // a client forge its identity headers.
 func (route *Route) setGuards(owners []resource.Key) {
 	var guards, headerGuards, defaultDeny, otherChecks []Guard
-	hasParams := slices.ContainsFunc(route.Resource.Paths, func(path string) bool { return strings.Contains(path, "{") })
+	hasParams := slices.ContainsFunc(route.Resource.Paths, func(path string) bool {
+return strings.Contains(path, "{")
+})
 	for i, step := range route.Steps {
 		traits := step.Traits()
 		route.preflights = route.preflights || (traits.Preflights && step.When == "")

@@ -87,7 +87,8 @@ func (s *search) match(method, path string) (Match, error) {
 
 	if s.preflight && entry.Route.Resource.AnyMethod() {
 		// A route for all methods must not take the preflight of a request that another route will serve.
-		if referenced := s.referencedMatch(path); referenced.Route != nil && referenced.Route != entry.Route && referenced.Route.preflights {
+		referenced := s.referencedMatch(path)
+if referenced.Route != nil && referenced.Route != entry.Route && referenced.Route.preflights {
 			referenced.Rejection = httpmsg.Errorf(http.StatusMethodNotAllowed, "no route for %s %s", method, path)
 			return referenced, nil
 		}

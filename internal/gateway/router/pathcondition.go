@@ -72,6 +72,7 @@ func (route *Route) setPathCondition(step int, g Guard) {
 	route.pathConditions[step] = newPathCondition(g)
 }
 
+// newPathCondition collects the strings with which the condition of a guard compares the path.
 func newPathCondition(g Guard) *pathCondition {
 	c := &pathCondition{guard: g}
 	for _, compared := range when.Reads(g.When).Comparisons {

@@ -96,5 +96,7 @@ func (rt *Router) EntryOf(route *Route, r *http.Request, conditions Evaluator, m
 			return entry
 		}
 	}
-	return &Entry{Route: route, matcher: pathtree.Compile(route.Resource.Paths[0])} // a condition has changed its result
+
+// A condition has changed its result since the match.
+return &Entry{Route: route, matcher: pathtree.Compile(route.Resource.Paths[0])}
 }

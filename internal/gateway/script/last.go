@@ -27,7 +27,9 @@ type Destination interface {
 }
 
 // ServeLast runs the hooks as the last module of a route. An error is a *StatusError, or that of a later step.
-func (s *Step) ServeLast(w http.ResponseWriter, r *http.Request, info hook.Info, record *Record, dest Destination) error {
+func (s *Step) ServeLast(
+w http.ResponseWriter, r *http.Request, info hook.Info, record *Record, dest Destination,
+) error {
 	info.Record = record
 	runner, err := s.start(w, r, info)
 	if err != nil {

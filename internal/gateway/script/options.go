@@ -37,7 +37,9 @@ func FillOptions(prog *js.Program, options json.RawMessage) (json.RawMessage, er
 	}
 
 	var schemaValue, data any
-	if err := errors.Join(unmarshalKeepingNumbers(schema, &schemaValue), unmarshalKeepingNumbers(options, &data)); err != nil {
+	schemaErr := unmarshalKeepingNumbers(schema, &schemaValue)
+optionsErr := unmarshalKeepingNumbers(options, &data)
+if err := errors.Join(schemaErr, optionsErr); err != nil {
 		return nil, err
 	}
 	addDefaults(schemaValue, data)

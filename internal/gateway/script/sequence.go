@@ -172,7 +172,8 @@ func (rn *Runner) handleError(cause error) error {
 	}
 
 	rn.discardHeaders()
-	if !rn.prog.Has(hook.ErrorHandler) || rn.req.Context().Err() != nil || statusErr.Status == http.StatusNotImplemented {
+	if !rn.prog.Has(hook.ErrorHandler) || rn.req.Context().Err() != nil ||
+statusErr.Status == http.StatusNotImplemented {
 		statusErr.Logged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)
 		return statusErr
 	}

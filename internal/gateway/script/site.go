@@ -43,7 +43,12 @@ type SiteOptions struct {
 // must call Close.
 func (rt *Runtime) NewSite(ctx context.Context, opts SiteOptions) (*Site, error) {
 	namespace := cmp.Or(opts.Namespace, resource.DefaultNamespace)
-	s := &Site{runtime: rt, limits: opts.Limits, namespace: namespace, namespaceResource: &resource.Namespace{Name: namespace}}
+	s := &Site{
+runtime: rt,
+limits: opts.Limits,
+namespace: namespace,
+namespaceResource: &resource.Namespace{Name: namespace},
+}
 	if err := s.Replace(ctx, opts.Modules); err != nil {
 		return nil, err
 	}
@@ -107,7 +112,9 @@ func (b *Bundle) check(ctx context.Context) error {
 func FitsAround(prog *js.Program) error {
 	switch {
 	case !HasHooks(prog) && prog.Has(hook.Authenticate):
-		return unfitError(prog, "has only the hook authenticate, which needs the step authenticate: { module: NAME } in use")
+		return unfitError(
+prog, "has only the hook authenticate, which needs the step authenticate: { module: NAME } in use",
+)
 	case !HasHooks(prog):
 		return unfitError(
 			prog,

@@ -121,7 +121,8 @@ func (sw *siteWriter) callNext(next Next) error {
 		if sw.state != failed && sw.state != dropping {
 			return
 		}
-		if panicValue := recover(); panicValue != nil && panicValue != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
+		panicValue := recover()
+if panicValue != nil && panicValue != http.ErrAbortHandler { //nolint:errorlint // compared as it is thrown
 			panic(panicValue)
 		}
 	}()
@@ -144,7 +145,8 @@ func (sw *siteWriter) WriteHeader(status int) {
 	case sw.state != untouched:
 	case status >= 100 && status <= 199 && status != http.StatusSwitchingProtocols:
 		sw.w.WriteHeader(status) // informational: the final response follows
-	case !sw.modifies, sw.upgrades(status), status == httpmsg.StatusClientClosed && sw.runner.req.Context().Err() != nil:
+	case !sw.modifies, sw.upgrades(status),
+status == httpmsg.StatusClientClosed && sw.runner.req.Context().Err() != nil:
 		sw.state = passing
 		sw.runner.releaseVM() // the rest can take long
 		sw.w.WriteHeader(status)

@@ -28,7 +28,7 @@ func hookFailure(ctx context.Context, err error) *httpmsg.StatusError {
 
 	code := resource.CodeOf(err)
 	switch {
-	case js.KindOf(err) == js.Busy, code == resource.NoLeader, code == resource.Overloaded: // temporary
+	case js.KindOf(err) == js.Busy, code == resource.NoLeader, code == resource.Overloaded: // nothing was done
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: err}
 	case errors.Is(err, hook.ErrRequestBody):
 		status := http.StatusBadRequest

@@ -81,7 +81,9 @@ func (cons *consumer) checkCredentialFields() {
 	}
 
 	if cons.blocks != nil {
-		cons.conv.report(Omitted, cons.start, "the credentials of %s are left out, because of an unknown field", cons.label)
+		cons.conv.report(
+Omitted, cons.start, "the credentials of %s are left out, because of an unknown field", cons.label,
+)
 		cons.credentials = map[string][]*object{aclList: cons.credentials[aclList]}
 	}
 }
@@ -158,7 +160,8 @@ func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines
 		} else if len(key.text) < 16 && !resource.Unexpanded(key.text) {
 			c.report(
 				Differs, o.start,
-				"a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it", cons.name,
+				"a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it",
+cons.name,
 			)
 		}
 		if resource.Unexpanded(key.text) {

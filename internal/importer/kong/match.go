@@ -110,7 +110,8 @@ func (m *match) readPath(path string) {
 		if strings.ContainsAny(path, "*{([") {
 			c.report(
 				Differs, r.line("paths"),
-				"%s: the path %.128s is a literal prefix, as in Kong; a regular expression begins with ~", r.label, path,
+				"%s: the path %.128s is a literal prefix, as in Kong; a regular expression begins with ~",
+r.label, path,
 			)
 		}
 	}

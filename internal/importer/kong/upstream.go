@@ -17,6 +17,7 @@ type upstream struct {
 	weights   []int
 }
 
+// loadUpstream reads an upstream and the targets that are nested in it.
 func (c *converter) loadUpstream(o *object) {
 	o.inherit(c.defaults.node("upstream"))
 	u := &upstream{object: o}

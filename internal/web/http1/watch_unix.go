@@ -18,6 +18,7 @@ type watch struct {
 	wouldBlock bool // the result of the last tryRead
 }
 
+// init prepares to watch nc. It creates tryRead once, so that quiet does not allocate.
 func (w *watch) init(nc net.Conn) {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {

@@ -138,6 +138,7 @@ type failingUpstream struct {
 	reused       atomic.Bool
 }
 
+// start serves connections until stop is called, which closes them and waits for their goroutines.
 func (u *failingUpstream) start(l net.Listener) (stop func()) {
 	var (
 		accepting, serving sync.WaitGroup

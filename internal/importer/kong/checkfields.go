@@ -66,7 +66,8 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 				o.conv.fail(key.Line, "%s: unknown field %.64q%s", o.label, path, hint)
 			}
 			o.blocks = append(o.blocks, o.conv.report(
-				Blocked, key.Line, "%s: %.64s is an unknown field and may restrict requests or responses", o.label, path,
+				Blocked, key.Line, "%s: %.64s is an unknown field and may restrict requests or responses",
+o.label, path,
 			))
 		case f.record:
 			o.checkRecordFields(kind, record.child(key.Value), path+".")
