@@ -9,29 +9,32 @@ import { anySecret, current, lastChanges } from "./lastchanges.ts";
 import { type Onset, onset } from "./onset.ts";
 
 /** How many entries are listed. Without a time to begin at, older ones say little. */
-const maxListed = 200,
-  maxUnbounded = 10;
+const maxListed = 200;
+const maxListedWithoutStart = 10;
 
 /** How long after the first failed request a health check may notice its cause, in milliseconds. */
 const noticeTime = 30_000;
 
 /** Reports whether an entry can reach the routes of a namespace. A domain can take the hosts of any other. */
-function reaches(entry: Entry, namespace: string): boolean {
+function canAffect(entry: Entry, namespace: string): boolean {
   if (isEvent(entry)) return !entry.namespace || entry.namespace === namespace;
   if (entry.more || !entry.changes.length) return true; // not all of its changes are known
   if (entry.canary) return (entry.canary.namespace || namespace) === namespace;
   return entry.changes.some((c) => c.kind === "domain" || (c.key.namespace ?? c.key.name) === namespace);
 }
 
-function creates(entry: Entry, { namespace, route }: Suspect = {}): boolean {
+function createsRoute(entry: Entry, { namespace, route }: Suspect = {}): boolean {
   const created = isEvent(entry) ? [] : entry.changes.filter((c) => c.kind === "route" && c.action === "created");
   return created.some(({ key }) => key.namespace === namespace && key.name === route);
 }
 
 /** Reports whether an entry is a failure of a suspect's own upstream, or can have taken the route of unmatched requests. */
 function concerns(entry: Entry, { route, service }: Suspect): boolean {
-  if (isEvent(entry)) return entry.task === "upstream" && entry.type === "failing" && !!entry.name?.endsWith(` of ${service}`);
-  return !route && !service && entry.changes.some((c) => c.kind === "domain" || (c.kind === "route" && c.action !== "created"));
+  if (isEvent(entry)) {
+    return entry.task === "upstream" && entry.type === "failing" && !!entry.name?.endsWith(` of ${service}`);
+  }
+  const unmatched = !route && !service;
+  return unmatched && entry.changes.some((c) => c.kind === "domain" || (c.kind === "route" && c.action !== "created"));
 }
 
 /** The name of the list of instances that a suspect's service uses, unless a step has caused the failure. */
@@ -41,8 +44,8 @@ async function instancesOf({ namespace, service, policy, outcome }: Suspect, sig
 }
 
 function describe({ suspect, slow }: Finding, { healthy, began }: Onset): string {
-  const name = suspect.route ?? suspect.service ?? "the traffic",
-    first = `its first ${slow ? "slow requests" : "failure"} (by ${clock(new Date(began))})`;
+  const name = suspect.route ?? suspect.service ?? "the traffic";
+  const first = `its first ${slow ? "slow requests" : "failure"} (by ${clock(new Date(began))})`;
   return healthy === undefined
     ? `It is not known when ${name} was last healthy. These came last before ${first}.`
     : `Between ${clock(new Date(healthy))}, when ${name} was still healthy, and ${first}.`;
@@ -58,51 +61,69 @@ export async function blame(
   open: (index: number) => void,
   signal: AbortSignal,
 ): Promise<Child[]> {
-  const span = finding ? await onset(finding, period, signal) : { healthy: period.from, began: period.to },
-    { healthy = 0, began } = span,
-    namespace = finding?.suspect.namespace,
-    log = new ChangeLog();
+  const start = finding ? await onset(finding, period, signal) : { healthy: period.from, began: period.to };
+  const { healthy = 0, began } = start;
+  const namespace = finding?.suspect.namespace;
+  const log = new ChangeLog();
   await log.load({ from: healthy || Math.min(period.from, began - noticeTime), to: began + noticeTime }, signal);
-  const relevant = (entry: Entry) => !namespace || reaches(entry, namespace),
-    entries = log.entries().filter(relevant),
-    before = entries.filter((entry) => timeOf(entry) <= began);
+  const relevant = (entry: Entry) => !namespace || canAffect(entry, namespace);
+  const entries = log.entries().filter(relevant);
+  const before = entries.filter((entry) => timeOf(entry) <= began);
   // The list of a route that has never been healthy begins with its creation.
-  const creation = before.find((entry) => creates(entry, finding?.suspect)),
-    from = healthy || (creation ? timeOf(creation) : 0),
-    between = before.filter((entry) => timeOf(entry) >= from),
-    limit = from ? maxListed : maxUnbounded;
-  const newest = finding?.events[0] ? ended(finding.events[0]) : period.to,
-    own = await lastChanges(finding, log.all.findLast((t) => timeOf(t) > newest)?.index ?? 0, signal),
-    ownOf = (entry: Entry) => own.find((t) => keyOf(t) === keyOf(entry))?.of.join(", ");
+  const creation = before.find((entry) => createsRoute(entry, finding?.suspect));
+  const from = healthy || (creation ? timeOf(creation) : 0);
+  const between = before.filter((entry) => timeOf(entry) >= from);
+  const limit = from ? maxListed : maxListedWithoutStart;
+  const newest = finding?.events[0] ? ended(finding.events[0]) : period.to;
+  const ownChanges = await lastChanges(finding, log.all.findLast((t) => timeOf(t) > newest)?.index ?? 0, signal);
+  const lastChangedBy = (entry: Entry) => ownChanges.find((t) => keyOf(t) === keyOf(entry))?.of.join(", ");
   const instances = finding && (await instancesOf(finding.suspect, signal));
   const rank = (entry: Entry) => {
     if (isEvent(entry) && entry.task === "instances" && entry.name === instances) return -1;
-    if (ownOf(entry)) return ownOf(entry) === anySecret ? 1 : 0;
+    if (lastChangedBy(entry)) return lastChangedBy(entry) === anySecret ? 1 : 0;
     if (finding && concerns(entry, finding.suspect)) return 1;
     return isEvent(entry) && entry.type === "recovered" ? 3 : 2;
   };
-  const note = (entry: Entry) =>
-    ownOf(entry) ? badge(`last change of ${ownOf(entry)}`) : timeOf(entry) > began && badge("noticed just afterwards");
-  const noticed = entries.filter(isEvent).filter((e) => e.type === "failing" && timeOf(e) > began),
-    listed = [...between.slice(0, limit), ...noticed].sort((a, b) => rank(a) - rank(b)),
-    others = own.filter((t) => !listed.some((entry) => keyOf(entry) === keyOf(t)));
+  const note = (entry: Entry) => {
+    if (lastChangedBy(entry)) return badge(`last change of ${lastChangedBy(entry)}`);
+    return timeOf(entry) > began && badge("noticed just afterwards");
+  };
+  const noticedLater = entries.filter(isEvent).filter((e) => e.type === "failing" && timeOf(e) > began);
+  const listed = [...between.slice(0, limit), ...noticedLater].sort((a, b) => rank(a) - rank(b));
+  const others = ownChanges.filter((t) => !listed.some((entry) => keyOf(entry) === keyOf(t)));
   // A cached copy can hide a failing dependency for hours, so these may have begun long before the last healthy step.
-  const named = new Set(listed.filter(isEvent).map(subjectOf)),
-    failing = bySubject(log.events.failing).filter((e) => relevant(e) && !named.has(subjectOf(e)));
-  const { missing, more } = log.events,
-    cut = between.length > limit || more > 0 || !!log.cutAt;
+  const listedSubjects = new Set(listed.filter(isEvent).map(subjectOf));
+  const failing = bySubject(log.events.failing).filter((e) => relevant(e) && !listedSubjects.has(subjectOf(e)));
+  const { missing, more } = log.events;
+  const truncated = between.length > limit || more > 0 || !!log.truncatedAt;
   return [
     h("h3", {}, "Changes and events"),
-    h("p", { class: "muted began" }, finding ? describe(finding, span) : "In this period."),
+    h("p", { class: "muted began" }, finding ? describe(finding, start) : "In this period."),
     !between.length &&
-      !cut &&
-      h("p", { class: "nothing" }, "No change or event was recorded in that time.", others.length > 0 && " An earlier one can take effect late."),
+      !truncated &&
+      h(
+        "p",
+        { class: "nothing" },
+        "No change or event was recorded in that time.",
+        others.length > 0 && " An earlier one can take effect late.",
+      ),
     listed.length > 0 && changeList(listed, open, note),
-    cut && h("p", { class: "muted" }, "There are too many to list. ", link(["history"], "History"), " has all changes."),
+    truncated &&
+      h("p", { class: "muted" }, "There are too many to list. ", link(["history"], "History"), " has all changes."),
     missing.length > 0 && h("p", { class: "warn" }, `Missing: the events of ${missing.join(", ")}.`),
     failing.length > 0 &&
-      h("section", { class: "failing" }, h("h3", {}, "Also failing now"), changeList(failing.slice(0, maxListed), open)),
+      h(
+        "section",
+        { class: "failing" },
+        h("h3", {}, "Also failing now"),
+        changeList(failing.slice(0, maxListed), open),
+      ),
     others.length > 0 &&
-      h("section", { class: "last-changes" }, h("h3", {}, "Last changes of what these requests use"), changeList(others, open, note)),
+      h(
+        "section",
+        { class: "last-changes" },
+        h("h3", {}, "Last changes of what these requests use"),
+        changeList(others, open, note),
+      ),
   ];
 }

@@ -7,7 +7,7 @@ import { statusClass } from "../shared/status.ts";
 import type { Seen } from "../shared/stream.ts";
 import type { Resource } from "../shared/registry.ts";
 import { servicesOf } from "../shared/use.ts";
-import { type Evidence, gather, lookback } from "./evidence.ts";
+import { type Evidence, loadEvidence, lookback } from "./evidence.ts";
 import { delay, failures, type Finding, ranked, rise, slowInstances, slowRoutes } from "./findings.ts";
 
 /** How many slow routes are examined. Each takes a request. */
@@ -19,22 +19,26 @@ export async function diagnose(
   period: Period,
   signal: AbortSignal,
 ): Promise<{ findings: Finding[]; now: Evidence; before: Evidence }> {
-  const servicesBehind = async (namespace = "default", route?: string) =>
-    route && route !== noRoute
-      ? servicesOf(await data<Resource>(api("route", namespace, route), { signal }).catch(() => undefined)) // it may be deleted
-      : [];
+  const servicesBehind = async (namespace = "default", route?: string) => {
+    if (!route || route === noRoute) return [];
+    const resource = await data<Resource>(api("route", namespace, route), { signal }).catch(() => undefined);
+    return servicesOf(resource);
+  };
   const services = subject.service ? [subject.service] : await servicesBehind(subject.namespace, subject.route);
-  const now = await gather(subject, services, period, signal);
+  const now = await loadEvidence(subject, services, period, signal);
   const from = now.from - Math.max(lookback, period.to - period.from);
-  const before = await gather(subject, services, { from, to: now.from }, signal);
+  const before = await loadEvidence(subject, services, { from, to: now.from }, signal);
   const instances = slowInstances(now, before);
-  const unexplained = async (route: Finding) => {
-    const { namespace } = route.suspect,
-      own = await servicesBehind(namespace, route.suspect.route);
-    const explains = (f: Finding) => f.suspect.namespace === namespace && own.includes(f.suspect.service ?? "") && delay(f) > delay(route) / 2;
+  const keepIfUnexplained = async (route: Finding) => {
+    const { namespace } = route.suspect;
+    const routeServices = await servicesBehind(namespace, route.suspect.route);
+    const explains = (finding: Finding) =>
+      finding.suspect.namespace === namespace &&
+      routeServices.includes(finding.suspect.service ?? "") &&
+      delay(finding) > delay(route) / 2;
     return instances.some(explains) ? [] : [route];
   };
-  const routes = await Promise.all(ranked(slowRoutes(now, before)).slice(0, maxSlowRoutes).map(unexplained));
+  const routes = await Promise.all(ranked(slowRoutes(now, before)).slice(0, maxSlowRoutes).map(keepIfUnexplained));
   return { findings: [...failures(now, before), ...instances, ...routes.flat()], now, before };
 }
 
@@ -56,50 +60,53 @@ export function nodesOf(events: Seen[]): string {
 function label({ suspect: { status = 0 }, events, slow }: Finding): string {
   if (slow) return "Slow";
   if (status < 400) return `${status} after retry`;
-  return events.length || status % 100 ? String(status) : `${status / 100}xx`;
+  const statusIsExact = events.length > 0 || status % 100 !== 0;
+  return statusIsExact ? String(status) : `${status / 100}xx`;
 }
 
-function trend(f: Finding): string {
-  if (!rise(f)) return "no rise";
-  if (f.slow) return "slower";
-  return f.expected ? `usually about ${amount(Math.max(1, Math.round(f.expected)))}` : "new";
+function trend(finding: Finding): string {
+  if (!rise(finding)) return "no rise";
+  if (finding.slow) return "slower";
+  return finding.expected ? `usually about ${amount(Math.max(1, Math.round(finding.expected)))}` : "new";
 }
 
 /** A button that summarizes a finding: what failed, why, for whom and when. `compared` is false without earlier traffic. */
-export function causeEntry(f: Finding, compared: boolean, open: () => void): HTMLElement {
-  const { suspect, events, slow } = f,
-    common = (field: (seen: Seen) => string | undefined) => mostFrequent(events.map(field)),
-    callers = common(caller),
-    n = Math.max(1, Math.round(f.count));
+export function causeEntry(finding: Finding, compared: boolean, open: () => void): HTMLElement {
+  const { suspect, events, slow } = finding;
+  const mostFrequentOf = (field: (seen: Seen) => string | undefined) => mostFrequent(events.map(field));
+  const callers = mostFrequentOf(caller);
+  const affected = Math.max(1, Math.round(finding.count));
   const line = (name: string, value: Child) => value && h("small", {}, `${name} `, h("b", {}, value));
   const reason = slow ? `${slow.percentile} ${took(slow.now)}; ${took(slow.usual)} ${slow.against}` : suspect.reason;
   // With discovery, one URL has several addresses.
-  const addresses = suspect.status! >= 400 && suspect.outcome !== "script" && common((seen) => seen.upstream);
+  const addresses = suspect.status! >= 400 && suspect.outcome !== "script" && mostFrequentOf((seen) => seen.upstream);
+  const otherAddresses = addresses && !suspect.failedUpstream?.includes(addresses) && addresses;
+  const addressLabel = reason || suspect.status === 499 ? "Address" : "Response from";
   return h(
     "button",
     { type: "button", class: "entry", on: { click: open } },
     h(
       "span",
       { class: "entry-head" },
-      h("span", { class: `badge ${statusClass(suspect.status ?? 0) || "warn"}` }, label(f)),
+      h("span", { class: `badge ${statusClass(suspect.status ?? 0) || "warn"}` }, label(finding)),
       h("b", {}, qualified(suspect.namespace, suspect.route ?? suspect.service ?? "(no route)")),
-      h("span", { class: "muted" }, n !== events.length && "about ", count(n, "request")),
+      h("span", { class: "muted" }, affected !== events.length && "about ", count(affected, "request")),
     ),
     reason && h("span", { class: "reason clamp" }, reason),
-    line("Trend", compared && trend(f)),
+    line("Trend", compared && trend(finding)),
     line("Node", nodesOf(events)),
-    line("Service", common((seen) => seen.service)),
+    line("Service", mostFrequentOf((seen) => seen.service)),
     line("Upstream", slow ? suspect.service && (suspect.upstream ?? "all") : suspect.failedUpstream),
-    line(reason || suspect.status === 499 ? "Address" : "Response from", addresses && !suspect.failedUpstream?.includes(addresses) && addresses),
+    line(addressLabel, otherAddresses),
     line("Policy", suspect.policy),
     line("Canary", suspect.canary),
-    callers ? line("Consumer", callers) : line("Client", common((seen) => seen.client)),
-    line("Path", common((seen) => seen.path)),
+    callers ? line("Consumer", callers) : line("Client", mostFrequentOf((seen) => seen.client)),
+    line("Path", mostFrequentOf((seen) => seen.path)),
     events.length > 0 &&
       h(
         "small",
         {},
-        n > events.length && "Stored details: ",
+        affected > events.length && "Stored details: ",
         [...new Set([clock(events.at(-1)!.time), clock(events[0]!.time)])].join(" to "),
       ),
   );

@@ -14,39 +14,41 @@ export const isEvent = (entry: Entry): entry is NodeEvent => "task" in entry;
 export const timeOf = (entry: Entry) => Date.parse(entry.time);
 
 /** Identifies an entry across updates. */
-export const keyOf = (entry: Entry) => (isEvent(entry) ? `${entry.time} ${entry.node} ${entry.task}` : String(entry.index));
+export const keyOf = (entry: Entry) =>
+  isEvent(entry) ? `${entry.time} ${entry.node} ${entry.task}` : String(entry.index);
 
-const pageSize = 200,
-  maxPages = 10;
+const pageSize = 200;
+const maxPages = 10;
 
 /** ChangeLog has the newest transactions of the history, and the events of a period. */
 export class ChangeLog {
   /** Those of the chosen namespace, newest first. */
   all: Transaction[] = [];
   /** If the range has too many to load: the time of the oldest that was loaded. */
-  cutAt: string | undefined;
+  truncatedAt: string | undefined;
   events: Events = { events: [], more: 0, failing: [], missing: [] };
-  private newest: number | undefined;
+  private newestIndex: number | undefined;
 
   async load(period: Period, signal: AbortSignal) {
     const events = stats<Events>("events", { ...periodQuery(period), limit: "1000" }, signal);
-    [this.events] = await Promise.all([events, this.loadHistory(period.from, signal)]);
+    const [loadedEvents] = await Promise.all([events, this.loadHistory(period.from, signal)]);
+    this.events = loadedEvents;
   }
 
   /** Loads the transactions back to a time and some before it, unless there is no new one. */
   private async loadHistory(from: number, signal: AbortSignal) {
     const [latest] = await data<Transaction[]>("history?limit=1", { signal });
-    if (latest?.index === this.newest) return;
+    if (latest?.index === this.newestIndex) return;
     const loaded: Transaction[] = [];
     let complete = false;
-    for (let n = 0; n < maxPages && !complete; n++) {
+    for (let pages = 0; pages < maxPages && !complete; pages++) {
       const before = loaded.length ? `&before=${loaded.at(-1)!.index}` : "";
       const page = await data<Transaction[]>(`history?limit=${pageSize}${before}`, { signal });
       loaded.push(...page);
       complete = page.length < pageSize || Date.parse(page.at(-1)!.time) < from;
     }
-    this.newest = loaded[0]?.index;
-    this.cutAt = complete ? undefined : loaded.at(-1)!.time;
+    this.newestIndex = loaded[0]?.index;
+    this.truncatedAt = complete ? undefined : loaded.at(-1)!.time;
     this.all = loaded.filter(
       (t) => t.more || !t.changes.length || t.changes.some((c) => inScope(c.key.namespace ?? c.key.name)),
     );

@@ -4,7 +4,7 @@ import type { Marker } from "../shared/markers.ts";
 import { errors, type TimeSeries } from "../shared/metrics.ts";
 import { type ChartOptions, type Measure, TimeChart } from "../shared/timechart.ts";
 import type { Period } from "../shared/filter.ts";
-import { shiftOf, stepsOf } from "./shift.ts";
+import { intervalsOf, shiftOf } from "./shift.ts";
 
 const failures: Measure[] = [
   { name: "5xx", tone: "tone-server", value: (c) => c.status["5xx"] },
@@ -19,7 +19,12 @@ const percentiles: Measure[] = [
 ];
 
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
-const counted = { shape: "bars", format: amount, formatTick: (n: number) => compact.format(n), least: 4 } as const;
+const countChartOptions = {
+  shape: "bars",
+  format: amount,
+  formatTick: (n: number) => compact.format(n),
+  least: 4,
+} as const;
 
 /** Charts has the totals and the charts of requests, errors and latency. */
 export class Charts {
@@ -29,11 +34,15 @@ export class Charts {
   private readonly charts: TimeChart[];
 
   /** `noun` is what is counted: a service counts attempts. */
-  constructor(noun: string, actions: Pick<ChartOptions, "openPeriod" | "openMarkers">, openLatency: (period: Period) => void) {
+  constructor(
+    noun: string,
+    actions: Pick<ChartOptions, "openPeriod" | "openMarkers">,
+    openLatency: (period: Period) => void,
+  ) {
     this.noun = noun;
     this.charts = [
-      new TimeChart({ title: noun, measures: [...failures, succeeded], ...counted, ...actions }),
-      new TimeChart({ title: "Errors", measures: failures, ...counted, ...actions }),
+      new TimeChart({ title: noun, measures: [...failures, succeeded], ...countChartOptions, ...actions }),
+      new TimeChart({ title: "Errors", measures: failures, ...countChartOptions, ...actions }),
       new TimeChart({
         title: "Latency",
         shape: "lines",
@@ -52,12 +61,13 @@ export class Charts {
   draw(series: TimeSeries, markers: Marker[], failing: boolean) {
     const unit = series.step === 60e9 ? "per minute" : `per ${duration(series.step)}`;
     for (const [i, chart] of this.charts.entries()) chart.draw(series, markers, i < 2 ? unit : "");
-    const { total } = series,
-      share = (n: number) => (n ? percent(n, total.requests) : "");
+    const { total } = series;
+    const share = (n: number) => (n ? percent(n, total.requests) : "");
+    const errorTone = failing || shiftOf(intervalsOf(series))?.displaces ? "bad" : "";
     fill(
       this.totals,
       figure(this.noun, amount(total.requests), rate(series)),
-      figure("Errors (4xx, 5xx)", amount(errors(total)), share(errors(total)), failing || shiftOf(stepsOf(series))?.displaces ? "bad" : ""),
+      figure("Errors (4xx, 5xx)", amount(errors(total)), share(errors(total)), errorTone),
       figure(
         "Server errors (5xx)",
         amount(total.status["5xx"]),
@@ -88,12 +98,12 @@ export class Charts {
  */
 function rate({ points, step }: TimeSeries): string {
   const first = points.findIndex((point) => point.requests > 0);
-  const whole = points.slice(first + 1, -1);
-  const requests = whole.reduce((sum, point) => sum + point.requests, 0);
+  const wholeIntervals = points.slice(first + 1, -1);
+  const requests = wholeIntervals.reduce((sum, point) => sum + point.requests, 0);
   if (!requests) return "";
 
-  const perSecond = requests / ((whole.length * step) / 1e9);
-  const since = first > 0 ? ` since ${clock(whole[0]!.time)}` : "";
+  const perSecond = requests / ((wholeIntervals.length * step) / 1e9);
+  const since = first > 0 ? ` since ${clock(wholeIntervals[0]!.time)}` : "";
   if (perSecond >= 1) return `${amount(perSecond)} per second${since}`;
   return perSecond * 60 >= 1 ? `${amount(perSecond * 60)} per minute${since}` : "";
 }

@@ -18,7 +18,7 @@ import { type Outage, outageList, outages } from "./outages.ts";
 import { ranking, rankingSize } from "./ranking.ts";
 
 /** The time ranges, each with a step that makes bars wide enough to select. */
-const steps = new Map([
+const intervalByRange = new Map([
   ["15m", "10s"],
   ["1h", "1m"],
   ["6h", "5m"],
@@ -26,7 +26,7 @@ const steps = new Map([
 ]);
 
 /** The pause between two updates, in milliseconds. */
-const interval = 10_000;
+const updatePause = 10_000;
 
 /** Dashboard shows the statistics of a time range, and keeps them up to date while the page is visible. */
 export class Dashboard {
@@ -50,7 +50,7 @@ export class Dashboard {
   /** The route or service that the charts are limited to. */
   private readonly subject: Query;
   private readonly range: string;
-  private shown: Period | undefined;
+  private shownPeriod: Period | undefined;
   private loading = new AbortController();
   private timer = 0;
   /** A sentence for each node whose self-check fails. */
@@ -58,12 +58,14 @@ export class Dashboard {
 
   /** `range` is a key of `steps` or a fixed period, and `term` is a filter term or empty. */
   constructor(range: string, term: string) {
-    const fixed = parsePeriod(range),
-      { namespace, route, service } = new Filter(term).query;
-    this.subject = route ? { namespace, route } : service ? { namespace, service } : {};
-    this.range = fixed || steps.has(range) ? range : "1h";
-    const name = route ?? service,
-      kind = route ? "route" : "service";
+    const fixed = parsePeriod(range);
+    const { namespace, route, service } = new Filter(term).query;
+    if (route) this.subject = { namespace, route };
+    else if (service) this.subject = { namespace, service };
+    else this.subject = {};
+    this.range = fixed || intervalByRange.has(range) ? range : "1h";
+    const name = route ?? service;
+    const kind = route ? "route" : "service";
     this.charts = new Charts(
       this.subject.service ? "Attempts" : "Requests",
       {
@@ -72,7 +74,7 @@ export class Dashboard {
       },
       (period) => this.inspector.showPeriod(period, name ? term : "", true),
     );
-    const ranges = [...steps.keys()].map((key): [string, string] => [key, key]);
+    const ranges = [...intervalByRange.keys()].map((key): [string, string] => [key, key]);
     if (fixed) ranges.unshift([range, periodText(fixed)]);
     const choose = (chosen: string) => {
       location.hash = href("overview", chosen, ...(name ? [term] : []));
@@ -91,7 +93,12 @@ export class Dashboard {
     const inFlight =
       !this.subject.service &&
       h("section", { class: "card tile in-flight" }, h("header", {}, h("h2", {}, "In flight now")), this.inFlight);
-    const tasks = h("section", { class: "card tile tasks" }, h("header", {}, h("h2", {}, "Background tasks")), this.tasks);
+    const tasks = h(
+      "section",
+      { class: "card tile tasks" },
+      h("header", {}, h("h2", {}, "Background tasks")),
+      this.tasks,
+    );
     this.element = h(
       "div",
       { class: "view overview" },
@@ -135,22 +142,27 @@ export class Dashboard {
   }
 
   private inspect(term: string) {
-    if (this.shown) this.inspector.showPeriod(this.shown, term);
+    if (this.shownPeriod) this.inspector.showPeriod(this.shownPeriod, term);
   }
 
   private async update() {
     clearTimeout(this.timer);
     this.loading.abort();
-    if (document.hidden && this.shown) return;
+    if (document.hidden && this.shownPeriod) return;
     this.loading = new AbortController();
     const signal = AbortSignal.any([this.closed.signal, this.loading.signal]);
-    const fixed = parsePeriod(this.range),
-      range = fixed ? periodQuery(fixed) : { since: this.range };
+    const fixed = parsePeriod(this.range);
+    const range = fixed ? periodQuery(fixed) : { since: this.range };
     const failing = this.loadOutages(signal);
-    const charts = this.loadCharts({ ...range, step: fixed ? stepFor(fixed) : steps.get(this.range) }, failing, signal);
+    const charts = this.loadCharts(
+      { ...range, step: fixed ? intervalFor(fixed) : intervalByRange.get(this.range) },
+      failing,
+      signal,
+    );
+    const rankings = this.subject.route || this.subject.service ? [] : (["routes", "services"] as const);
     const results = await Promise.allSettled([
       charts,
-      ...(this.subject.route || this.subject.service ? [] : (["routes", "services"] as const)).map(async (kind) => {
+      ...rankings.map(async (kind) => {
         const response = await stats<Ranking>(kind, { ...range, limit: String(rankingSize) }, signal);
         await Promise.allSettled([charts]); // a row opens the inspector, which needs their period
         if (!signal.aborted) this[kind].draw(response);
@@ -161,8 +173,8 @@ export class Dashboard {
     ]);
     if (signal.aborted) return;
     const missing = [...new Set(results.flatMap((r) => (r.status === "fulfilled" ? r.value : [])))].sort();
-    this.alert(missing, results.find((r) => r.status === "rejected")?.reason);
-    this.timer = setTimeout(() => void this.update(), interval);
+    this.showAlerts(missing, results.find((r) => r.status === "rejected")?.reason);
+    this.timer = setTimeout(() => void this.update(), updatePause);
   }
 
   private async loadOutages(signal: AbortSignal): Promise<Outage[]> {
@@ -177,18 +189,19 @@ export class Dashboard {
   }
 
   /** Reports whether the charts include requests of an outage. */
-  private shows({ namespace, name, from, to, events }: Outage): boolean {
-    const { subject, shown } = this;
-    if (from >= shown!.to || to <= shown!.from || (subject.namespace ?? namespace) !== namespace) return false;
+  private chartsInclude({ namespace, name, from, to, events }: Outage): boolean {
+    const { subject, shownPeriod } = this;
+    if (from >= shownPeriod!.to || to <= shownPeriod!.from) return false;
+    if ((subject.namespace ?? namespace) !== namespace) return false;
     return subject.service ? subject.service === events[0]?.service : (subject.route ?? name) === name;
   }
 
   private async loadCharts(query: Query, failing: Promise<Outage[]>, signal: AbortSignal): Promise<string[]> {
     const series = await stats<TimeSeries>("", { ...query, ...this.subject }, signal);
-    this.shown = { from: Date.parse(series.from), to: Date.parse(series.to) };
+    this.shownPeriod = { from: Date.parse(series.from), to: Date.parse(series.to) };
     refill(this.inFlight, ...inFlightList(series));
     try {
-      await this.log.load(this.shown, signal);
+      await this.log.load(this.shownPeriod, signal);
       refill(this.tasks, ...problems(this.log.events));
       const recent = this.log.entries().filter((entry) => !isEvent(entry) || entry.type === "changed").slice(0, 4);
       refill(
@@ -198,7 +211,7 @@ export class Dashboard {
           : h("p", { class: "muted" }, "None"),
       );
     } finally {
-      const affected = (await failing).some((outage) => this.shows(outage));
+      const affected = (await failing).some((outage) => this.chartsInclude(outage));
       if (!signal.aborted) this.charts.draw(series, this.log.markers(), affected);
     }
     return [...series.missing, ...this.log.events.missing];
@@ -212,22 +225,22 @@ export class Dashboard {
     );
   }
 
-  private alert(missing: string[], error: Error | undefined) {
-    const { cutAt } = this.log;
+  private showAlerts(missing: string[], error: Error | undefined) {
+    const { truncatedAt } = this.log;
     const texts = [
       error && `This page is not up to date. ${error.message}`,
       ...this.faults,
       missing.length > 0 &&
         `${count(missing.length, "node")} did not respond: ${missing.join(", ")}. The figures are incomplete.`,
-      cutAt &&
-        Date.parse(cutAt) > this.shown!.from &&
-        `There are too many changes to mark those before ${clock(cutAt)}.`,
+      truncatedAt &&
+        Date.parse(truncatedAt) > this.shownPeriod!.from &&
+        `There are too many changes to mark those before ${clock(truncatedAt)}.`,
     ].filter((text) => typeof text === "string");
-    if (texts.join("") !== this.alerts.textContent) fill(this.alerts, ...texts.map((text) => h("p", {}, text))); // a screen reader announces it once
+    if (texts.join("") !== this.alerts.textContent) fill(this.alerts, ...texts.map((text) => h("p", {}, text)));
   }
 }
 
 /** The least step that divides a period into at most 120 bars. */
-function stepFor({ from, to }: Period): string {
+function intervalFor({ from, to }: Period): string {
   return `${Math.ceil((to - from) / 120_000)}s`;
 }

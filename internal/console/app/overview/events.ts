@@ -25,13 +25,14 @@ const tones = { changed: "", failing: "bad", recovered: "good", warning: "warn" 
 
 /** What an event is about, as in "job rates in shop". */
 export function subjectOf({ namespace, task, name }: NodeEvent): string {
-  const implied = !qualified(namespace, "");
-  return [task, name, !implied && `in ${namespace}`].filter(Boolean).join(" ");
+  const namespaceImplied = !qualified(namespace, "");
+  return [task, name, !namespaceImplied && `in ${namespace}`].filter(Boolean).join(" ");
 }
 
 /** Summarizes an event in one line. */
-export function summary(e: NodeEvent): string {
-  return `${subjectOf(e)}: ${e.type === "failing" || e.type === "recovered" ? e.type : e.message}`;
+export function summary(event: NodeEvent): string {
+  const detail = event.type === "failing" || event.type === "recovered" ? event.type : event.message;
+  return `${subjectOf(event)}: ${detail}`;
 }
 
 /** The path of the page that says more about an event, if there is one. */
@@ -42,21 +43,21 @@ function pageOf({ namespace, task, name }: NodeEvent): string[] | undefined {
 /** Joins the reports that several nodes make of one subject. */
 export function bySubject(events: NodeEvent[]): NodeEvent[] {
   const joined = new Map<string, NodeEvent>();
-  for (const e of events) {
-    const other = joined.get(subjectOf(e));
-    joined.set(subjectOf(e), other ? { ...e, node: `${other.node}, ${e.node}` } : e);
+  for (const event of events) {
+    const other = joined.get(subjectOf(event));
+    joined.set(subjectOf(event), other ? { ...event, node: `${other.node}, ${event.node}` } : event);
   }
   return [...joined.values()];
 }
 
-export function eventEntry(e: NodeEvent, note?: Child): HTMLElement {
-  const page = pageOf(e);
+export function eventEntry(event: NodeEvent, note?: Child): HTMLElement {
+  const page = pageOf(event);
   return h(
     page ? "a" : "div",
     { class: "entry event", href: page && href(...page) },
-    h("span", { class: "entry-head" }, h("b", {}, subjectOf(e)), badge(e.type, tones[e.type])),
-    e.message && h("span", {}, e.message),
-    h("small", {}, [clock(e.time), ago(e.time), e.node].join(" · ")),
+    h("span", { class: "entry-head" }, h("b", {}, subjectOf(event)), badge(event.type, tones[event.type])),
+    event.message && h("span", {}, event.message),
+    h("small", {}, [clock(event.time), ago(event.time), event.node].join(" · ")),
     note,
   );
 }
@@ -67,13 +68,16 @@ const maxListed = 50;
 /** The content of the overview's tile: what is failing now, and the warnings of the time range. */
 export function problems({ events, failing, missing }: Events): Child[] {
   const warnings = new Map<string, NodeEvent>();
-  for (const e of events) if (e.type === "warning" && !warnings.has(summary(e))) warnings.set(summary(e), e);
+  for (const event of events) {
+    if (event.type === "warning" && !warnings.has(summary(event))) warnings.set(summary(event), event);
+  }
   // Upstreams and their discovery have a tile of their own.
-  const tasks = bySubject(failing).filter((e) => e.task !== "upstream" && e.task !== "discovery"),
-    all = [...tasks, ...warnings.values()];
+  const tasks = bySubject(failing).filter((event) => event.task !== "upstream" && event.task !== "discovery");
+  const all = [...tasks, ...warnings.values()];
   return [
     !tasks.length && h("p", { class: missing.length ? "muted" : "fine" }, "None is failing"),
-    all.length > 0 && h("ul", { class: "entries" }, ...all.slice(0, maxListed).map((e) => h("li", {}, eventEntry(e)))),
+    all.length > 0 &&
+      h("ul", { class: "entries" }, ...all.slice(0, maxListed).map((event) => h("li", {}, eventEntry(event)))),
     all.length > maxListed && h("p", { class: "muted" }, `and ${all.length - maxListed} more`),
   ];
 }

@@ -20,7 +20,12 @@ export interface Evidence {
 }
 
 /** Loads the evidence about a route, a service or all traffic. The upstreams are limited to those of `services`, if there are any. */
-export async function gather(subject: Query, services: string[], period: Period, signal: AbortSignal): Promise<Evidence> {
+export async function loadEvidence(
+  subject: Query,
+  services: string[],
+  period: Period,
+  signal: AbortSignal,
+): Promise<Evidence> {
   const range = { namespace: subject.namespace, ...periodQuery(period), limit: "1000" };
   const [failures, ranked, upstreams] = await Promise.all([
     stats<Failures>("failures", { ...subject, ...range }, signal),
@@ -28,11 +33,16 @@ export async function gather(subject: Query, services: string[], period: Period,
     stats<Ranking>("instances", { ...range, service: services.length === 1 ? services[0] : undefined }, signal),
   ]);
   const { points, step } = await seriesOf({ ...subject, since: ranked.from, until: ranked.to }, signal);
-  const routes = subject.service ? [] : ranked.rows.filter((row) => !subject.route || (row.name || noRoute) === subject.route),
-    instances = subject.route ? upstreams.rows.filter((row) => services.includes(row.name)) : upstreams.rows;
+  const routes = subject.service
+    ? []
+    : ranked.rows.filter((row) => !subject.route || (row.name || noRoute) === subject.route);
+  const instances = subject.route ? upstreams.rows.filter((row) => services.includes(row.name)) : upstreams.rows;
+  let counted = routes;
+  if (subject.service) counted = instances;
+  else if (subject.route === noRoute) counted = ranked.rows;
   return {
     from: Date.parse(ranked.from),
-    requests: total(subject.service ? instances : subject.route === noRoute ? ranked.rows : routes),
+    requests: total(counted),
     active: step * points.filter((p) => p.requests).length,
     routes,
     instances,
@@ -51,14 +61,18 @@ export function classOf(status: number): number {
 }
 
 /** Counts the failures in the class of a status. A retried request is a failed attempt of its service. */
-export function like(status: number, counts: Counts): number {
+export function failuresLike(status: number, counts: Counts): number {
   if (status === 429) return counts.throttled;
   if (status === 499) return counts.canceled;
   return classOf(status) === 400 ? counts.status["4xx"] - counts.throttled - counts.canceled : counts.status["5xx"];
 }
 
-export function grouped<T>(items: T[], key: (item: T) => string): Map<string, T[]> {
+export function groupBy<T>(items: T[], key: (item: T) => string): Map<string, T[]> {
   const groups = new Map<string, T[]>();
-  for (const item of items) if (!groups.get(key(item))?.push(item)) groups.set(key(item), [item]);
+  for (const item of items) {
+    const group = groups.get(key(item));
+    if (group) group.push(item);
+    else groups.set(key(item), [item]);
+  }
   return groups;
 }

@@ -1,7 +1,7 @@
 import { caller } from "../shared/filter.ts";
 import type { Ranked } from "../shared/metrics.ts";
 import type { Seen } from "../shared/stream.ts";
-import { classOf, type Evidence, grouped, like, total } from "./evidence.ts";
+import { classOf, type Evidence, failuresLike, groupBy, total } from "./evidence.ts";
 
 /** What is known about a failure or a delay: a stored request, or only the route or upstream that counted it. */
 export type Suspect = Partial<Seen>;
@@ -20,11 +20,19 @@ export interface Finding {
 /** Is equal for requests that failed for the same reason. Only the reasons of guards are regular enough to compare. */
 export function causeOf(seen: Suspect): string {
   const reason = seen.policy && [401, 403].includes(seen.status!) && seen.reason?.replace(/\d+/g, "");
-  return JSON.stringify([seen.status, seen.namespace, seen.route, seen.policy, seen.failedUpstream, seen.canary, reason]);
+  return JSON.stringify([
+    seen.status,
+    seen.namespace,
+    seen.route,
+    seen.policy,
+    seen.failedUpstream,
+    seen.canary,
+    reason,
+  ]);
 }
 
 /** Fewer requests than this say little. */
-export const fewest = 5;
+export const minRequests = 5;
 
 /** Reports whether an upstream has responded with 4xx. */
 export function rejectedByUpstream({ status = 0, upstream, policy, reason }: Suspect): boolean {
@@ -39,29 +47,33 @@ export function isStray(seen: Suspect): boolean {
 /** Reports whether requests look like a scanner's: a few strangers try paths that have nothing in common. */
 export function isScan(events: Seen[]): boolean {
   const distinct = (field: (seen: Seen) => string | undefined) => new Set(events.map(field)).size;
-  return events.every(isStray) && distinct((seen) => seen.path?.split("/")[1]) >= Math.max(fewest, distinct((seen) => seen.client));
+  if (!events.every(isStray)) return false;
+  const pathPrefixes = distinct((seen) => seen.path?.split("/")[1]);
+  const clients = distinct((seen) => seen.client);
+  return pathPrefixes >= Math.max(minRequests, clients);
 }
 
 const counterOf = ({ namespace = "", route = "", status }: Suspect) => `${namespace}/${route}/${classOf(status!)}`;
 export const nameOf = (row: Ranked) => `${row.namespace}/${row.name}`;
 
 /** Divides the failures that each route has counted among the causes of its stored requests. */
-function tally({ events, routes }: Evidence): Finding[] {
-  const stored = grouped(events, counterOf),
-    scale = new Map<string, number>(),
-    found: Finding[] = [];
+function countByCause({ events, routes }: Evidence): Finding[] {
+  const storedByCounter = groupBy(events, counterOf);
+  const failuresPerStored = new Map<string, number>();
+  const found: Finding[] = [];
   for (const row of routes) {
     for (const status of [500, 499, 429, 400]) {
-      const suspect = { namespace: row.namespace, route: row.name || undefined, status },
-        count = like(status, row),
-        known = stored.get(counterOf(suspect));
-      if (known) scale.set(counterOf(suspect), Math.max(1, count / known.length));
+      const suspect = { namespace: row.namespace, route: row.name || undefined, status };
+      const count = failuresLike(status, row);
+      const known = storedByCounter.get(counterOf(suspect));
+      if (known) failuresPerStored.set(counterOf(suspect), Math.max(1, count / known.length));
       else if (count) found.push({ suspect, events: [], count, expected: 0 });
     }
   }
-  for (const same of grouped(events, causeOf).values()) {
+  for (const same of groupBy(events, causeOf).values()) {
     const suspect = same[0]!;
-    found.push({ suspect, events: same, count: same.length * (scale.get(counterOf(suspect)) ?? 1), expected: 0 });
+    const count = same.length * (failuresPerStored.get(counterOf(suspect)) ?? 1);
+    found.push({ suspect, events: same, count, expected: 0 });
   }
   return found;
 }
@@ -71,13 +83,14 @@ function tally({ events, routes }: Evidence): Finding[] {
  * and their share of the traffic must grow: a slow upstream stalls its clients, which raises the share of all others.
  */
 export function failures(now: Evidence, before: Evidence): Finding[] {
-  const earlier = grouped(tally(before), (f) => counterOf(f.suspect)),
-    growth = before.requests && Math.max(now.requests / before.requests, before.active && now.active / before.active);
-  return tally(now).map((f) => {
-    const same = (earlier.get(counterOf(f.suspect)) ?? []).filter(
-      (old) => !old.events.length || !f.events.length || causeOf(old.suspect) === causeOf(f.suspect),
+  const earlier = groupBy(countByCause(before), (finding) => counterOf(finding.suspect));
+  const growth =
+    before.requests && Math.max(now.requests / before.requests, before.active && now.active / before.active);
+  return countByCause(now).map((finding) => {
+    const same = (earlier.get(counterOf(finding.suspect)) ?? []).filter(
+      (old) => !old.events.length || !finding.events.length || causeOf(old.suspect) === causeOf(finding.suspect),
     );
-    return { ...f, expected: growth * same.reduce((n, old) => n + old.count, 0) };
+    return { ...finding, expected: growth * same.reduce((n, old) => n + old.count, 0) };
   });
 }
 
@@ -91,39 +104,49 @@ const percentiles = [
 /** Returns a finding if a percentile of a row is twice that of a reference, and 20 ms more. */
 function slower(suspect: Suspect, row: Ranked, reference: Ranked | undefined, against: string): Finding | undefined {
   for (const [field, percentile, share] of percentiles) {
-    const now = row[field] ?? 0,
-      usual = reference?.[field] ?? Infinity;
-    if (now >= 2 * usual && now - usual >= 20e6)
-      return { suspect, events: [], count: row.requests * share, expected: 0, slow: { field, percentile, now, usual, against } };
+    const now = row[field] ?? 0;
+    const usual = reference?.[field] ?? Infinity;
+    if (now >= 2 * usual && now - usual >= 20e6) {
+      const slow = { field, percentile, now, usual, against };
+      return { suspect, events: [], count: row.requests * share, expected: 0, slow };
+    }
   }
   return undefined;
 }
 
 /** Finds the upstreams that are slower than before, or than their peers. If all of a service are, it finds the service. */
 export function slowInstances(now: Evidence, before: Evidence): Finding[] {
-  const earlier = grouped(before.instances, nameOf);
-  return [...grouped(now.instances, nameOf)].flatMap(([name, rows]): Finding[] => {
-    const working = rows.filter((row) => row.status["5xx"] * 2 < row.requests).sort((a, b) => (a.p50 ?? 0) - (b.p50 ?? 0)),
-      peer = working[(working.length - 1) >> 1];
+  const earlier = groupBy(before.instances, nameOf);
+  return [...groupBy(now.instances, nameOf)].flatMap(([name, rows]): Finding[] => {
+    const working = rows
+      .filter((row) => row.status["5xx"] * 2 < row.requests)
+      .sort((a, b) => (a.p50 ?? 0) - (b.p50 ?? 0));
+    const medianPeer = working[(working.length - 1) >> 1];
     const found = rows.flatMap((row): Finding[] => {
-      const suspect = { namespace: row.namespace, service: row.name, upstream: row.address },
-        own = earlier.get(name)?.find((old) => old.address === row.address),
-        risen = slower(suspect, row, own ?? earlier.get(name)?.[0], "before"),
-        behind = slower(suspect, row, peer, `on ${peer?.address}`);
-      return risen ? [risen] : behind ? [{ ...behind, expected: own ? behind.count : 0 }] : [];
+      const suspect = { namespace: row.namespace, service: row.name, upstream: row.address };
+      const ownEarlier = earlier.get(name)?.find((old) => old.address === row.address);
+      const slowerThanBefore = slower(suspect, row, ownEarlier ?? earlier.get(name)?.[0], "before");
+      const slowerThanPeer = slower(suspect, row, medianPeer, `on ${medianPeer?.address}`);
+      if (slowerThanBefore) return [slowerThanBefore];
+      if (slowerThanPeer) return [{ ...slowerThanPeer, expected: ownEarlier ? slowerThanPeer.count : 0 }];
+      return [];
     });
     const [first] = ranked(found);
-    if (!first || rows.length < 2 || found.length < rows.length || found.some((f) => delay(f) < delay(first) / 2)) return found;
+    if (!first || rows.length < 2 || found.length < rows.length) return found;
+    if (found.some((finding) => delay(finding) < delay(first) / 2)) return found;
     const count = Math.min(total(rows), first.count * rows.length);
     return [{ ...first, suspect: { ...first.suspect, upstream: undefined }, count }];
   });
 }
 
 export function slowRoutes(now: Evidence, before: Evidence): Finding[] {
-  const earlier = grouped(before.routes, nameOf);
+  const earlier = groupBy(before.routes, nameOf);
   return now.routes
     .filter((row) => row.name)
-    .flatMap((row) => slower({ namespace: row.namespace, route: row.name }, row, earlier.get(nameOf(row))?.[0], "before") ?? []);
+    .flatMap((row) => {
+      const suspect = { namespace: row.namespace, route: row.name };
+      return slower(suspect, row, earlier.get(nameOf(row))?.[0], "before") ?? [];
+    });
 }
 
 /** By how many nanoseconds the requests of a finding are late. */
@@ -141,12 +164,15 @@ export function rise({ count, expected }: Pick<Finding, "count" | "expected">): 
  * for an incident that is older than the time compared with; for rejected clients, it only breaks ties. A request
  * that was slow or retried weighs at most half as much as a failed one, and a scanner's next to nothing.
  */
-function score(f: Finding): number {
-  const { status = 0, failedUpstream } = f.suspect,
-    rejected = status >= 400 && status < 500 && !failedUpstream,
-    size = Math.log10(1 + f.count) / (rejected ? 1000 : 1),
-    weight = f.slow ? Math.min(0.5, delay(f) / 2e9) : status < 400 ? 0.5 : isScan(f.events) ? 0.001 : 1;
-  return (rise(f) * (1 - f.expected / f.count) + size) * weight;
+function score(finding: Finding): number {
+  const { status = 0, failedUpstream } = finding.suspect;
+  const rejected = status >= 400 && status < 500 && !failedUpstream;
+  const size = Math.log10(1 + finding.count) / (rejected ? 1000 : 1);
+  let weight = 1;
+  if (finding.slow) weight = Math.min(0.5, delay(finding) / 2e9);
+  else if (status < 400) weight = 0.5;
+  else if (isScan(finding.events)) weight = 0.001;
+  return (rise(finding) * (1 - finding.expected / finding.count) + size) * weight;
 }
 
 /** Sorts findings, the most likely cause first. */
@@ -156,6 +182,10 @@ export function ranked(findings: Finding[], slowFirst = false): Finding[] {
 
 /** Picks the ranked findings that deserve a look: the first, and beside a clear rise only others that have risen. */
 export function notable(findings: Finding[]): Finding[] {
-  const clear = findings.some((f) => rise(f) >= fewest && !isScan(f.events));
-  return findings.filter((f, i) => i === 0 || (!(f.slow && f.count < fewest) && (!clear || rise(f) > 0))).slice(0, 3);
+  const hasClearRise = findings.some((finding) => rise(finding) >= minRequests && !isScan(finding.events));
+  const isNotable = (finding: Finding) => {
+    if (finding.slow && finding.count < minRequests) return false;
+    return !hasClearRise || rise(finding) > 0;
+  };
+  return findings.filter((finding, i) => i === 0 || isNotable(finding)).slice(0, 3);
 }

@@ -40,24 +40,31 @@ export function warningList(warnings: Finding[]): Child {
 
 /** Offers a request to a new route, and shows the outcome when the gateway gets one. */
 export function firstRequest({ results, warnings }: Created, closed: AbortSignal): HTMLElement {
-  const keys = results.filter((r) => r.kind === "route").map((r) => r.key),
-    names = new Set(keys.map((key) => `${key.namespace}/${key.name}`));
-  const example = h("div", { class: "example" }),
-    outcome = h("div", { class: "outcome", role: "status" }, h("p", { class: "waiting" }, "Waiting for the request …"));
-  let arrived = false;
-  const stop = listen((added) => {
-    const own = added.findLast((seen) => names.has(`${seen.namespace}/${seen.route}`) && seen.path !== "/favicon.ico");
-    const seen = own ?? (arrived ? undefined : added.findLast((seen) => !seen.route));
-    arrived ||= !!own;
+  const keys = results.filter((r) => r.kind === "route").map((r) => r.key);
+  const names = new Set(keys.map((key) => `${key.namespace}/${key.name}`));
+  const example = h("div", { class: "example" });
+  const outcome = h(
+    "div",
+    { class: "outcome", role: "status" },
+    h("p", { class: "waiting" }, "Waiting for the request …"),
+  );
+  let hasMatched = false;
+  const stopListening = listen((added) => {
+    const matched = added.findLast(
+      (seen) => names.has(`${seen.namespace}/${seen.route}`) && seen.path !== "/favicon.ico",
+    );
+    const seen = matched ?? (hasMatched ? undefined : added.findLast((seen) => !seen.route));
+    hasMatched ||= !!matched;
     if (seen) fill(outcome, ...describe(seen));
   });
-  closed.addEventListener("abort", stop);
-  if (keys.length)
+  closed.addEventListener("abort", stopListening);
+  if (keys.length) {
     Promise.all(
       keys.slice(0, 20).map((key) => data<Route>(api("route", key.namespace!, key.name!), { signal: closed })),
     )
       .then(async (routes) => fill(example, ...(await command(easiest(routes)))))
       .catch((e: Error) => fill(example, h("p", { class: "bad" }, e.message)));
+  }
   return h(
     "section",
     { class: "card tile first-request" },
@@ -80,7 +87,7 @@ function methodOf({ methods }: Route): string {
   return methods.includes("*") || methods.includes("GET") ? "GET" : methods[0]!;
 }
 
-function quote(word: string): string {
+function shellQuote(word: string): string {
   return /^[\w:/.@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
@@ -88,24 +95,24 @@ function quote(word: string): string {
 async function command(route: Route): Promise<Child[]> {
   const patterns = (await list("domain", route.namespace)).flatMap((domain) => domain.patterns as string[]);
   const address = h("input", {
-      name: "gateway",
-      inputmode: "url",
-      value: `http://${location.hostname}:8080`,
-      on: { input: () => draw() },
-    }),
-    text = h("pre", {});
-  const method = methodOf(route),
-    host = (
-      route.hosts?.[0] ?? (patterns.includes("*") ? undefined : patterns.find((p) => /^[\w.*-]+$/.test(p)))
-    )?.replaceAll("*", "www"),
-    path = route.paths[0]!.replace(/\{(?:[^{}]|\{[^{}]*\})*\}/g, "1").replace(/\*$/, "");
+    name: "gateway",
+    inputmode: "url",
+    value: `http://${location.hostname}:8080`,
+    on: { input: () => draw() },
+  });
+  const text = h("pre", {});
+  const method = methodOf(route);
+  const hostPattern =
+    route.hosts?.[0] ?? (patterns.includes("*") ? undefined : patterns.find((p) => /^[\w.*-]+$/.test(p)));
+  const host = hostPattern?.replaceAll("*", "www");
+  const path = route.paths[0]!.replace(/\{(?:[^{}]|\{[^{}]*\})*\}/g, "1").replace(/\*$/, "");
   const draw = () => {
     const words = [
       ...(method === "GET" ? [] : ["-X", method]),
       ...(host ? ["-H", `Host: ${host}`] : []),
       address.value.trim().replace(/\/+$/, "") + path,
     ];
-    fill(text, ["curl -i", ...words.map(quote)].join(" "));
+    fill(text, ["curl -i", ...words.map(shellQuote)].join(" "));
   };
   draw();
   return [
@@ -136,10 +143,11 @@ function describe(seen: Seen): Child[] {
     h("code", {}, `${seen.method} ${seen.path}`),
     h("span", { class: "muted" }, took(seen.took ?? 0)),
   );
-  if (!seen.route)
+  if (!seen.route) {
     return [line, h("p", {}, "A request reached the gateway, but matched no route. Check its method, host and path.")];
-  const namespace = seen.namespace!,
-    route = link(["route", namespace, seen.route], seen.route);
+  }
+  const namespace = seen.namespace!;
+  const route = link(["route", namespace, seen.route], seen.route);
   const service = seen.service && link(["service", namespace, seen.service], seen.service);
   return [
     line,

@@ -17,9 +17,9 @@ interface Imported {
 
 /** A form that shows what a file would create, and then imports it. */
 export function importForm(namespace: string, done: (created: Created) => void): HTMLElement {
-  const chooser = h("input", { type: "file", on: { change: () => choose(chooser.files?.[0]) } }),
-    upstream = h("input", { name: "upstream", inputmode: "url", on: { input: () => void preview() } }),
-    security = h("input", { type: "checkbox", on: { change: () => void preview() } });
+  const fileInput = h("input", { type: "file", on: { change: () => choose(fileInput.files?.[0]) } });
+  const upstream = h("input", { name: "upstream", inputmode: "url", on: { input: () => void preview() } });
+  const security = h("input", { type: "checkbox", on: { change: () => void preview() } });
   const options = h(
     "div",
     { class: "options", hidden: true },
@@ -27,13 +27,13 @@ export function importForm(namespace: string, done: (created: Created) => void):
     h("label", { class: "check" }, security, "Enforce its security schemes (--security)"),
   );
   const plan = h("div", { class: "plan", "aria-live": "polite" });
-  let file: File | undefined,
-    checking = new AbortController();
+  let file: File | undefined;
+  let checking = new AbortController();
   const fail = (e: Error) => fill(plan, h("p", { class: "bad problem" }, e.message));
   const choose = (chosen: File | undefined) => {
     if (!chosen) return;
     file = chosen;
-    chooser.value = ""; // so that the same file can be chosen again after an edit
+    fileInput.value = ""; // so that the same file can be chosen again after an edit
     upstream.value = "";
     security.checked = false;
     options.hidden = true;
@@ -41,7 +41,8 @@ export function importForm(namespace: string, done: (created: Created) => void):
   };
   const preview = async () => {
     checking.abort();
-    const { signal } = (checking = new AbortController());
+    checking = new AbortController();
+    const { signal } = checking;
     fill(plan, h("p", { class: "muted" }, `Checking ${file!.name} …`));
     try {
       const body = {
@@ -51,8 +52,8 @@ export function importForm(namespace: string, done: (created: Created) => void):
         security: security.checked,
         content: await base64(file!),
       };
-      const found = await withWarnings<Imported>(`${api("import")}?dryRun=true`, { method: "POST", body, signal });
-      options.hidden = found.format !== "openapi";
+      const imported = await withWarnings<Imported>(`${api("import")}?dryRun=true`, { method: "POST", body, signal });
+      options.hidden = imported.format !== "openapi";
       const confirm = () => {
         submit.disabled = true;
         withWarnings<Imported>(api("import"), { method: "POST", body }).then(done, fail);
@@ -60,9 +61,9 @@ export function importForm(namespace: string, done: (created: Created) => void):
       const submit = button("Import", confirm, { class: "primary" });
       fill(
         plan,
-        h("p", {}, h("b", {}, body.name), ` (${formats[found.format]}) has ${summary(found.results)}.`),
-        resultList(found.results),
-        warningList(found.warnings),
+        h("p", {}, h("b", {}, body.name), ` (${formats[imported.format]}) has ${summary(imported.results)}.`),
+        resultList(imported.results),
+        warningList(imported.warnings),
         submit,
       );
     } catch (e) {
@@ -83,7 +84,7 @@ export function importForm(namespace: string, done: (created: Created) => void):
     h(
       "label",
       { class: "drop" },
-      chooser,
+      fileInput,
       h("b", {}, "Choose a file or drop it here"),
       h("small", {}, "OpenAPI document, Kong file or resource file"),
     ),
@@ -93,10 +94,8 @@ export function importForm(namespace: string, done: (created: Created) => void):
 }
 
 function resultList(results: Result[]): HTMLElement {
-  const lines = results.map(
-    (r) =>
-      `${{ created: "+", changed: "~", unchanged: "=", deleted: "-" }[r.action]} ${r.kind} ${pathOf(r.kind, r.key).join("/")}`,
-  );
+  const symbols = { created: "+", changed: "~", unchanged: "=", deleted: "-" };
+  const lines = results.map((r) => `${symbols[r.action]} ${r.kind} ${pathOf(r.kind, r.key).join("/")}`);
   return h(
     "pre",
     { class: "listing", tabindex: 0, role: "group", "aria-label": "Resources of the file" },
@@ -106,11 +105,14 @@ function resultList(results: Result[]): HTMLElement {
 
 /** The bytes of a file in base64. The server detects their encoding. */
 async function base64(file: File): Promise<string> {
-  if (file.size > maxSize)
+  if (file.size > maxSize) {
     throw new Error(`${file.name} is larger than 4 MiB; use dgate-cli import or dgate-cli apply`);
+  }
   const reader = new FileReader();
   reader.readAsDataURL(file.slice()); // a slice has no media type, which could contain a comma
-  await new Promise((resolve) => (reader.onloadend = resolve));
+  await new Promise((resolve) => {
+    reader.onloadend = resolve;
+  });
   if (reader.error) throw new Error(`${file.name} cannot be read; choose it again.`);
   return (reader.result as string).split(",")[1] ?? "";
 }

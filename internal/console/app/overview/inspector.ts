@@ -14,8 +14,8 @@ import { type Finding, notable, ranked, type Suspect } from "./findings.ts";
 import { instanceTable } from "./instances.ts";
 
 /** How many causes the panel lists, and how many changes of a marker. */
-const maxCauses = 10,
-  maxChanges = 200;
+const maxCauses = 10;
+const maxChanges = 200;
 
 export interface InspectorOptions {
   log: ChangeLog;
@@ -64,8 +64,8 @@ export class Inspector {
   showMarkers(markers: Marker[]) {
     this.options.select();
     const keys = new Set(markers.slice(0, maxChanges).map((m) => m.key));
-    const listed = this.options.log.entries().filter((entry) => keys.has(keyOf(entry))),
-      only = listed.length === 1 && listed[0];
+    const listed = this.options.log.entries().filter((entry) => keys.has(keyOf(entry)));
+    const only = listed.length === 1 && listed[0];
     if (only && !isEvent(only)) return this.showChange(only.index);
     const page: HTMLElement = h(
       "div",
@@ -110,21 +110,23 @@ export class Inspector {
     signal: AbortSignal,
     back: () => void,
   ): Promise<Child[]> {
-    const { query } = new Filter(subject),
-      { service } = query;
+    const { query } = new Filter(subject);
+    const { service } = query;
     const [{ findings, now, before }, { total }] = await Promise.all([
       diagnose(query, period, signal),
       stats<TimeSeries>("", { ...query, ...periodQuery(period) }, signal),
     ]);
     fill(links, ...actions(period, subject));
-    const { events, missing } = now,
-      partial = events.length < errors(total),
-      groups = ranked(findings, slowFirst),
-      shown = notable(groups),
-      folded = groups.filter((f) => !shown.includes(f)),
-      [first] = groups;
-    const about: Suspect = first?.suspect ?? { namespace: query.namespace, route: query.route, service };
-    const instances = now.instances.filter((row) => row.namespace === about.namespace && row.name === about.service);
+    const { events, missing } = now;
+    const detailsIncomplete = events.length < errors(total);
+    const causes = ranked(findings, slowFirst);
+    const shown = notable(causes);
+    const folded = causes.filter((f) => !shown.includes(f));
+    const [first] = causes;
+    const mainSuspect: Suspect = first?.suspect ?? { namespace: query.namespace, route: query.route, service };
+    const instances = now.instances.filter(
+      (row) => row.namespace === mainSuspect.namespace && row.name === mainSuspect.service,
+    );
     const open = ({ events: [seen], suspect: { namespace = "", route, service } }: Finding) => {
       const name = route ?? service;
       if (seen) this.show(requestPanel(seen, () => this.close()), back);
@@ -133,7 +135,7 @@ export class Inspector {
     const entry = (f: Finding) => h("li", {}, causeEntry(f, before.requests > 0, () => open(f)));
     const list = (some: Finding[]) => h("ul", { class: "entries causes" }, ...some.map(entry));
     const [senders, changes] = await Promise.all([
-      sendersOf(about, period, signal),
+      sendersOf(mainSuspect, period, signal),
       blame(first, period, (index) => this.showChange(index, back), signal),
     ]);
     return [
@@ -142,9 +144,9 @@ export class Inspector {
       h(
         "p",
         { class: "muted" },
-        first?.slow && `${about.upstream ?? about.service ?? about.route} was slow. `,
+        first?.slow && `${mainSuspect.upstream ?? mainSuspect.service ?? mainSuspect.route} was slow. `,
         `${amount(errors(total))} of ${count(total.requests, service ? "attempt" : "request")} failed.`,
-        partial &&
+        detailsIncomplete &&
           (events.length
             ? ` Details of ${amount(events.length)} are available.`
             : " Newer failures have replaced their details."),
@@ -156,9 +158,9 @@ export class Inspector {
           {},
           h("summary", {}, count(folded.length, "more cause")),
           list(folded.slice(0, maxCauses - shown.length)),
-          groups.length > maxCauses && h("p", { class: "muted" }, "List the requests to see the others."),
+          causes.length > maxCauses && h("p", { class: "muted" }, "List the requests to see the others."),
         ),
-      instances.length > 0 && h("h3", {}, `Upstreams of ${about.service}`),
+      instances.length > 0 && h("h3", {}, `Upstreams of ${mainSuspect.service}`),
       instances.length > 0 && instanceTable(instances),
       ...changes,
       ...senders,
@@ -168,9 +170,9 @@ export class Inspector {
 
 /** The busiest senders to a suspect's service, which other routes may share, or else to its route. */
 async function sendersOf(suspect: Suspect, period: Period, signal: AbortSignal): Promise<Child[]> {
-  const { namespace } = suspect,
-    kind = suspect.service && !suspect.policy ? "service" : "route",
-    name = suspect[kind];
+  const { namespace } = suspect;
+  const kind = suspect.service && !suspect.policy ? "service" : "route";
+  const name = suspect[kind];
   if (!namespace || !name || name === noRoute) return [];
   const unknown = (e: Error) => [h("p", { class: "muted" }, `Unknown: ${e.message}`)];
   return [

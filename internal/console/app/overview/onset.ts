@@ -1,6 +1,6 @@
 import { ended, noRoute, type Period, periodQuery } from "../shared/filter.ts";
 import { type Counts, type Failures, type Query, stats } from "../shared/metrics.ts";
-import { like, lookback } from "./evidence.ts";
+import { failuresLike, lookback } from "./evidence.ts";
 import { causeOf, type Finding } from "./findings.ts";
 import { seriesOf } from "./unmatched.ts";
 
@@ -12,21 +12,21 @@ export interface Onset {
   began: number;
 }
 
-type Step = Counts & Period;
+type Interval = Counts & Period;
 
 /** In milliseconds: the usual step of a whole day's series, and how late a busy node may end a step. */
-const dayStep = 300_000,
-  samplingDelay = 2000;
+const dayInterval = 300_000;
+const samplingDelay = 2000;
 
 /** Loads the steps that have requests, back to the oldest data. The recent ones are as short as possible. */
-async function stepsUntil(subject: Query, to: number, signal: AbortSignal): Promise<Step[]> {
+async function intervalsUntil(subject: Query, to: number, signal: AbortSignal): Promise<Interval[]> {
   const load = async (period: Period) => {
     const { points, step } = await seriesOf({ ...subject, ...periodQuery(period) }, signal);
     return points.map((p) => ({ ...p, from: Date.parse(p.time), to: Date.parse(p.time) + step / 1e6 }));
   };
-  const from = Math.floor((to - lookback) / dayStep) * dayStep;
+  const from = Math.floor((to - lookback) / dayInterval) * dayInterval;
   const [older, recent] = await Promise.all([load({ from: 0, to: from }), load({ from, to })]);
-  return [...older.filter((step) => step.to <= from), ...recent].filter((step) => step.requests);
+  return [...older.filter((interval) => interval.to <= from), ...recent].filter((interval) => interval.requests);
 }
 
 /**
@@ -35,60 +35,75 @@ async function stepsUntil(subject: Query, to: number, signal: AbortSignal): Prom
  * Routine failures, at the lower quartile of all rates, are not part of the run.
  */
 function firstOfRun<T extends Counts>(points: T[], status: number): T | undefined {
-  const rates = points.filter((p) => p.requests).map((p) => like(status, p) / p.requests),
-    routine = rates.sort((a, b) => a - b)[rates.length >> 2] ?? 0;
-  let first: T | undefined,
-    failed = 0,
-    requests = 0,
-    healthy = 0;
+  const rates = points.filter((p) => p.requests).map((p) => failuresLike(status, p) / p.requests);
+  const routineRate = rates.sort((a, b) => a - b)[rates.length >> 2] ?? 0;
+  let first: T | undefined;
+  let failed = 0;
+  let requests = 0;
+  let healthy = 0;
   for (const point of [...points].reverse()) {
-    const n = like(status, point),
-      rate = requests && failed / requests;
-    if (n > point.requests * (rate / 10 + (routine < rate / 3 ? 2 * routine : 0))) {
-      [first, failed, requests, healthy] = [point, failed + n, requests + healthy + point.requests, 0];
-    } else if (first && (1 - rate) ** (healthy += point.requests) < 0.01) break;
+    const failedInPoint = failuresLike(status, point);
+    const rate = requests && failed / requests;
+    const threshold = rate / 10 + (routineRate < rate / 3 ? 2 * routineRate : 0);
+    if (failedInPoint > point.requests * threshold) {
+      first = point;
+      failed += failedInPoint;
+      requests += healthy + point.requests;
+      healthy = 0;
+    } else if (first) {
+      healthy += point.requests;
+      if ((1 - rate) ** healthy < 0.01) break;
+    }
   }
   return first;
 }
 
 /** Returns the end of the first step in the last run of slow ones. */
-function firstDelay({ suspect, slow }: Finding, steps: Step[]): number | undefined {
+function firstDelay({ suspect, slow }: Finding, intervals: Interval[]): number | undefined {
   // The steps are those of the whole service, in which one slow upstream may show only in the highest percentile.
   const field = suspect.upstream ? "p99" : slow!.field;
-  let first: Step | undefined;
-  for (const step of [...steps].reverse()) {
-    if ((step[field] ?? 0) >= (slow!.usual + slow!.now) / 2) first = step;
+  let first: Interval | undefined;
+  for (const interval of [...intervals].reverse()) {
+    if ((interval[field] ?? 0) >= (slow!.usual + slow!.now) / 2) first = interval;
     else if (first) break;
   }
   return first?.to;
 }
 
 /** Returns the time of the first failure. The counts say in which step it is, because nodes drop records. */
-async function firstFailure({ suspect, events: known }: Finding, subject: Query, steps: Step[], signal: AbortSignal) {
-  const { status = 500 } = suspect,
-    first = firstOfRun(steps, status);
+async function firstFailure(
+  { suspect, events: known }: Finding,
+  subject: Query,
+  intervals: Interval[],
+  signal: AbortSignal,
+) {
+  const { status = 500 } = suspect;
+  const first = firstOfRun(intervals, status);
   if (!first) return known.length ? ended(known.at(-1)!) : undefined;
   const load = async (to: number, only?: string) => {
     const query = { ...subject, ...periodQuery({ from: first.from, to }), status: only, limit: "1000" };
     return (await stats<Failures>("failures", query, signal)).events;
   };
-  const [inStep, inRun] = await Promise.all([load(first.to), load(steps.at(-1)!.to, String(status))]);
-  const same = [...inStep, ...inRun, ...known].filter((seen) => causeOf(seen) === causeOf(suspect) && ended(seen) >= first.from);
+  const [inInterval, inRun] = await Promise.all([load(first.to), load(intervals.at(-1)!.to, String(status))]);
+  const same = [...inInterval, ...inRun, ...known].filter(
+    (seen) => causeOf(seen) === causeOf(suspect) && ended(seen) >= first.from,
+  );
   if (!same.length) return first.to;
   const recorded = Math.min(...same.map(ended));
   // If the step has records of a similar status only, the run began with another cause.
-  const other = inStep.some((seen) => Math.floor(seen.status! / 100) === Math.floor(status / 100));
-  return other || recorded < first.to + samplingDelay ? recorded : first.to;
+  const hasSimilarRecords = inInterval.some((seen) => Math.floor(seen.status! / 100) === Math.floor(status / 100));
+  return hasSimilarRecords || recorded < first.to + samplingDelay ? recorded : first.to;
 }
 
 /** Finds the onset of a finding, which may be before its period but not after it. */
 export async function onset(finding: Finding, period: Period, signal: AbortSignal): Promise<Onset> {
-  const { namespace, route, service, status = 500 } = finding.suspect,
-    subject = service && (!route || status < 400) ? { namespace, service } : { namespace, route: route ?? noRoute },
-    [newest] = finding.events;
-  const steps = await stepsUntil(subject, newest ? Math.ceil(ended(newest)) + 1 : period.to, signal);
-  const first = finding.slow ? firstDelay(finding, steps) : await firstFailure(finding, subject, steps, signal);
+  const { namespace, route, service, status = 500 } = finding.suspect;
+  const byService = service && (!route || status < 400);
+  const subject = byService ? { namespace, service } : { namespace, route: route ?? noRoute };
+  const [newest] = finding.events;
+  const intervals = await intervalsUntil(subject, newest ? Math.ceil(ended(newest)) + 1 : period.to, signal);
+  const first = finding.slow ? firstDelay(finding, intervals) : await firstFailure(finding, subject, intervals, signal);
   if (first === undefined) return { healthy: undefined, began: period.to };
   // Times lose their fractions of a millisecond when they are parsed, so an event of the failed request can seem later.
-  return { healthy: steps.filter((step) => step.to < first).at(-1)?.from, began: Math.ceil(first) };
+  return { healthy: intervals.filter((interval) => interval.to < first).at(-1)?.from, began: Math.ceil(first) };
 }

@@ -2,13 +2,21 @@ import { badge } from "../shared/card.ts";
 import { type Child, h } from "../shared/dom.ts";
 import { noRoute, type Period, periodQuery, term } from "../shared/filter.ts";
 import { clock, percent } from "../shared/format.ts";
-import { errors, type Failures, qualified, type Ranked, type Ranking, stats, type TimeSeries } from "../shared/metrics.ts";
+import {
+  errors,
+  type Failures,
+  qualified,
+  type Ranked,
+  type Ranking,
+  stats,
+  type TimeSeries,
+} from "../shared/metrics.ts";
 import type { Seen } from "../shared/stream.ts";
 import { nodesOf } from "./causes.ts";
-import { grouped, lookback } from "./evidence.ts";
-import { causeOf, fewest, isScan, isStray, nameOf, rejectedByUpstream } from "./findings.ts";
+import { groupBy, lookback } from "./evidence.ts";
+import { causeOf, isScan, isStray, minRequests, nameOf, rejectedByUpstream } from "./findings.ts";
 import { isDeleted } from "./lastchanges.ts";
-import { joined, latest, leastShare, type Run, shareOf, shiftOf, stepsOf } from "./shift.ts";
+import { intervalsOf, joined, latest, minShare, type Run, shareOf, shiftOf } from "./shift.ts";
 import { lostByRoutes, seriesOf } from "./unmatched.ts";
 
 /** How many routes are examined. Most take one request, and a failing one a few more. */
@@ -38,35 +46,42 @@ export interface Outages {
 }
 
 async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undefined> {
-  const { namespace, name } = row,
-    subject = { namespace, route: name || noRoute },
-    steps = stepsOf(await seriesOf({ ...subject, since: `${lookback / 1000}s` }, signal));
-  if (!steps.length) return undefined;
-  const shift = shiftOf(steps, name ? leastShare : 0),
-    run = shift ?? joined(steps),
-    down = shareOf(run) >= 0.9,
-    broken = row.status["5xx"] >= Math.max(fewest, leastShare * row.requests),
-    recovered = shareOf(latest(steps, (2 * fewest) / shareOf(run))) < (shareOf(run) + (shift?.usual ?? 0)) / 2;
-  if (recovered || !(shift || down || broken)) return undefined;
+  const { namespace, name } = row;
+  const subject = { namespace, route: name || noRoute };
+  const intervals = intervalsOf(await seriesOf({ ...subject, since: `${lookback / 1000}s` }, signal));
+  if (!intervals.length) return undefined;
 
-  const query = { ...subject, since: periodQuery(run).since, status: broken ? "5xx" : undefined, limit: "100" },
-    stored = (await stats<Failures>("failures", query, signal)).events.filter((e) => (e.namespace ?? "") === namespace && e.status! >= 400),
-    [events = []] = [...grouped(stored, causeOf).values()].sort((a, b) => b.length - a.length),
-    [seen] = events,
-    outage = { ...run, namespace, name, events };
+  const shift = shiftOf(intervals, name ? minShare : 0);
+  const run = shift ?? joined(intervals);
+  const nearlyAllFail = shareOf(run) >= 0.9;
+  const hasServerErrors = row.status["5xx"] >= Math.max(minRequests, minShare * row.requests);
+  const latestShare = shareOf(latest(intervals, (2 * minRequests) / shareOf(run)));
+  const recovered = latestShare < (shareOf(run) + (shift?.usual ?? 0)) / 2;
+  if (recovered || !(shift || nearlyAllFail || hasServerErrors)) return undefined;
+  const query = {
+    ...subject,
+    since: periodQuery(run).since,
+    status: hasServerErrors ? "5xx" : undefined,
+    limit: "100",
+  };
+  const failures = await stats<Failures>("failures", query, signal);
+  const stored = failures.events.filter((e) => (e.namespace ?? "") === namespace && e.status! >= 400);
+  const [events = []] = [...groupBy(stored, causeOf).values()].sort((a, b) => b.length - a.length);
+  const [seen] = events;
+  const outage = { ...run, namespace, name, events };
   // The route of a canary need not be stored.
   if (name && !seen?.canary && (await isDeleted("route", namespace, name, signal))) return undefined;
-  if (broken) return outage;
-  if (name && seen && !isStray(seen) && (down || seen.status! >= 500)) return outage;
+  if (hasServerErrors) return outage;
+  if (name && seen && !isStray(seen) && (nearlyAllFail || seen.status! >= 500)) return outage;
 
   // Anyone can cause the remaining failures, so they count only if requests that used to succeed no longer do.
   if (shift) {
     // Without a namespace, the steps also have the unmatched requests of all namespaces.
     if (!namespace && stored.length * 2 <= Math.min(100, run.failed)) return undefined;
-    if (isScan(events)) return shift.displaces && down ? outage : undefined;
-    if (shift.displaces && shareOf(shift) - shift.usual >= leastShare) return outage;
+    if (isScan(events)) return shift.displaces && nearlyAllFail ? outage : undefined;
+    if (shift.displaces && shareOf(shift) - shift.usual >= minShare) return outage;
     if (name) return undefined;
-    const lost = await lostByRoutes(namespace, Math.max(steps[0]!.from, shift.from - usualTime), shift, signal);
+    const lost = await lostByRoutes(namespace, Math.max(intervals[0]!.from, shift.from - usualTime), shift, signal);
     return lost >= (shift.failed - shift.usual * shift.requests) / 2 ? outage : undefined;
   }
   if (!name || run.failed < run.requests) return undefined;
@@ -78,46 +93,52 @@ async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undef
 /** Finds the routes that are failing now, whatever the status. It examines those whose failures have grown most. */
 export async function outages(signal: AbortSignal): Promise<Outages> {
   const now = await stats<Ranking>("routes", { since: recent, limit: "200" }, signal);
-  const rows = now.rows.filter((row) => errors(row) >= fewest);
+  const rows = now.rows.filter((row) => errors(row) >= minRequests);
   if (rows.length > maxExamined) {
-    const before = await stats<Ranking>("routes", { since: "6h", until: recent, limit: "1000" }, signal),
-      usual = new Map(before.rows.map((row) => [nameOf(row), errors(row) / row.requests]));
+    const before = await stats<Ranking>("routes", { since: "6h", until: recent, limit: "1000" }, signal);
+    const usual = new Map(before.rows.map((row) => [nameOf(row), errors(row) / row.requests]));
     // A part of the usual share remains, so that an old outage comes before a busy route's routine failures.
     const growth = (row: Ranked) => errors(row) / row.requests - 0.9 * (usual.get(nameOf(row)) ?? 0);
     // The number counts too, or the few requests of a scanner to quiet routes would come first.
     const weight = (row: Ranked) => growth(row) * Math.sqrt(errors(row));
     rows.sort((a, b) => weight(b) - weight(a));
   }
-  const examined = await Promise.all(rows.slice(0, maxExamined).map((row) => examine(row, signal))),
-    found = examined.filter((o) => o !== undefined).sort((a, b) => b.failed - a.failed);
+  const examined = await Promise.all(rows.slice(0, maxExamined).map((row) => examine(row, signal)));
+  const found = examined.filter((outage) => outage !== undefined).sort((a, b) => b.failed - a.failed);
   return { found, more: rows.length > maxExamined, idle: !now.rows.length, missing: now.missing };
 }
 
 /** The content of the overview's tile. `open` gets the period of an outage, and the filter term of its route. */
-export function outageList({ found, more, idle, missing }: Outages, open: (period: Period, term: string) => void): Child[] {
+export function outageList(
+  { found, more, idle, missing }: Outages,
+  open: (period: Period, term: string) => void,
+): Child[] {
   if (idle) return [h("p", { class: "muted" }, "No requests in the last 5 minutes")];
-  if (!found.length && more) return [h("p", { class: "muted" }, `No outage in the ${maxExamined} routes whose errors have grown most`)];
+  if (!found.length && more) {
+    return [h("p", { class: "muted" }, `No outage in the ${maxExamined} routes whose errors have grown most`)];
+  }
   if (!found.length) return [h("p", { class: missing.length ? "muted" : "fine" }, "None is failing")];
-  const entry = (o: Outage) => {
-    const [seen] = o.events,
-      selects = term("route", o.namespace, o.name || noRoute),
-      why = seen && (rejectedByUpstream(seen) ? `from service ${seen.service}` : (seen.reason ?? "").replace(/^\d{3} /, "")),
-      nodes = nodesOf(o.events);
+  const entry = (outage: Outage) => {
+    const [seen] = outage.events;
+    const filterTerm = term("route", outage.namespace, outage.name || noRoute);
+    const reason =
+      seen && (rejectedByUpstream(seen) ? `from service ${seen.service}` : (seen.reason ?? "").replace(/^\d{3} /, ""));
+    const nodes = nodesOf(outage.events);
     return h(
       "button",
-      { type: "button", class: "entry", "data-key": selects, on: { click: () => open(o, selects) } },
+      { type: "button", class: "entry", "data-key": filterTerm, on: { click: () => open(outage, filterTerm) } },
       h(
         "span",
         { class: "entry-head" },
-        h("b", {}, qualified(o.namespace, o.name || "(no route)")),
-        badge(`${percent(o.failed, o.requests)} fail`, "bad"),
+        h("b", {}, qualified(outage.namespace, outage.name || "(no route)")),
+        badge(`${percent(outage.failed, outage.requests)} fail`, "bad"),
       ),
-      seen && h("small", { class: "clamp" }, `${seen.status} ${why}`),
-      h("small", {}, `Counted since ${clock(new Date(o.from))}`, nodes && ` · ${nodes}`),
+      seen && h("small", { class: "clamp" }, `${seen.status} ${reason}`),
+      h("small", {}, `Counted since ${clock(new Date(outage.from))}`, nodes && ` · ${nodes}`),
     );
   };
   return [
-    h("ul", { class: "entries" }, ...found.map((o) => h("li", {}, entry(o)))),
+    h("ul", { class: "entries" }, ...found.map((outage) => h("li", {}, entry(outage)))),
     more && h("p", { class: "muted" }, "More routes may be failing."),
   ];
 }

@@ -22,15 +22,22 @@ export function ranking(
     "p95",
   ];
   const row = (r: Ranking["rows"][number]) => {
-    const name = qualified(r.namespace, r.name || "(no route)"),
-      selects = term(kind, r.namespace, r.name || noRoute);
+    const name = qualified(r.namespace, r.name || "(no route)");
+    const filterTerm = term(kind, r.namespace, r.name || noRoute);
+    let clientErrorTone = "muted";
+    if (r.throttled) clientErrorTone = "warn";
+    else if (r.status["4xx"]) clientErrorTone = "";
     return h(
       "tr",
       {},
-      h("th", { scope: "row" }, button(name, () => open(selects), { class: "as-link", "data-key": selects, title: name })),
+      h(
+        "th",
+        { scope: "row" },
+        button(name, () => open(filterTerm), { class: "as-link", "data-key": filterTerm, title: name }),
+      ),
       h("td", {}, amount(r.requests)),
       h("td", { class: r.status["5xx"] ? "bad" : "muted" }, amount(r.status["5xx"])),
-      h("td", { class: r.throttled ? "warn" : r.status["4xx"] ? "" : "muted" }, amount(r.status["4xx"])),
+      h("td", { class: clientErrorTone }, amount(r.status["4xx"])),
       h("td", {}, percent(errors(r), r.requests)),
       h("td", {}, r.p95 === undefined ? "–" : took(r.p95)),
     );

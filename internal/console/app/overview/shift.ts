@@ -1,11 +1,11 @@
 import { errors, type TimeSeries } from "../shared/metrics.ts";
-import { fewest, rise } from "./findings.ts";
+import { minRequests, rise } from "./findings.ts";
 
 /** The least share of failed requests that matters, and the least rise of that share. */
-export const leastShare = 0.05;
+export const minShare = 0.05;
 
 /** By how many standard errors a share must rise. Hundreds of divisions are tried, so chance would often reach two. */
-const leastErrors = 4;
+const minStandardErrors = 4;
 
 /** Consecutive steps of a series. */
 export interface Run {
@@ -26,43 +26,54 @@ export interface Shift extends Run {
 export const shareOf = ({ failed, requests }: Run) => failed / requests;
 
 /** The steps that have requests. The last one may not be over. */
-export function stepsOf({ points, step }: TimeSeries, failures = errors): Run[] {
+export function intervalsOf({ points, step }: TimeSeries, failures = errors): Run[] {
   return points.flatMap((p) => {
-    const from = Date.parse(p.time),
-      to = Math.min(from + step / 1e6, Math.max(Date.now(), from + 1000));
+    const from = Date.parse(p.time);
+    const to = Math.min(from + step / 1e6, Math.max(Date.now(), from + 1000));
     return p.requests ? [{ from, to, requests: p.requests, failed: failures(p) }] : [];
   });
 }
 
 /** Adds up at least one step. */
-export function joined(steps: Run[]): Run {
-  return steps.reduce((a, b) => ({ from: a.from, to: b.to, requests: a.requests + b.requests, failed: a.failed + b.failed }));
+export function joined(intervals: Run[]): Run {
+  return intervals.reduce(
+    (a, b) => ({ from: a.from, to: b.to, requests: a.requests + b.requests, failed: a.failed + b.failed }),
+  );
 }
 
 /** Adds up as many of the last steps as it takes to have a number of requests. */
-export function latest(steps: Run[], requests: number): Run {
-  let first = steps.length - 1;
-  while (first > 0 && (requests -= steps[first]!.requests) > 0) first--;
-  return joined(steps.slice(first));
+export function latest(intervals: Run[], requests: number): Run {
+  let first = intervals.length - 1;
+  let needed = requests;
+  while (first > 0) {
+    needed -= intervals[first]!.requests;
+    if (needed > 0) first--;
+    else break;
+  }
+  return joined(intervals.slice(first));
 }
 
 /** Divides steps where the share of failures rises most clearly, and by `least`, unless chance explains that rise. */
-export function shiftOf(steps: Run[], least = leastShare): Shift | undefined {
-  if (!steps.length) return undefined;
-  const overall = shareOf(joined(steps));
-  let shift: Shift | undefined,
-    clearest = leastErrors * Math.sqrt(overall * (1 - overall));
-  for (let i = 1; i < steps.length; i++) {
-    const before = joined(steps.slice(0, i)),
-      after = joined(steps.slice(i)),
-      usual = shareOf(before),
-      growth = shareOf(after) - usual,
-      clarity = growth / Math.sqrt(1 / before.requests + 1 / after.requests);
-    if (clarity <= clearest || growth < least || rise({ count: after.failed, expected: usual * after.requests }) < fewest) continue;
-    const due = ((before.requests - before.failed) * (after.to - after.from)) / (after.from - before.from),
-      lost = due - (after.requests - after.failed),
-      displaces = lost > 2 * Math.sqrt(due) && lost >= Math.min(due, growth * after.requests) / 2;
-    [shift, clearest] = [{ ...after, usual, displaces }, clarity];
+export function shiftOf(intervals: Run[], minGrowth = minShare): Shift | undefined {
+  if (!intervals.length) return undefined;
+  const overall = shareOf(joined(intervals));
+  let shift: Shift | undefined;
+  let bestSignificance = minStandardErrors * Math.sqrt(overall * (1 - overall));
+  for (let i = 1; i < intervals.length; i++) {
+    const before = joined(intervals.slice(0, i));
+    const after = joined(intervals.slice(i));
+    const usual = shareOf(before);
+    const growth = shareOf(after) - usual;
+    const significance = growth / Math.sqrt(1 / before.requests + 1 / after.requests);
+    if (significance <= bestSignificance || growth < minGrowth) continue;
+    if (rise({ count: after.failed, expected: usual * after.requests }) < minRequests) continue;
+    const successesBefore = before.requests - before.failed;
+    const expectedSuccesses = (successesBefore * (after.to - after.from)) / (after.from - before.from);
+    const lost = expectedSuccesses - (after.requests - after.failed);
+    const displaces =
+      lost > 2 * Math.sqrt(expectedSuccesses) && lost >= Math.min(expectedSuccesses, growth * after.requests) / 2;
+    shift = { ...after, usual, displaces };
+    bestSignificance = significance;
   }
   return shift;
 }

@@ -31,26 +31,28 @@ async function projectDefaults(name: string): Promise<Operation[]> {
 
 /** A form that creates a service and a route for an upstream URL. It replaces no service or route. */
 export function upstreamForm(namespace: string, done: (created: Created) => void): HTMLElement {
-  const url = h("input", { name: "url", required: true, inputmode: "url", placeholder: "http://localhost:9000" }),
-    prefix = h("input", { name: "prefix", required: true, value: "/" }),
-    name = h("input", { name: "name", required: true }),
-    preserveHost = h(
-      "select",
-      { name: "preserveHost" },
-      h("option", { value: "" }, "As the namespace says"),
-      h("option", { value: "true" }, "The client's"),
-      h("option", { value: "false" }, "The upstream's own"),
-    );
+  const url = h("input", { name: "url", required: true, inputmode: "url", placeholder: "http://localhost:9000" });
+  const prefix = h("input", { name: "prefix", required: true, value: "/" });
+  const name = h("input", { name: "name", required: true });
+  const preserveHost = h(
+    "select",
+    { name: "preserveHost" },
+    h("option", { value: "" }, "As the namespace says"),
+    h("option", { value: "true" }, "The client's"),
+    h("option", { value: "false" }, "The upstream's own"),
+  );
   name.defaultValue = "api";
-  void freeName(namespace).then((free) => (name.defaultValue = free)); // what was typed meanwhile stays
-  const submit = h("button", { class: "primary" }, "Create service and route"),
-    error = h("p", { class: "bad problem", role: "alert" });
+  void freeName(namespace).then((free) => {
+    name.defaultValue = free;
+  });
+  const submit = h("button", { class: "primary" }, "Create service and route");
+  const error = h("p", { class: "bad problem", role: "alert" });
   const create = async () => {
     const base = prefix.value
-        .trim()
-        .replace(/\/?\*?$/, "")
-        .replace(/^(?=[^/])/, "/"),
-      key = { namespace, name: name.value.trim() };
+      .trim()
+      .replace(/\/?\*?$/, "")
+      .replace(/^(?=[^/])/, "/");
+    const key = { namespace, name: name.value.trim() };
     const route = {
       paths: [...(base ? [base] : []), `${base}/*`],
       methods: ["*"],
@@ -71,8 +73,10 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
   const inputs: Record<string, HTMLInputElement> = { urls: url, paths: prefix, name };
   const report = ({ status, fields, message }: ApiError) => {
     const [first] = fields ?? [];
-    const input = status === 412 ? name : inputs[/put\.(\w+)/.exec(first?.field ?? "")?.[1] ?? ""];
-    const problem = status === 412 ? "is taken by another service or route" : first?.problem;
+    const nameIsTaken = status === 412;
+    const field = /put\.(\w+)/.exec(first?.field ?? "")?.[1] ?? "";
+    const input = nameIsTaken ? name : inputs[field];
+    const problem = nameIsTaken ? "is taken by another service or route" : first?.problem;
     if (input) input.after(error);
     else submit.before(error);
     fill(error, input ? `${JSON.stringify(input.value)} ${problem}` : message);
@@ -85,7 +89,9 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
     for (const input of Object.values(inputs)) input.removeAttribute("aria-invalid");
     create()
       .catch(report)
-      .finally(() => (submit.disabled = false));
+      .finally(() => {
+        submit.disabled = false;
+      });
   };
   return h(
     "form",
@@ -94,10 +100,15 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
     h(
       "p",
       { class: "muted" },
-      `Creates a service and a route in the namespace ${namespace}. The route is public until you add a guard, such as key-auth.`,
+      `Creates a service and a route in the namespace ${namespace}. ` +
+        "The route is public until you add a guard, such as key-auth.",
       isEverywhere() && " If it is the first, the namespace gets denyByDefault and the other safe defaults.",
     ),
-    labelled("Upstream URL", url, `The address of your API, as the gateway reaches it. Requests time out after ${presets.service!.requestTimeout}.`),
+    labelled(
+      "Upstream URL",
+      url,
+      `The address of your API, as the gateway reaches it. Requests time out after ${presets.service!.requestTimeout}.`,
+    ),
     labelled("Path prefix", prefix, "It is removed before a request is proxied, and added to redirects."),
     labelled("Name", name, "For the service and the route."),
     labelled("Host header", preserveHost, "Applications need the client's for links. External APIs need their own."),
