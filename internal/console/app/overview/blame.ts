@@ -8,14 +8,14 @@ import type { Finding, Suspect } from "./findings.ts";
 import { anySecret, current, lastChanges } from "./lastchanges.ts";
 import { type Onset, onset } from "./onset.ts";
 
-/** How many entries are listed. Without a time to begin at, older ones say little. */
+/** How many entries are listed. The lower limit applies without a start time, because older entries say little. */
 const maxListed = 200;
 const maxListedWithoutStart = 10;
 
 /** How long after the first failed request a health check may notice its cause, in milliseconds. */
 const noticeTime = 30_000;
 
-/** Reports whether an entry can reach the routes of a namespace. A domain can take the hosts of any other. */
+/** Reports whether an entry can affect the routes of a namespace. A domain can take the hosts of any namespace. */
 function canAffect(entry: Entry, namespace: string): boolean {
   if (isEvent(entry)) return !entry.namespace || entry.namespace === namespace;
   if (entry.more || !entry.changes.length) return true; // not all of its changes are known
@@ -28,11 +28,14 @@ function createsRoute(entry: Entry, { namespace, route }: Suspect = {}): boolean
   return created.some(({ key }) => key.namespace === namespace && key.name === route);
 }
 
-/** Reports whether an entry is a failure of a suspect's own upstream, or can have taken the route of unmatched requests. */
+/**
+ * Reports whether an entry is a failure of a suspect's upstream, or may have removed the route of unmatched requests.
+ */
 function concerns(entry: Entry, { route, service }: Suspect): boolean {
   if (isEvent(entry)) {
     return entry.task === "upstream" && entry.type === "failing" && !!entry.name?.endsWith(` of ${service}`);
   }
+
   const unmatched = !route && !service;
   return unmatched && entry.changes.some((c) => c.kind === "domain" || (c.kind === "route" && c.action !== "created"));
 }
@@ -52,7 +55,7 @@ function describe({ suspect, slow }: Finding, { healthy, began }: Onset): string
 }
 
 /**
- * Lists the changes and events between the last healthy step of a finding and its first failure, and then the last
+ * Lists the changes and events between the last healthy interval of a finding and its first failure, and then the last
  * changes of its own resources. Without a finding, it lists those of the period.
  */
 export async function blame(
@@ -64,20 +67,26 @@ export async function blame(
   const start = finding ? await onset(finding, period, signal) : { healthy: period.from, began: period.to };
   const { healthy = 0, began } = start;
   const namespace = finding?.suspect.namespace;
+
   const log = new ChangeLog();
   await log.load({ from: healthy || Math.min(period.from, began - noticeTime), to: began + noticeTime }, signal);
+
   const relevant = (entry: Entry) => !namespace || canAffect(entry, namespace);
   const entries = log.entries().filter(relevant);
   const before = entries.filter((entry) => timeOf(entry) <= began);
+
   // The list of a route that has never been healthy begins with its creation.
   const creation = before.find((entry) => createsRoute(entry, finding?.suspect));
   const from = healthy || (creation ? timeOf(creation) : 0);
   const between = before.filter((entry) => timeOf(entry) >= from);
   const limit = from ? maxListed : maxListedWithoutStart;
+
   const newest = finding?.events[0] ? ended(finding.events[0]) : period.to;
   const ownChanges = await lastChanges(finding, log.all.findLast((t) => timeOf(t) > newest)?.index ?? 0, signal);
   const lastChangedBy = (entry: Entry) => ownChanges.find((t) => keyOf(t) === keyOf(entry))?.of.join(", ");
   const instances = finding && (await instancesOf(finding.suspect, signal));
+
+  /** The lower the rank of an entry, the earlier it is listed. */
   const rank = (entry: Entry) => {
     if (isEvent(entry) && entry.task === "instances" && entry.name === instances) return -1;
     if (lastChangedBy(entry)) return lastChangedBy(entry) === anySecret ? 1 : 0;
@@ -88,14 +97,19 @@ export async function blame(
     if (lastChangedBy(entry)) return badge(`last change of ${lastChangedBy(entry)}`);
     return timeOf(entry) > began && badge("noticed just afterwards");
   };
+
   const noticedLater = entries.filter(isEvent).filter((e) => e.type === "failing" && timeOf(e) > began);
   const listed = [...between.slice(0, limit), ...noticedLater].sort((a, b) => rank(a) - rank(b));
   const others = ownChanges.filter((t) => !listed.some((entry) => keyOf(entry) === keyOf(t)));
-  // A cached copy can hide a failing dependency for hours, so these may have begun long before the last healthy step.
+
+  // A cached copy can hide a failing dependency for hours, so these may have begun long before the last healthy
+  // interval.
   const listedSubjects = new Set(listed.filter(isEvent).map(subjectOf));
   const failing = bySubject(log.events.failing).filter((e) => relevant(e) && !listedSubjects.has(subjectOf(e)));
+
   const { missing, more } = log.events;
   const truncated = between.length > limit || more > 0 || !!log.truncatedAt;
+
   return [
     h("h3", {}, "Changes and events"),
     h("p", { class: "muted began" }, finding ? describe(finding, start) : "In this period."),

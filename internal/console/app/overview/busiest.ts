@@ -10,13 +10,13 @@ import { servicesOf } from "../shared/use.ts";
 const msPerMinute = 60_000;
 const retention = 24 * 60 * msPerMinute;
 
-/** How many of the busiest names of each period a table has. */
+/** A table shows this many of the busiest names of each period. */
 const maxShown = 5;
 
 /** The most rows that the server returns. */
 const maxRows = 1000;
 
-/** Requests by name, the most first. Any name, listed or not, may have up to `undercount` more. */
+/** Requests by name, the busiest first. Any name, listed or not, may have up to `undercount` more. */
 interface RequestCounts {
   rows: { name: string; requests: number }[];
   undercount: number;
@@ -31,10 +31,12 @@ type Subject = { namespace: string; route?: string; service?: string };
 function table(kind: "Consumer" | "Route", namespace: string, countsByPeriod: RequestCounts[]): Child {
   const names = new Set(countsByPeriod.flatMap(({ rows }) => rows.slice(0, maxShown).map((r) => r.name)));
   if (!names.size) return undefined;
+
   const cell = (name: string, { rows, undercount }: RequestCounts) => {
     const counted = rows.find((r) => r.name === name)?.requests ?? 0;
     return h("td", {}, amount(counted), undercount > 0 && `–${amount(counted + undercount)}`);
   };
+
   const row = (name: string) =>
     h(
       "tr",
@@ -42,6 +44,7 @@ function table(kind: "Consumer" | "Route", namespace: string, countsByPeriod: Re
       h("th", { scope: "row" }, h("span", { title: name }, link([kind.toLowerCase(), namespace, name], name))),
       ...countsByPeriod.map((counts) => cell(name, counts)),
     );
+
   const columns = [kind, "Now", "Before"].map((name) => h("th", { scope: "col" }, name));
   return h(
     "div",
@@ -57,16 +60,20 @@ async function routesOf(
   signal: AbortSignal,
 ): Promise<RequestCounts[]> {
   if (!service) return [];
+
   const routes = await list("route", namespace);
   const names = new Set(routes.filter((r) => servicesOf(r).includes(service)).map((r) => r.name));
+
   const load = async (period: Period) => {
     const query = { namespace, ...periodQuery(period), sort: "requests", limit: String(maxRows) };
     const { from, to, rows } = await stats<Ranking>("routes", query, signal);
     return { from, to, rows: rows.filter((r) => names.has(r.name)), undercount: rows[maxRows - 1]?.requests ?? 0 };
   };
+
   const countsByPeriod = await Promise.all(periods.map(load));
   const [now, before] = countsByPeriod;
-  // Older statistics have coarser steps, so that both periods may count the same requests.
+
+  // Older statistics have longer intervals, so both periods may count the same requests.
   const overlap = now && before && Date.parse(before.to) - Date.parse(now.from) >= msPerMinute;
   return overlap ? [] : countsByPeriod;
 }
@@ -78,11 +85,14 @@ export async function busiest(subject: Subject, period: Period, signal: AbortSig
     to: Math.ceil(period.to / msPerMinute) * msPerMinute,
   };
   const before = { from: 2 * now.from - now.to, to: now.from };
+
   const load = (p: Period) => stats<Consumers>("consumers", { ...subject, ...periodQuery(p) }, signal);
   const [routes, ...consumers] = await Promise.all([routesOf(subject, [now, before], signal), load(now), load(before)]);
+
   const missing = [...new Set(consumers.flatMap((c) => c.missing))];
   const completeFrom = new Date(Math.max(Date.parse(consumers[1].completeFrom), Date.now() - retention));
   const inexact = consumers.some((c) => c.undercount > 0);
+
   return [
     table("Consumer", subject.namespace, consumers) || (!inexact && note("No requests of consumers were counted.")),
     table("Route", subject.namespace, routes),

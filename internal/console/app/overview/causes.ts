@@ -21,13 +21,17 @@ export async function diagnose(
 ): Promise<{ findings: Finding[]; now: Evidence; before: Evidence }> {
   const servicesBehind = async (namespace = "default", route?: string) => {
     if (!route || route === noRoute) return [];
+
+    // The route may have been deleted.
     const resource = await data<Resource>(api("route", namespace, route), { signal }).catch(() => undefined);
     return servicesOf(resource);
   };
+
   const services = subject.service ? [subject.service] : await servicesBehind(subject.namespace, subject.route);
   const now = await loadEvidence(subject, services, period, signal);
   const from = now.from - Math.max(lookback, period.to - period.from);
   const before = await loadEvidence(subject, services, { from, to: now.from }, signal);
+
   const instances = slowInstances(now, before);
   const keepIfUnexplained = async (route: Finding) => {
     const { namespace } = route.suspect;
@@ -38,6 +42,7 @@ export async function diagnose(
       delay(finding) > delay(route) / 2;
     return instances.some(explains) ? [] : [route];
   };
+
   const routes = await Promise.all(ranked(slowRoutes(now, before)).slice(0, maxSlowRoutes).map(keepIfUnexplained));
   return { findings: [...failures(now, before), ...instances, ...routes.flat()], now, before };
 }
@@ -46,6 +51,7 @@ export async function diagnose(
 function mostFrequent(values: (string | undefined)[]): string {
   const counts = new Map<string, number>();
   for (const value of values) if (value) counts.set(value, (counts.get(value) ?? 0) + 1);
+
   const top = [...counts].sort((a, b) => b[1] - a[1]).slice(0, 3);
   const more = counts.size > top.length ? ` and ${counts.size - top.length} more` : "";
   return top.map(([value, n]) => (n === values.length ? value : `${value} (${n})`)).join(", ") + more;
@@ -60,6 +66,8 @@ export function nodesOf(events: Seen[]): string {
 function label({ suspect: { status = 0 }, events, slow }: Finding): string {
   if (slow) return "Slow";
   if (status < 400) return `${status} after retry`;
+
+  // Without stored requests, a round status stands for its whole class.
   const statusIsExact = events.length > 0 || status % 100 !== 0;
   return statusIsExact ? String(status) : `${status / 100}xx`;
 }
@@ -70,18 +78,22 @@ function trend(finding: Finding): string {
   return finding.expected ? `usually about ${amount(Math.max(1, Math.round(finding.expected)))}` : "new";
 }
 
-/** A button that summarizes a finding: what failed, why, for whom and when. `compared` is false without earlier traffic. */
+/**
+ * A button that summarizes a finding: what failed, why, for whom and when. `compared` is false without earlier traffic.
+ */
 export function causeEntry(finding: Finding, compared: boolean, open: () => void): HTMLElement {
   const { suspect, events, slow } = finding;
   const mostFrequentOf = (field: (seen: Seen) => string | undefined) => mostFrequent(events.map(field));
   const callers = mostFrequentOf(caller);
   const affected = Math.max(1, Math.round(finding.count));
+
   const line = (name: string, value: Child) => value && h("small", {}, `${name} `, h("b", {}, value));
   const reason = slow ? `${slow.percentile} ${took(slow.now)}; ${took(slow.usual)} ${slow.against}` : suspect.reason;
   // With discovery, one URL has several addresses.
   const addresses = suspect.status! >= 400 && suspect.outcome !== "script" && mostFrequentOf((seen) => seen.upstream);
   const otherAddresses = addresses && !suspect.failedUpstream?.includes(addresses) && addresses;
   const addressLabel = reason || suspect.status === 499 ? "Address" : "Response from";
+
   return h(
     "button",
     { type: "button", class: "entry", on: { click: open } },

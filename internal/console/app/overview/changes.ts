@@ -22,9 +22,9 @@ const maxPages = 10;
 
 /** ChangeLog has the newest transactions of the history, and the events of a period. */
 export class ChangeLog {
-  /** Those of the chosen namespace, newest first. */
+  /** The transactions of the chosen namespace, newest first. */
   all: Transaction[] = [];
-  /** If the range has too many to load: the time of the oldest that was loaded. */
+  /** The time of the oldest loaded transaction, if the range has too many to load them all. */
   truncatedAt: string | undefined;
   events: Events = { events: [], more: 0, failing: [], missing: [] };
   private newestIndex: number | undefined;
@@ -35,10 +35,11 @@ export class ChangeLog {
     this.events = loadedEvents;
   }
 
-  /** Loads the transactions back to a time and some before it, unless there is no new one. */
+  /** Loads the transactions since `from`, and some earlier ones. It does nothing if there is no new transaction. */
   private async loadHistory(from: number, signal: AbortSignal) {
     const [latest] = await data<Transaction[]>("history?limit=1", { signal });
     if (latest?.index === this.newestIndex) return;
+
     const loaded: Transaction[] = [];
     let complete = false;
     for (let pages = 0; pages < maxPages && !complete; pages++) {
@@ -47,8 +48,10 @@ export class ChangeLog {
       loaded.push(...page);
       complete = page.length < pageSize || Date.parse(page.at(-1)!.time) < from;
     }
+
     this.newestIndex = loaded[0]?.index;
     this.truncatedAt = complete ? undefined : loaded.at(-1)!.time;
+    // A transaction whose changes are not all known may belong to any namespace.
     this.all = loaded.filter(
       (t) => t.more || !t.changes.length || t.changes.some((c) => inScope(c.key.namespace ?? c.key.name)),
     );
@@ -84,6 +87,7 @@ export function changeList(
       h("small", {}, [clock(t.time), ago(t.time), t.author ? author(t) : t.source].filter(Boolean).join(" · ")),
       note?.(t),
     );
+
   const items = list.map((entry) => h("li", {}, isEvent(entry) ? eventEntry(entry, note?.(entry)) : item(entry)));
   return h("ul", { class: "entries changes" }, ...items);
 }

@@ -61,9 +61,11 @@ export class Charts {
   draw(series: TimeSeries, markers: Marker[], failing: boolean) {
     const unit = series.step === 60e9 ? "per minute" : `per ${duration(series.step)}`;
     for (const [i, chart] of this.charts.entries()) chart.draw(series, markers, i < 2 ? unit : "");
+
     const { total } = series;
     const share = (n: number) => (n ? percent(n, total.requests) : "");
     const errorTone = failing || shiftOf(intervalsOf(series))?.displaces ? "bad" : "";
+
     fill(
       this.totals,
       figure(this.noun, amount(total.requests), rate(series)),

@@ -17,7 +17,7 @@ import { Inspector } from "./inspector.ts";
 import { type Outage, outageList, outages } from "./outages.ts";
 import { ranking, rankingSize } from "./ranking.ts";
 
-/** The time ranges, each with a step that makes bars wide enough to select. */
+/** The time ranges, each with an interval that makes bars wide enough to select. */
 const intervalByRange = new Map([
   ["15m", "10s"],
   ["1h", "1m"],
@@ -56,7 +56,7 @@ export class Dashboard {
   /** A sentence for each node whose self-check fails. */
   private faults: string[] = [];
 
-  /** `range` is a key of `steps` or a fixed period, and `term` is a filter term or empty. */
+  /** `range` is a key of `intervalByRange` or a fixed period, and `term` is a filter term or empty. */
   constructor(range: string, term: string) {
     const fixed = parsePeriod(range);
     const { namespace, route, service } = new Filter(term).query;
@@ -64,6 +64,7 @@ export class Dashboard {
     else if (service) this.subject = { namespace, service };
     else this.subject = {};
     this.range = fixed || intervalByRange.has(range) ? range : "1h";
+
     const name = route ?? service;
     const kind = route ? "route" : "service";
     this.charts = new Charts(
@@ -74,15 +75,17 @@ export class Dashboard {
       },
       (period) => this.inspector.showPeriod(period, name ? term : "", true),
     );
+
     const ranges = [...intervalByRange.keys()].map((key): [string, string] => [key, key]);
     if (fixed) ranges.unshift([range, periodText(fixed)]);
     const choose = (chosen: string) => {
       location.hash = href("overview", chosen, ...(name ? [term] : []));
-      // The shell opens a new dashboard, whose choice keeps the focus.
+      // The shell opens a new dashboard. Move the focus to the time range control of that one.
       addEventListener("hashchange", () => document.querySelector<HTMLElement>(".overview .choice :checked")?.focus(), {
         once: true,
       });
     };
+
     const changes = h(
       "section",
       { class: "card tile recent" },
@@ -99,6 +102,7 @@ export class Dashboard {
       h("header", {}, h("h2", {}, "Background tasks")),
       this.tasks,
     );
+
     this.element = h(
       "div",
       { class: "view overview" },
@@ -127,6 +131,7 @@ export class Dashboard {
       ),
       this.inspector.element,
     );
+
     document.addEventListener("visibilitychange", () => void this.update(), { signal: this.closed.signal });
     this.closed.signal.addEventListener(
       "abort",
@@ -149,10 +154,12 @@ export class Dashboard {
     clearTimeout(this.timer);
     this.loading.abort();
     if (document.hidden && this.shownPeriod) return;
+
     this.loading = new AbortController();
     const signal = AbortSignal.any([this.closed.signal, this.loading.signal]);
     const fixed = parsePeriod(this.range);
     const range = fixed ? periodQuery(fixed) : { since: this.range };
+
     const failing = this.loadOutages(signal);
     const charts = this.loadCharts(
       { ...range, step: fixed ? intervalFor(fixed) : intervalByRange.get(this.range) },
@@ -160,6 +167,8 @@ export class Dashboard {
       signal,
     );
     const rankings = this.subject.route || this.subject.service ? [] : (["routes", "services"] as const);
+
+    // Each task resolves to the nodes that did not respond.
     const results = await Promise.allSettled([
       charts,
       ...rankings.map(async (kind) => {
@@ -172,6 +181,7 @@ export class Dashboard {
       this.loadFaults(signal).then(() => []),
     ]);
     if (signal.aborted) return;
+
     const missing = [...new Set(results.flatMap((r) => (r.status === "fulfilled" ? r.value : [])))].sort();
     this.showAlerts(missing, results.find((r) => r.status === "rejected")?.reason);
     this.timer = setTimeout(() => void this.update(), updatePause);
@@ -193,6 +203,7 @@ export class Dashboard {
     const { subject, shownPeriod } = this;
     if (from >= shownPeriod!.to || to <= shownPeriod!.from) return false;
     if ((subject.namespace ?? namespace) !== namespace) return false;
+
     return subject.service ? subject.service === events[0]?.service : (subject.route ?? name) === name;
   }
 
@@ -211,6 +222,7 @@ export class Dashboard {
           : h("p", { class: "muted" }, "None"),
       );
     } finally {
+      // The charts are drawn even if the changes could not be loaded.
       const affected = (await failing).some((outage) => this.chartsInclude(outage));
       if (!signal.aborted) this.charts.draw(series, this.log.markers(), affected);
     }
@@ -236,11 +248,13 @@ export class Dashboard {
         Date.parse(truncatedAt) > this.shownPeriod!.from &&
         `There are too many changes to mark those before ${clock(truncatedAt)}.`,
     ].filter((text) => typeof text === "string");
+
+    // Unchanged alerts are left alone, so that a screen reader announces them only once.
     if (texts.join("") !== this.alerts.textContent) fill(this.alerts, ...texts.map((text) => h("p", {}, text)));
   }
 }
 
-/** The least step that divides a period into at most 120 bars. */
+/** The shortest interval that divides a period into at most 120 bars. */
 function intervalFor({ from, to }: Period): string {
   return `${Math.ceil((to - from) / 120_000)}s`;
 }

@@ -71,9 +71,11 @@ export function problems({ events, failing, missing }: Events): Child[] {
   for (const event of events) {
     if (event.type === "warning" && !warnings.has(summary(event))) warnings.set(summary(event), event);
   }
+
   // Upstreams and their discovery have a tile of their own.
   const tasks = bySubject(failing).filter((event) => event.task !== "upstream" && event.task !== "discovery");
   const all = [...tasks, ...warnings.values()];
+
   return [
     !tasks.length && h("p", { class: missing.length ? "muted" : "fine" }, "None is failing"),
     all.length > 0 &&

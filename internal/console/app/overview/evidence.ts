@@ -3,7 +3,10 @@ import { type Counts, type Failures, type Query, type Ranked, type Ranking, stat
 import type { Seen } from "../shared/stream.ts";
 import { seriesOf } from "./unmatched.ts";
 
-/** The least length of the time that a period is compared with, in milliseconds. Nodes have their shortest steps for it. */
+/**
+ * A period is compared with at least this much earlier time, in milliseconds. Nodes keep their shortest intervals for
+ * that long.
+ */
 export const lookback = 50 * 60_000;
 
 /** What the nodes know about a period. The counts are complete, but the failed requests may be a sample. */
@@ -11,7 +14,7 @@ export interface Evidence {
   /** The start of the counts, which may be before the period. */
   from: number;
   requests: number;
-  /** The total length of the steps that have requests, in nanoseconds. */
+  /** The total length of the intervals that have requests, in nanoseconds. */
   active: number;
   routes: Ranked[];
   instances: Ranked[];
@@ -19,7 +22,10 @@ export interface Evidence {
   missing: string[];
 }
 
-/** Loads the evidence about a route, a service or all traffic. The upstreams are limited to those of `services`, if there are any. */
+/**
+ * Loads the evidence about a route, a service or all traffic. The upstreams are limited to those of `services`, if
+ * there are any.
+ */
 export async function loadEvidence(
   subject: Query,
   services: string[],
@@ -33,13 +39,16 @@ export async function loadEvidence(
     stats<Ranking>("instances", { ...range, service: services.length === 1 ? services[0] : undefined }, signal),
   ]);
   const { points, step } = await seriesOf({ ...subject, since: ranked.from, until: ranked.to }, signal);
+
   const routes = subject.service
     ? []
     : ranked.rows.filter((row) => !subject.route || (row.name || noRoute) === subject.route);
   const instances = subject.route ? upstreams.rows.filter((row) => services.includes(row.name)) : upstreams.rows;
+
   let counted = routes;
   if (subject.service) counted = instances;
   else if (subject.route === noRoute) counted = ranked.rows;
+
   return {
     from: Date.parse(ranked.from),
     requests: total(counted),
@@ -55,7 +64,7 @@ export function total(rows: Counts[]): number {
   return rows.reduce((n, row) => n + row.requests, 0);
 }
 
-/** The status that stands for all that are counted together with it. */
+/** The status that represents the class in which a status is counted. 429 and 499 have counters of their own. */
 export function classOf(status: number): number {
   return status === 429 || status === 499 ? status : Math.min(500, status - (status % 100));
 }

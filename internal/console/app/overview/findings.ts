@@ -17,7 +17,10 @@ export interface Finding {
   slow?: { field: "p50" | "p95" | "p99"; percentile: string; now: number; usual: number; against: string };
 }
 
-/** Is equal for requests that failed for the same reason. Only the reasons of guards are regular enough to compare. */
+/**
+ * A key that is equal for requests that failed for the same reason. Only the reasons of guards are regular enough to
+ * compare.
+ */
 export function causeOf(seen: Suspect): string {
   const reason = seen.policy && [401, 403].includes(seen.status!) && seen.reason?.replace(/\d+/g, "");
   return JSON.stringify([
@@ -31,7 +34,7 @@ export function causeOf(seen: Suspect): string {
   ]);
 }
 
-/** Fewer requests than this say little. */
+/** Fewer requests than this are too few to conclude anything. */
 export const minRequests = 5;
 
 /** Reports whether an upstream has responded with 4xx. */
@@ -48,11 +51,13 @@ export function isStray(seen: Suspect): boolean {
 export function isScan(events: Seen[]): boolean {
   const distinct = (field: (seen: Seen) => string | undefined) => new Set(events.map(field)).size;
   if (!events.every(isStray)) return false;
+
   const pathPrefixes = distinct((seen) => seen.path?.split("/")[1]);
   const clients = distinct((seen) => seen.client);
   return pathPrefixes >= Math.max(minRequests, clients);
 }
 
+/** Identifies the counter that includes a failure: its route and the class of its status. */
 const counterOf = ({ namespace = "", route = "", status }: Suspect) => `${namespace}/${route}/${classOf(status!)}`;
 export const nameOf = (row: Ranked) => `${row.namespace}/${row.name}`;
 
@@ -61,6 +66,7 @@ function countByCause({ events, routes }: Evidence): Finding[] {
   const storedByCounter = groupBy(events, counterOf);
   const failuresPerStored = new Map<string, number>();
   const found: Finding[] = [];
+
   for (const row of routes) {
     for (const status of [500, 499, 429, 400]) {
       const suspect = { namespace: row.namespace, route: row.name || undefined, status };
@@ -70,6 +76,7 @@ function countByCause({ events, routes }: Evidence): Finding[] {
       else if (count) found.push({ suspect, events: [], count, expected: 0 });
     }
   }
+
   for (const same of groupBy(events, causeOf).values()) {
     const suspect = same[0]!;
     const count = same.length * (failuresPerStored.get(counterOf(suspect)) ?? 1);
@@ -86,6 +93,7 @@ export function failures(now: Evidence, before: Evidence): Finding[] {
   const earlier = groupBy(countByCause(before), (finding) => counterOf(finding.suspect));
   const growth =
     before.requests && Math.max(now.requests / before.requests, before.active && now.active / before.active);
+
   return countByCause(now).map((finding) => {
     const same = (earlier.get(counterOf(finding.suspect)) ?? []).filter(
       (old) => !old.events.length || !finding.events.length || causeOf(old.suspect) === causeOf(finding.suspect),
@@ -114,7 +122,9 @@ function slower(suspect: Suspect, row: Ranked, reference: Ranked | undefined, ag
   return undefined;
 }
 
-/** Finds the upstreams that are slower than before, or than their peers. If all of a service are, it finds the service. */
+/**
+ * Finds the upstreams that are slower than before, or than their peers. If all of a service are, it finds the service.
+ */
 export function slowInstances(now: Evidence, before: Evidence): Finding[] {
   const earlier = groupBy(before.instances, nameOf);
   return [...groupBy(now.instances, nameOf)].flatMap(([name, rows]): Finding[] => {
@@ -122,18 +132,23 @@ export function slowInstances(now: Evidence, before: Evidence): Finding[] {
       .filter((row) => row.status["5xx"] * 2 < row.requests)
       .sort((a, b) => (a.p50 ?? 0) - (b.p50 ?? 0));
     const medianPeer = working[(working.length - 1) >> 1];
+
     const found = rows.flatMap((row): Finding[] => {
       const suspect = { namespace: row.namespace, service: row.name, upstream: row.address };
       const ownEarlier = earlier.get(name)?.find((old) => old.address === row.address);
       const slowerThanBefore = slower(suspect, row, ownEarlier ?? earlier.get(name)?.[0], "before");
       const slowerThanPeer = slower(suspect, row, medianPeer, `on ${medianPeer?.address}`);
+
       if (slowerThanBefore) return [slowerThanBefore];
       if (slowerThanPeer) return [{ ...slowerThanPeer, expected: ownEarlier ? slowerThanPeer.count : 0 }];
       return [];
     });
+
+    // The service is reported instead only if it has several upstreams, and all are slow to a similar degree.
     const [first] = ranked(found);
     if (!first || rows.length < 2 || found.length < rows.length) return found;
     if (found.some((finding) => delay(finding) < delay(first) / 2)) return found;
+
     const count = Math.min(total(rows), first.count * rows.length);
     return [{ ...first, suspect: { ...first.suspect, upstream: undefined }, count }];
   });
@@ -160,18 +175,21 @@ export function rise({ count, expected }: Pick<Finding, "count" | "expected">): 
 }
 
 /**
- * Scores a finding by its rise, of which less counts if most of the requests are routine. Its size counts a little too,
- * for an incident that is older than the time compared with; for rejected clients, it only breaks ties. A request
- * that was slow or retried weighs at most half as much as a failed one, and a scanner's next to nothing.
+ * Scores a finding by its rise, which counts less if most of the failures are routine. The number of requests counts a
+ * little too, because an incident may be older than the time that it is compared with. For rejected clients, the
+ * number only breaks ties. A request that was slow or retried weighs at most half as much as a failed one, and the
+ * request of a scanner next to nothing.
  */
 function score(finding: Finding): number {
   const { status = 0, failedUpstream } = finding.suspect;
   const rejected = status >= 400 && status < 500 && !failedUpstream;
   const size = Math.log10(1 + finding.count) / (rejected ? 1000 : 1);
+
   let weight = 1;
   if (finding.slow) weight = Math.min(0.5, delay(finding) / 2e9);
   else if (status < 400) weight = 0.5;
   else if (isScan(finding.events)) weight = 0.001;
+
   return (rise(finding) * (1 - finding.expected / finding.count) + size) * weight;
 }
 
@@ -180,12 +198,16 @@ export function ranked(findings: Finding[], slowFirst = false): Finding[] {
   return [...findings].sort((a, b) => (slowFirst && Number(!!b.slow) - Number(!!a.slow)) || score(b) - score(a));
 }
 
-/** Picks the ranked findings that deserve a look: the first, and beside a clear rise only others that have risen. */
+/**
+ * Picks up to three ranked findings, always including the first. If any has clearly risen, the others must have risen
+ * too.
+ */
 export function notable(findings: Finding[]): Finding[] {
   const hasClearRise = findings.some((finding) => rise(finding) >= minRequests && !isScan(finding.events));
   const isNotable = (finding: Finding) => {
     if (finding.slow && finding.count < minRequests) return false;
     return !hasClearRise || rise(finding) > 0;
   };
+
   return findings.filter((finding, i) => i === 0 || isNotable(finding)).slice(0, 3);
 }

@@ -48,6 +48,8 @@ export function firstRequest({ results, warnings }: Created, closed: AbortSignal
     { class: "outcome", role: "status" },
     h("p", { class: "waiting" }, "Waiting for the request …"),
   );
+
+  // A request without a route is shown only until one has matched a new route.
   let hasMatched = false;
   const stopListening = listen((added) => {
     const matched = added.findLast(
@@ -58,6 +60,7 @@ export function firstRequest({ results, warnings }: Created, closed: AbortSignal
     if (seen) fill(outcome, ...describe(seen));
   });
   closed.addEventListener("abort", stopListening);
+
   if (keys.length) {
     Promise.all(
       keys.slice(0, 20).map((key) => data<Route>(api("route", key.namespace!, key.name!), { signal: closed })),
@@ -101,11 +104,14 @@ async function command(route: Route): Promise<Child[]> {
     on: { input: () => draw() },
   });
   const text = h("pre", {});
+
   const method = methodOf(route);
   const hostPattern =
     route.hosts?.[0] ?? (patterns.includes("*") ? undefined : patterns.find((p) => /^[\w.*-]+$/.test(p)));
   const host = hostPattern?.replaceAll("*", "www");
+  // Path parameters become "1", and a trailing wildcard is dropped.
   const path = route.paths[0]!.replace(/\{(?:[^{}]|\{[^{}]*\})*\}/g, "1").replace(/\*$/, "");
+
   const draw = () => {
     const words = [
       ...(method === "GET" ? [] : ["-X", method]),
@@ -115,6 +121,7 @@ async function command(route: Route): Promise<Child[]> {
     fill(text, ["curl -i", ...words.map(shellQuote)].join(" "));
   };
   draw();
+
   return [
     !patterns.length &&
       route.namespace !== "default" &&
@@ -143,9 +150,11 @@ function describe(seen: Seen): Child[] {
     h("code", {}, `${seen.method} ${seen.path}`),
     h("span", { class: "muted" }, took(seen.took ?? 0)),
   );
+
   if (!seen.route) {
     return [line, h("p", {}, "A request reached the gateway, but matched no route. Check its method, host and path.")];
   }
+
   const namespace = seen.namespace!;
   const route = link(["route", namespace, seen.route], seen.route);
   const service = seen.service && link(["service", namespace, seen.service], seen.service);

@@ -27,8 +27,10 @@ export function importForm(namespace: string, done: (created: Created) => void):
     h("label", { class: "check" }, security, "Enforce its security schemes (--security)"),
   );
   const plan = h("div", { class: "plan", "aria-live": "polite" });
+
   let file: File | undefined;
   let checking = new AbortController();
+
   const fail = (e: Error) => fill(plan, h("p", { class: "bad problem" }, e.message));
   const choose = (chosen: File | undefined) => {
     if (!chosen) return;
@@ -39,10 +41,12 @@ export function importForm(namespace: string, done: (created: Created) => void):
     options.hidden = true;
     void preview();
   };
+
   const preview = async () => {
     checking.abort();
     checking = new AbortController();
     const { signal } = checking;
+
     fill(plan, h("p", { class: "muted" }, `Checking ${file!.name} …`));
     try {
       const body = {
@@ -54,6 +58,7 @@ export function importForm(namespace: string, done: (created: Created) => void):
       };
       const imported = await withWarnings<Imported>(`${api("import")}?dryRun=true`, { method: "POST", body, signal });
       options.hidden = imported.format !== "openapi";
+
       const confirm = () => {
         submit.disabled = true;
         withWarnings<Imported>(api("import"), { method: "POST", body }).then(done, fail);
@@ -72,6 +77,7 @@ export function importForm(namespace: string, done: (created: Created) => void):
       fail(e as Error);
     }
   };
+
   const drop = (e: DragEvent) => {
     e.preventDefault();
     choose(e.dataTransfer?.files[0]);
@@ -108,6 +114,7 @@ async function base64(file: File): Promise<string> {
   if (file.size > maxSize) {
     throw new Error(`${file.name} is larger than 4 MiB; use dgate-cli import or dgate-cli apply`);
   }
+
   const reader = new FileReader();
   reader.readAsDataURL(file.slice()); // a slice has no media type, which could contain a comma
   await new Promise((resolve) => {

@@ -9,7 +9,9 @@ export function totalInFlight({ inFlight = [] }: TimeSeries): number {
   return inFlight.reduce((sum, route) => sum + route.requests, 0);
 }
 
-/** Lists the requests in flight by route. It gives no verdict, because an open stream looks like a request that hangs. */
+/**
+ * Lists the requests in flight by route. It gives no verdict, because an open stream looks like a request that hangs.
+ */
 export function inFlightList({ inFlight = [] }: TimeSeries): Child[] {
   if (!inFlight.length) return [h("p", { class: "muted" }, "None")];
 

@@ -19,7 +19,7 @@ const maxChanges = 200;
 
 export interface InspectorOptions {
   log: ChangeLog;
-  /** Is called with the period that the panel is about, or without one. */
+  /** Is called with the period that the panel shows, or without one if it shows none. */
   select(period?: Period): void;
   reverted(): void;
 }
@@ -51,6 +51,7 @@ export class Inspector {
     const page = h("div", {}, this.header(title), links, body);
     this.show(page);
     this.options.select(period);
+
     const { signal } = this.loading;
     this.suspects(period, subject, slowFirst, links, signal, () => this.show(page))
       .catch((e: Error) => [h("p", { class: "bad", role: "alert" }, e.message)])
@@ -67,6 +68,7 @@ export class Inspector {
     const listed = this.options.log.entries().filter((entry) => keys.has(keyOf(entry)));
     const only = listed.length === 1 && listed[0];
     if (only && !isEvent(only)) return this.showChange(only.index);
+
     const page: HTMLElement = h(
       "div",
       {},
@@ -87,6 +89,7 @@ export class Inspector {
     this.loading.abort();
     this.loading = new AbortController();
     if (!this.element.contains(document.activeElement)) this.opener = document.activeElement;
+
     fill(this.element, back && button("← Back", back, { class: "quiet back" }), page);
     this.element.hidden = false;
     this.element.scrollTop = 0;
@@ -117,16 +120,19 @@ export class Inspector {
       stats<TimeSeries>("", { ...query, ...periodQuery(period) }, signal),
     ]);
     fill(links, ...actions(period, subject));
+
     const { events, missing } = now;
     const detailsIncomplete = events.length < errors(total);
     const causes = ranked(findings, slowFirst);
     const shown = notable(causes);
     const folded = causes.filter((f) => !shown.includes(f));
     const [first] = causes;
+
     const mainSuspect: Suspect = first?.suspect ?? { namespace: query.namespace, route: query.route, service };
     const instances = now.instances.filter(
       (row) => row.namespace === mainSuspect.namespace && row.name === mainSuspect.service,
     );
+
     const open = ({ events: [seen], suspect: { namespace = "", route, service } }: Finding) => {
       const name = route ?? service;
       if (seen) this.show(requestPanel(seen, () => this.close()), back);
@@ -134,6 +140,7 @@ export class Inspector {
     };
     const entry = (f: Finding) => h("li", {}, causeEntry(f, before.requests > 0, () => open(f)));
     const list = (some: Finding[]) => h("ul", { class: "entries causes" }, ...some.map(entry));
+
     const [senders, changes] = await Promise.all([
       sendersOf(mainSuspect, period, signal),
       blame(first, period, (index) => this.showChange(index, back), signal),

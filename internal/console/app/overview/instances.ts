@@ -15,6 +15,7 @@ export function instanceTable(rows: Ranked[]): HTMLElement {
       h("td", { class: r.status["5xx"] ? "bad" : "" }, percent(errors(r), r.requests)),
       ...[r.p50, r.p95].map((ns) => h("td", {}, ns ? took(ns) : "–")),
     );
+
   const columns = ["Upstream", "Attempts", "Errors", "Median", "p95"].map((name) => h("th", { scope: "col" }, name));
   const sorted = [...rows].sort((a, b) => b.status["5xx"] - a.status["5xx"] || (b.p95 ?? 0) - (a.p95 ?? 0));
   return h(

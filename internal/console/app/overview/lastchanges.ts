@@ -12,7 +12,9 @@ const maxResources = 16;
 /** Stands for the secret that was changed last. A module does not declare which ones it reads. */
 export const anySecret = "a secret that modules can read";
 
-/** A resource may have been deleted since the request, or be hidden from the token. */
+/**
+ * Turns 403 and 404 into undefined: a resource may have been deleted since the request, or be hidden from the token.
+ */
 const ignoreAbsent = (e: ApiError) => (e.status === 403 || e.status === 404 ? undefined : Promise.reject(e));
 
 /** Loads a route or a service, unless it has been deleted. */
@@ -42,12 +44,15 @@ async function resourcesOf({ suspect, events }: Finding, namespace: string, sign
       .sort((a, b) => b[1].length - a[1].length)
       .slice(0, 3)
       .map(([name]) => `${kind}/${name}`);
+
   const services = mostFrequent("service");
   const found = new Set([...mostFrequent("route"), ...services, ...mostFrequent("consumer"), `namespace/${namespace}`]);
+
+  // The loop also visits what it adds, such as the service of a request that was rejected before it got there.
   for (const id of found) {
-    // The loop also visits what it adds: the service of a request that was rejected before it got there.
     const [kind = "", name = ""] = id.split(/\/(.*)/);
     if (found.size >= maxResources) break;
+
     if (kind === "consumer" && suspect.policy && suspect.status === 401) {
       const query = { namespace, consumer: name };
       const owned = await stats<{ keys: { name: string }[] }>("keys", query, signal).catch(ignoreAbsent);
@@ -55,10 +60,13 @@ async function resourcesOf({ suspect, events }: Finding, namespace: string, sign
     }
     if (kind === "module") found.add("secret/");
     if (!["route", "service", "namespace", "module"].includes(kind)) continue;
+
     const path = kind === "namespace" ? api(kind, name) : api(kind, namespace, name);
     const resource = await data<Resource>(path, { signal }).catch(ignoreAbsent);
     if (!resource) continue;
+
     for (const other of [...references(kindOf(kind)!, resource), ...secretsIn(resource)]) {
+      // If the services of the requests are known, the other shares of a split are left out.
       if (!services.length || !other.startsWith("service/")) found.add(other);
     }
   }
@@ -79,6 +87,7 @@ export async function lastChanges(
 ): Promise<LastChange[]> {
   const namespace = finding?.suspect.namespace;
   if (!namespace) return [];
+
   const lastChangeOf = async (id: string) => {
     const [kind = "", name = ""] = id.split(/\/(.*)/);
     const query = new URLSearchParams({
@@ -91,8 +100,11 @@ export async function lastChanges(
     const transactions = await data<Transaction[]>(`history?${query}`, { signal });
     return transactions.map((t) => ({ ...t, of: name ? `${kind} ${name}` : anySecret }));
   };
+
   const resources = await resourcesOf(finding, namespace, signal);
   const all = (await Promise.all(resources.map(lastChangeOf))).flat();
+
+  // One transaction may be the last change of several resources.
   return [...groupBy(all, (t) => String(t.index)).values()]
     .map((same) => ({ ...same[0]!, of: same.map((t) => t.of).filter((of) => of !== anySecret || same.length === 1) }))
     .sort((a, b) => b.index - a.index);

@@ -6,7 +6,10 @@ import { seriesOf } from "./unmatched.ts";
 
 /** When the failures or delays of a finding began. */
 export interface Onset {
-  /** The start of the last healthy step before them, if there is one. A change during that step may follow its requests. */
+  /**
+   * The start of the last healthy interval before them, if there is one. A change in that interval may have come after
+   * its requests.
+   */
   healthy: number | undefined;
   /** The time by which they had begun. */
   began: number;
@@ -14,16 +17,19 @@ export interface Onset {
 
 type Interval = Counts & Period;
 
-/** In milliseconds: the usual step of a whole day's series, and how late a busy node may end a step. */
+/** The usual interval of a whole day's series, in milliseconds. */
 const dayInterval = 300_000;
+
+/** How late a busy node may end an interval, in milliseconds. */
 const samplingDelay = 2000;
 
-/** Loads the steps that have requests, back to the oldest data. The recent ones are as short as possible. */
+/** Loads the intervals that have requests, back to the oldest data. The recent ones are as short as possible. */
 async function intervalsUntil(subject: Query, to: number, signal: AbortSignal): Promise<Interval[]> {
   const load = async (period: Period) => {
     const { points, step } = await seriesOf({ ...subject, ...periodQuery(period) }, signal);
     return points.map((p) => ({ ...p, from: Date.parse(p.time), to: Date.parse(p.time) + step / 1e6 }));
   };
+
   const from = Math.floor((to - lookback) / dayInterval) * dayInterval;
   const [older, recent] = await Promise.all([load({ from: 0, to: from }), load({ from, to })]);
   return [...older.filter((interval) => interval.to <= from), ...recent].filter((interval) => interval.requests);
@@ -37,6 +43,7 @@ async function intervalsUntil(subject: Query, to: number, signal: AbortSignal): 
 function firstOfRun<T extends Counts>(points: T[], status: number): T | undefined {
   const rates = points.filter((p) => p.requests).map((p) => failuresLike(status, p) / p.requests);
   const routineRate = rates.sort((a, b) => a - b)[rates.length >> 2] ?? 0;
+
   let first: T | undefined;
   let failed = 0;
   let requests = 0;
@@ -45,6 +52,7 @@ function firstOfRun<T extends Counts>(points: T[], status: number): T | undefine
     const failedInPoint = failuresLike(status, point);
     const rate = requests && failed / requests;
     const threshold = rate / 10 + (routineRate < rate / 3 ? 2 * routineRate : 0);
+
     if (failedInPoint > point.requests * threshold) {
       first = point;
       failed += failedInPoint;
@@ -58,10 +66,11 @@ function firstOfRun<T extends Counts>(points: T[], status: number): T | undefine
   return first;
 }
 
-/** Returns the end of the first step in the last run of slow ones. */
+/** Returns the end of the first interval in the last run of slow ones. */
 function firstDelay({ suspect, slow }: Finding, intervals: Interval[]): number | undefined {
-  // The steps are those of the whole service, in which one slow upstream may show only in the highest percentile.
+  // The intervals are those of the whole service, in which one slow upstream may show only in the highest percentile.
   const field = suspect.upstream ? "p99" : slow!.field;
+
   let first: Interval | undefined;
   for (const interval of [...intervals].reverse()) {
     if ((interval[field] ?? 0) >= (slow!.usual + slow!.now) / 2) first = interval;
@@ -70,7 +79,7 @@ function firstDelay({ suspect, slow }: Finding, intervals: Interval[]): number |
   return first?.to;
 }
 
-/** Returns the time of the first failure. The counts say in which step it is, because nodes drop records. */
+/** Returns the time of the first failure. Its interval is found from the counts, because nodes drop records. */
 async function firstFailure(
   { suspect, events: known }: Finding,
   subject: Query,
@@ -80,6 +89,7 @@ async function firstFailure(
   const { status = 500 } = suspect;
   const first = firstOfRun(intervals, status);
   if (!first) return known.length ? ended(known.at(-1)!) : undefined;
+
   const load = async (to: number, only?: string) => {
     const query = { ...subject, ...periodQuery({ from: first.from, to }), status: only, limit: "1000" };
     return (await stats<Failures>("failures", query, signal)).events;
@@ -89,8 +99,9 @@ async function firstFailure(
     (seen) => causeOf(seen) === causeOf(suspect) && ended(seen) >= first.from,
   );
   if (!same.length) return first.to;
+
   const recorded = Math.min(...same.map(ended));
-  // If the step has records of a similar status only, the run began with another cause.
+  // If the interval has records of a similar status but none of this cause, the run began with another cause.
   const hasSimilarRecords = inInterval.some((seen) => Math.floor(seen.status! / 100) === Math.floor(status / 100));
   return hasSimilarRecords || recorded < first.to + samplingDelay ? recorded : first.to;
 }
@@ -101,9 +112,11 @@ export async function onset(finding: Finding, period: Period, signal: AbortSigna
   const byService = service && (!route || status < 400);
   const subject = byService ? { namespace, service } : { namespace, route: route ?? noRoute };
   const [newest] = finding.events;
+
   const intervals = await intervalsUntil(subject, newest ? Math.ceil(ended(newest)) + 1 : period.to, signal);
   const first = finding.slow ? firstDelay(finding, intervals) : await firstFailure(finding, subject, intervals, signal);
   if (first === undefined) return { healthy: undefined, began: period.to };
+
   // Times lose their fractions of a millisecond when they are parsed, so an event of the failed request can seem later.
   return { healthy: intervals.filter((interval) => interval.to < first).at(-1)?.from, began: Math.ceil(first) };
 }

@@ -45,6 +45,7 @@ export interface Outages {
   missing: string[];
 }
 
+/** Returns the outage of a route, or undefined if it has recovered or its failures are no sign of an outage. */
 async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undefined> {
   const { namespace, name } = row;
   const subject = { namespace, route: name || noRoute };
@@ -58,6 +59,7 @@ async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undef
   const latestShare = shareOf(latest(intervals, (2 * minRequests) / shareOf(run)));
   const recovered = latestShare < (shareOf(run) + (shift?.usual ?? 0)) / 2;
   if (recovered || !(shift || nearlyAllFail || hasServerErrors)) return undefined;
+
   const query = {
     ...subject,
     since: periodQuery(run).since,
@@ -69,6 +71,7 @@ async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undef
   const [events = []] = [...groupBy(stored, causeOf).values()].sort((a, b) => b.length - a.length);
   const [seen] = events;
   const outage = { ...run, namespace, name, events };
+
   // The route of a canary need not be stored.
   if (name && !seen?.canary && (await isDeleted("route", namespace, name, signal))) return undefined;
   if (hasServerErrors) return outage;
@@ -76,16 +79,19 @@ async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undef
 
   // Anyone can cause the remaining failures, so they count only if requests that used to succeed no longer do.
   if (shift) {
-    // Without a namespace, the steps also have the unmatched requests of all namespaces.
+    // Without a namespace, the intervals also have the unmatched requests of all namespaces.
     if (!namespace && stored.length * 2 <= Math.min(100, run.failed)) return undefined;
     if (isScan(events)) return shift.displaces && nearlyAllFail ? outage : undefined;
     if (shift.displaces && shareOf(shift) - shift.usual >= minShare) return outage;
     if (name) return undefined;
+
     const lost = await lostByRoutes(namespace, Math.max(intervals[0]!.from, shift.from - usualTime), shift, signal);
     return lost >= (shift.failed - shift.usual * shift.requests) / 2 ? outage : undefined;
   }
+
   if (!name || run.failed < run.requests) return undefined;
   if (seen && rejectedByUpstream(seen) && !isScan(events)) return outage;
+
   const { total } = await stats<TimeSeries>("", { ...subject, since: "24h", step: "1h" }, signal);
   return total.requests - errors(total) >= run.failed / 10 ? outage : undefined;
 }
@@ -94,15 +100,18 @@ async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undef
 export async function outages(signal: AbortSignal): Promise<Outages> {
   const now = await stats<Ranking>("routes", { since: recent, limit: "200" }, signal);
   const rows = now.rows.filter((row) => errors(row) >= minRequests);
+
   if (rows.length > maxExamined) {
     const before = await stats<Ranking>("routes", { since: "6h", until: recent, limit: "1000" }, signal);
     const usual = new Map(before.rows.map((row) => [nameOf(row), errors(row) / row.requests]));
-    // A part of the usual share remains, so that an old outage comes before a busy route's routine failures.
+
+    // Only part of the usual share is subtracted, so that an old outage comes before a busy route's routine failures.
     const growth = (row: Ranked) => errors(row) / row.requests - 0.9 * (usual.get(nameOf(row)) ?? 0);
     // The number counts too, or the few requests of a scanner to quiet routes would come first.
     const weight = (row: Ranked) => growth(row) * Math.sqrt(errors(row));
     rows.sort((a, b) => weight(b) - weight(a));
   }
+
   const examined = await Promise.all(rows.slice(0, maxExamined).map((row) => examine(row, signal)));
   const found = examined.filter((outage) => outage !== undefined).sort((a, b) => b.failed - a.failed);
   return { found, more: rows.length > maxExamined, idle: !now.rows.length, missing: now.missing };
@@ -118,12 +127,14 @@ export function outageList(
     return [h("p", { class: "muted" }, `No outage in the ${maxExamined} routes whose errors have grown most`)];
   }
   if (!found.length) return [h("p", { class: missing.length ? "muted" : "fine" }, "None is failing")];
+
   const entry = (outage: Outage) => {
     const [seen] = outage.events;
     const filterTerm = term("route", outage.namespace, outage.name || noRoute);
     const reason =
       seen && (rejectedByUpstream(seen) ? `from service ${seen.service}` : (seen.reason ?? "").replace(/^\d{3} /, ""));
     const nodes = nodesOf(outage.events);
+
     return h(
       "button",
       { type: "button", class: "entry", "data-key": filterTerm, on: { click: () => open(outage, filterTerm) } },

@@ -21,12 +21,15 @@ export function ranking(
     "Errors",
     "p95",
   ];
+
   const row = (r: Ranking["rows"][number]) => {
     const name = qualified(r.namespace, r.name || "(no route)");
     const filterTerm = term(kind, r.namespace, r.name || noRoute);
+
     let clientErrorTone = "muted";
     if (r.throttled) clientErrorTone = "warn";
     else if (r.status["4xx"]) clientErrorTone = "";
+
     return h(
       "tr",
       {},
@@ -42,6 +45,7 @@ export function ranking(
       h("td", {}, r.p95 === undefined ? "–" : took(r.p95)),
     );
   };
+
   const draw = ({ rows }: Ranking) => {
     const failing = rows.filter((r) => errors(r) > 0);
     const header = h("thead", {}, h("tr", {}, ...columns.map((name) => h("th", { scope: "col" }, name))));
@@ -56,6 +60,7 @@ export function ranking(
           ),
     );
   };
+
   const title = kind === "route" ? "Routes that fail most" : "Services that fail most";
   return {
     element: h("section", { class: `card tile ranking ${kind}s` }, h("header", {}, h("h2", {}, title)), body),

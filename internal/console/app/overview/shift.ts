@@ -4,10 +4,12 @@ import { minRequests, rise } from "./findings.ts";
 /** The least share of failed requests that matters, and the least rise of that share. */
 export const minShare = 0.05;
 
-/** By how many standard errors a share must rise. Hundreds of divisions are tried, so chance would often reach two. */
+/**
+ * By how many standard errors a share must rise. Hundreds of split points are tried, so chance would often reach two.
+ */
 const minStandardErrors = 4;
 
-/** Consecutive steps of a series. */
+/** Consecutive intervals of a series. */
 export interface Run {
   from: number;
   to: number;
@@ -15,17 +17,17 @@ export interface Run {
   failed: number;
 }
 
-/** The steps from which on a greater share of requests has failed. */
+/** The last intervals of a series, in which a greater share of requests has failed than before. */
 export interface Shift extends Run {
   /** The share before them. */
   usual: number;
-  /** Whether the failures have taken the place of successes. Those of a scanner come on top. */
+  /** Whether the failures have replaced successes. Those of a scanner come in addition to the successes. */
   displaces: boolean;
 }
 
 export const shareOf = ({ failed, requests }: Run) => failed / requests;
 
-/** The steps that have requests. The last one may not be over. */
+/** The intervals that have requests. The last one may not be over. */
 export function intervalsOf({ points, step }: TimeSeries, failures = errors): Run[] {
   return points.flatMap((p) => {
     const from = Date.parse(p.time);
@@ -34,14 +36,14 @@ export function intervalsOf({ points, step }: TimeSeries, failures = errors): Ru
   });
 }
 
-/** Adds up at least one step. */
+/** Adds up intervals, of which there must be at least one. */
 export function joined(intervals: Run[]): Run {
   return intervals.reduce(
     (a, b) => ({ from: a.from, to: b.to, requests: a.requests + b.requests, failed: a.failed + b.failed }),
   );
 }
 
-/** Adds up as many of the last steps as it takes to have a number of requests. */
+/** Adds up as many of the last intervals as it takes to have a number of requests. */
 export function latest(intervals: Run[], requests: number): Run {
   let first = intervals.length - 1;
   let needed = requests;
@@ -53,12 +55,17 @@ export function latest(intervals: Run[], requests: number): Run {
   return joined(intervals.slice(first));
 }
 
-/** Divides steps where the share of failures rises most clearly, and by `least`, unless chance explains that rise. */
+/**
+ * Splits the intervals where the share of failures rises most clearly, and by at least `minGrowth`. It returns
+ * undefined if chance explains that rise.
+ */
 export function shiftOf(intervals: Run[], minGrowth = minShare): Shift | undefined {
   if (!intervals.length) return undefined;
+
   const overall = shareOf(joined(intervals));
   let shift: Shift | undefined;
   let bestSignificance = minStandardErrors * Math.sqrt(overall * (1 - overall));
+
   for (let i = 1; i < intervals.length; i++) {
     const before = joined(intervals.slice(0, i));
     const after = joined(intervals.slice(i));
@@ -67,11 +74,13 @@ export function shiftOf(intervals: Run[], minGrowth = minShare): Shift | undefin
     const significance = growth / Math.sqrt(1 / before.requests + 1 / after.requests);
     if (significance <= bestSignificance || growth < minGrowth) continue;
     if (rise({ count: after.failed, expected: usual * after.requests }) < minRequests) continue;
+
     const successesBefore = before.requests - before.failed;
     const expectedSuccesses = (successesBefore * (after.to - after.from)) / (after.from - before.from);
     const lost = expectedSuccesses - (after.requests - after.failed);
     const displaces =
       lost > 2 * Math.sqrt(expectedSuccesses) && lost >= Math.min(expectedSuccesses, growth * after.requests) / 2;
+
     shift = { ...after, usual, displaces };
     bestSignificance = significance;
   }

@@ -11,15 +11,18 @@ export function firstSteps(): Pick<View, "element" | "close"> {
   const namespace = scope() || home();
   const body = h("div", {});
   const closed = new AbortController();
+
   const next = (created: Created) => {
     fill(body, progress(1), firstRequest(created, closed.signal));
     body.querySelector<HTMLElement>("h2")!.focus();
   };
+
   if (mayWrite(namespace)) {
     fill(body, progress(0), h("div", { class: "ways" }, upstreamForm(namespace, next), importForm(namespace, next)));
   } else {
     fill(body, empty("Your role cannot create routes. Someone with write access can add an API here."));
   }
+
   return {
     element: h("div", { class: "view start" }, head("Overview", link(["overview", "1h"], "Show the charts")), body),
     close: () => closed.abort(),

@@ -2,12 +2,13 @@ import { noRoute, type Period, periodQuery } from "../shared/filter.ts";
 import { errors, type Query, type Ranking, stats, type TimeSeries } from "../shared/metrics.ts";
 
 /**
- * Loads a series in which the share of failures can rise. Unmatched requests always fail, so their steps get the number
- * of all requests to their namespace.
+ * Loads a series in which the share of failures can rise. Unmatched requests always fail, so their intervals get the
+ * number of all requests to their namespace.
  */
 export async function seriesOf(query: Query, signal: AbortSignal): Promise<TimeSeries> {
   const series = await stats<TimeSeries>("", query, signal);
   if (query.route !== noRoute) return series;
+
   const all = await stats<TimeSeries>("", { ...query, route: undefined, step: `${series.step / 1e9}s` }, signal);
   const requests = new Map(all.points.map((p) => [p.time, p.requests]));
   const points = series.points.map((p) => ({ ...p, requests: Math.max(p.requests, requests.get(p.time) ?? 0) }));
@@ -28,6 +29,7 @@ export async function lostByRoutes(
     stats<Ranking>("routes", { namespace, ...periodQuery(p), sort: "requests", limit: "1000" }, signal);
   const [before, after] = await Promise.all([load({ from: since, to: period.from }), load(period)]);
   const received = new Map(after.rows.map((row) => [`${row.namespace}/${row.name}`, row.requests]));
+
   let lost = 0;
   for (const row of before.rows) {
     const expected = ((row.requests - errors(row)) * (period.to - period.from)) / (period.from - since);

@@ -18,13 +18,18 @@ async function freeName(namespace: string): Promise<string> {
   return name;
 }
 
-/** Gives a namespace the settings of a new project if the token may, unless it has routes that they could break. */
+/**
+ * Gives a namespace the settings of a new project, if the token may change it and it has no routes that they could
+ * break.
+ */
 async function projectDefaults(name: string): Promise<Operation[]> {
   if (!isEverywhere() || (await list("route", name)).length) return [];
   const namespace = (await list("namespace")).find((n) => n.name === name);
   if (!namespace) return [];
+
   const before = written(kindOf("namespace")!, namespace);
   if (Object.keys(presets.namespace!).every((field) => field in before)) return [];
+
   const put = { ...presets.namespace, ...before };
   return [{ kind: "namespace", put, ifVersion: namespace.version! }];
 }
@@ -41,13 +46,18 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
     h("option", { value: "true" }, "The client's"),
     h("option", { value: "false" }, "The upstream's own"),
   );
+
   name.defaultValue = "api";
+  // Setting the default value does not overwrite what was typed meanwhile.
   void freeName(namespace).then((free) => {
     name.defaultValue = free;
   });
+
   const submit = h("button", { class: "primary" }, "Create service and route");
   const error = h("p", { class: "bad problem", role: "alert" });
+
   const create = async () => {
+    // The prefix gets a leading slash, and loses a trailing slash and wildcard.
     const base = prefix.value
       .trim()
       .replace(/\/?\*?$/, "")
@@ -63,6 +73,7 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
       public: true,
     };
     const service = { urls: [url.value.trim()], ...presets.service };
+
     const { results, warnings } = await apply([
       { kind: "service", put: { ...key, ...service }, ifVersion: 0 },
       { kind: "route", put: { ...key, ...route }, ifVersion: 0 },
@@ -70,6 +81,7 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
     ]);
     done({ results, warnings });
   };
+
   const inputs: Record<string, HTMLInputElement> = { urls: url, paths: prefix, name };
   const report = ({ status, fields, message }: ApiError) => {
     const [first] = fields ?? [];
@@ -77,12 +89,14 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
     const field = /put\.(\w+)/.exec(first?.field ?? "")?.[1] ?? "";
     const input = nameIsTaken ? name : inputs[field];
     const problem = nameIsTaken ? "is taken by another service or route" : first?.problem;
+
     if (input) input.after(error);
     else submit.before(error);
     fill(error, input ? `${JSON.stringify(input.value)} ${problem}` : message);
     input?.setAttribute("aria-invalid", "true");
     input?.focus();
   };
+
   const send = (e: Event) => {
     e.preventDefault();
     submit.disabled = true;
@@ -93,6 +107,7 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
         submit.disabled = false;
       });
   };
+
   return h(
     "form",
     { class: "card tile from-url", on: { submit: send } },
