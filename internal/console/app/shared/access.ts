@@ -2,7 +2,7 @@ import { ApiError, data } from "./api.ts";
 import { type Kind, kinds } from "./registry.ts";
 import { scope } from "./scope.ts";
 
-/** What whoever uses the console may do. */
+/** The identity and permissions of the console's user. */
 export interface Access {
   author: string;
   /** The email address or user name from single sign-on. */
@@ -15,7 +15,7 @@ export interface Access {
 
 let access: Access = { author: "", role: "read", namespaces: [] };
 
-/** Asks the server; one that has no roles lets everybody do everything. */
+/** Loads the user's permissions. A server without roles responds with 404, and lets everybody do everything. */
 export async function loadAccess(): Promise<Access> {
   access = await data<Access>("access").catch((error: ApiError) => {
     if (error.status !== 404) throw error;
@@ -24,13 +24,13 @@ export async function loadAccess(): Promise<Access> {
   return access;
 }
 
-/** Whether resources of a namespace can be changed; of any, if none is given. */
+/** Whether the user may change resources in a namespace, or in some namespace if none is given. */
 export function mayWrite(namespace?: string): boolean {
   if (access.role === "read") return false;
   return namespace === undefined || isEverywhere() || access.namespaces.includes(namespace);
 }
 
-/** Whether that is for all namespaces, as the cluster is. */
+/** Whether the user's access covers all namespaces, which the page of the cluster requires. */
 export function isEverywhere(): boolean {
   return access.namespaces.includes("*");
 }

@@ -1,14 +1,14 @@
 import { probe } from "./connection.ts";
 import { parse } from "./json.ts";
 
-/** A mistake in a field, as the server reports it. */
+/** A validation error in one field, as the server reports it. */
 export interface FieldError {
   field: string;
   problem: string;
   value?: string;
 }
 
-/** An answer that is no success. */
+/** A failed request to the admin API. The status is 0 if the server did not respond. */
 export class ApiError extends Error {
   readonly status: number;
   readonly code: string;
@@ -38,12 +38,12 @@ let pendingPrompt: Promise<void> | undefined;
 let askForToken: (refused: boolean) => Promise<string> = () =>
   Promise.reject(new Error("cannot prompt for a token"));
 
-/** Says how people are asked for a token when the server wants one. */
+/** Sets the function that prompts the user for a token when the server requires one. */
 export function onTokenWanted(ask: typeof askForToken) {
   askForToken = ask;
 }
 
-/** Sends a request to the admin API. If that wants a token, people are asked for one first. */
+/** Sends a request to the admin API. If the server requires a token, it prompts for one and tries again. */
 export async function request(path: string, options: Options = {}): Promise<Response> {
   for (;;) {
     const token = sessionStorage.getItem(tokenKey);
@@ -52,6 +52,7 @@ export async function request(path: string, options: Options = {}): Promise<Resp
     if (!path.startsWith(api("apply"))) headers["X-DGate-Show-Values"] = "true";
     if (token) headers.Authorization = "Bearer " + token;
     if (options.body !== undefined) headers["Content-Type"] = "application/json";
+
     const response = await fetch(new URL(path, location.origin + location.pathname), {
       method: options.method ?? "GET",
       headers,
@@ -59,10 +60,13 @@ export async function request(path: string, options: Options = {}): Promise<Resp
       signal: options.signal ?? null,
       cache: "no-store",
     }).catch(throwUnreachable);
+
     if (response.ok) return response;
+
     if (response.status >= 500) void probe();
     const wantsToken = response.status === 401 && response.headers.get("WWW-Authenticate")?.startsWith("Bearer");
     if (!wantsToken) throw await errorOf(response);
+    // Another request may have obtained a new token in the meantime.
     if (sessionStorage.getItem(tokenKey) === token) await renewToken(token !== null);
   }
 }
@@ -87,6 +91,7 @@ async function errorOf(response: Response): Promise<ApiError> {
   const text = await response.text();
   // A login in front of the admin API, such as dgate_oidc, sends only a page load to its provider.
   if (response.status === 401 && !text) return new ApiError(401, "Your session has ended. Reload the page to log in.");
+
   try {
     const body = JSON.parse(text);
     return new ApiError(response.status, body.error ?? text, body.code, body.fields);
@@ -95,7 +100,7 @@ async function errorOf(response: Response): Promise<ApiError> {
   }
 }
 
-/** The member `data` of an answer. */
+/** Sends a request, and returns the member `data` of the response. */
 export async function data<T>(path: string, options?: Options): Promise<T> {
   const response = await request(path, options);
   const body = await response.json();
@@ -141,7 +146,7 @@ export function api(...segments: string[]): string {
   return ["api", "v1", ...segments.map(encodeURIComponent)].join("/");
 }
 
-/** Forgets the token. */
+/** Removes the token from this tab's session. */
 export function forgetToken() {
   sessionStorage.removeItem(tokenKey);
 }

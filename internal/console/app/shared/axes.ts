@@ -3,7 +3,7 @@ import type { Period } from "./filter.ts";
 const minute = 60_000;
 const hour = 60 * minute;
 
-/** Round values from zero to at least `max`, in up to four steps of at least 1. */
+/** Returns round values from zero to at least `max`, in up to four steps of at least 1. */
 export function valueTicks(max: number): number[] {
   const minStep = Math.max(1, max / 4);
   const power = 10 ** Math.floor(Math.log10(minStep));
@@ -11,6 +11,7 @@ export function valueTicks(max: number): number[] {
   return Array.from({ length: Math.max(1, Math.ceil(max / step)) + 1 }, (_, i) => i * step);
 }
 
+/** The round intervals between the ticks of a time axis, in milliseconds. */
 const tickIntervals = [
   10_000,
   30_000,
@@ -22,7 +23,10 @@ const tickIntervals = [
 export function timeTicks({ from, to }: Period, limit: number): { time: number; label: string }[] {
   const interval = tickIntervals.find((interval) => (to - from) / interval <= limit) ?? 24 * hour;
   const offset = new Date(from).getTimezoneOffset() * minute;
+
+  // The ticks are multiples of the interval in local time, not in UTC.
   const ticks = [];
+
   for (let time = Math.ceil((from - offset) / interval) * interval + offset; time <= to; time += interval) {
     const label = timeOfDay(time, interval < minute);
     ticks.push({ time, label: label === "00:00" ? day(time) : label });

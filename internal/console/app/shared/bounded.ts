@@ -1,4 +1,4 @@
-/** The newest items of something that does not end. */
+/** A buffer that keeps the newest items of an endless stream: at least `max`, and up to a quarter more. */
 export class Bounded<T> {
   private readonly max: number;
   private items: T[] = [];
@@ -13,7 +13,9 @@ export class Bounded<T> {
 
   add(item: T) {
     this.items.push(item);
-    if (this.items.length > this.max * 1.25) this.items = this.items.slice(-this.max); // seldom, as it copies
+
+    // Trimming copies the array, so it is done in batches.
+    if (this.items.length > this.max * 1.25) this.items = this.items.slice(-this.max);
   }
 
   /** The i-th newest item. */
@@ -21,7 +23,7 @@ export class Bounded<T> {
     return this.items[this.items.length - 1 - i]!;
   }
 
-  /** All that fit, oldest first. */
+  /** Returns the items that match, oldest first. */
   filter(matches: (item: T) => boolean): T[] {
     return this.items.filter(matches);
   }

@@ -1,7 +1,7 @@
 import { ApiError } from "./api.ts";
 import { type Child, fill, h } from "./dom.ts";
 
-/** A titled box whose content is loaded. */
+/** A box with a title, whose content is loaded from the server. */
 export interface Card {
   element: HTMLElement;
   close(): void;
@@ -25,20 +25,24 @@ export function card<T>({ title, action, live, load, render }: Options<T>): Card
   let closed = false;
   let timer = 0;
   let shownJSON = "";
+
   const refresh = async () => {
     let repeat = live;
     try {
       const value = await load();
       const json = JSON.stringify([value]);
-      if (json !== shownJSON && !closed) fill(body, ...render(value)); // otherwise focus and selection stay
+      // Unchanged content is not redrawn, so that it keeps its focus and selection.
+      if (json !== shownJSON && !closed) fill(body, ...render(value));
       shownJSON = json;
     } catch (error) {
       fill(body, h("p", { class: "muted" }, (error as Error).message));
       shownJSON = "";
       repeat ||= error instanceof ApiError && error.temporary;
     }
+
     if (repeat && !closed) timer = setTimeout(refresh, pollInterval);
   };
+
   void refresh();
   return {
     element: h(

@@ -1,7 +1,7 @@
 import { h, svg } from "./dom.ts";
 import { span } from "./stats.ts";
 
-/** A line of a chart. The area below it may be filled; bars are for what is seldom. */
+/** A line of a chart. `area` fills the space below it, and `bars` suits rare events. */
 export interface Line {
   class: string;
   area?: boolean;
@@ -10,7 +10,7 @@ export interface Line {
 
 const height = 100;
 
-/** Chart draws lines over the seconds that are remembered. Its size is that of its place. */
+/** Chart draws lines over the last `span` seconds. It stretches to fill its container. */
 export class Chart {
   readonly element: SVGSVGElement;
   private readonly paths: { line: SVGPathElement; area: SVGPathElement | undefined; bars: boolean }[];
@@ -22,6 +22,7 @@ export class Chart {
       area: line.area ? svg("path", { class: `${line.class} area` }) : undefined,
       bars: line.bars ?? false,
     }));
+
     this.element = svg(
       "svg",
       {
@@ -34,19 +35,22 @@ export class Chart {
     );
   }
 
-  /** Draws the values of each line, oldest first. `least` is how much the chart has room for at least. */
+  /** Draws the values of each line, oldest first. The scale reaches at least `minTop`. */
   draw(values: number[][], minTop: number) {
     this.top = nextTop(Math.max(minTop, ...values.map((v) => Math.max(...v))), this.top);
     values.forEach((line, i) => {
       const paths = this.paths[i]!;
       const runs = runsOf(line);
       const y = (value: number) => (height - (value / this.top) * (height - 4)).toFixed(1);
+
       if (paths.bars) {
         paths.line.setAttribute("d", line.map((value, x) => (value ? `M${x} ${height}V${y(value)}` : "")).join(""));
         return;
       }
+
       const outlines = runs.map((run) => run.values.map((value, x) => `${run.start + x} ${y(value)}`).join("L"));
       paths.line.setAttribute("d", outlines.map((outline) => `M${outline}`).join(""));
+
       const areaBelow = (outline: string, n: number) => {
         const run = runs[n]!;
         return `M${run.start} ${height}L${outline}L${run.start + run.values.length - 1} ${height}Z`;
@@ -61,7 +65,7 @@ interface Run {
   values: number[];
 }
 
-/** The parts of a line where there is something: nothing is no line at the bottom. */
+/** Splits a line into runs of nonzero values, so that zero is a gap and not a line along the bottom. */
 function runsOf(line: number[]): Run[] {
   const runs: Run[] = [];
   line.forEach((value, i) => {
@@ -70,12 +74,14 @@ function runsOf(line: number[]): Run[] {
     if (last && last.start + last.values.length === i) last.values.push(value);
     else runs.push({ start: i, values: [value] });
   });
+
+  // A single value is doubled, because a line needs two points.
   return runs.map((run) =>
     run.values.length > 1 ? run : { start: run.start - 0.5, values: [run.values[0]!, run.values[0]!] },
   );
 }
 
-/** The top of a chart: it grows at once, and shrinks only when much is free, so that lines do not jump. */
+/** Chooses the top of the scale. It grows at once, but shrinks only if two thirds are unused, so lines do not jump. */
 function nextTop(max: number, top: number): number {
   return max > top || max < top / 3 ? max * 1.15 : top;
 }
@@ -87,6 +93,7 @@ export function figure(
 ): { element: HTMLElement; value: HTMLElement; more: HTMLElement } {
   const value = h("span", { class: "figure-value" }, "–");
   const more = h("span", { class: "figure-more" });
+
   const element = h(
     "section",
     { class: "figure", "aria-label": name },
@@ -94,5 +101,6 @@ export function figure(
     h("p", {}, value, more),
     chart.element,
   );
+
   return { element, value, more };
 }

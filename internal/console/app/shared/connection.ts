@@ -22,8 +22,10 @@ export function onReconnect(listener: () => void): () => void {
 /** Checks now, and from then on, whether the server responds. A proxy in front of a dead one responds with 5xx. */
 export async function probe() {
   if (probing) return;
+
   probing = true;
   clearTimeout(timer);
+
   const up = await fetch(new URL("healthz", location.origin + location.pathname), {
     cache: "no-store",
     signal: AbortSignal.timeout(timeout),
@@ -31,8 +33,10 @@ export async function probe() {
     (response) => response.status < 500,
     () => false,
   );
+
   probing = false;
   timer = setTimeout(probe, up ? interval.up : interval.down);
+
   if (up === connected) return;
   connected = up;
   for (const listener of listeners) listener(up);

@@ -2,6 +2,7 @@ import { h } from "./dom.ts";
 
 const manual = "https://github.com/dgate-io/caddy-dgate/blob/main/docs/";
 
+/** The page of the manual for each view and kind of resource. TestDocsLinks reads this table and the next. */
 const pages = new Map([
   ["overview", "on-call.md"],
   ["live", "on-call.md#live"],

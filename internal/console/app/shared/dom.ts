@@ -1,4 +1,4 @@
-/** What can be in an element. Texts always stay texts: nothing here reads HTML. */
+/** The content of an element. A string always becomes a text node, and is never parsed as HTML. */
 export type Child = Node | string | number | false | null | undefined;
 
 /** Attributes, and listeners by the names of their events. `false` and `undefined` leave an attribute out. */
@@ -7,7 +7,7 @@ export interface Attributes {
   [attribute: string]: unknown;
 }
 
-/** Makes an element. */
+/** Creates an HTML element. */
 export function h<K extends keyof HTMLElementTagNameMap>(
   tag: K,
   attributes: Attributes = {},
@@ -21,7 +21,7 @@ export function h<K extends keyof HTMLElementTagNameMap>(
   return element;
 }
 
-/** Makes an element of a drawing. */
+/** Creates an SVG element. */
 export function svg<K extends keyof SVGElementTagNameMap>(
   tag: K,
   attributes: Attributes = {},
@@ -40,7 +40,7 @@ function setAttributes(element: Element, attributes: Attributes) {
   }
 }
 
-/** Replaces what is in an element. */
+/** Replaces the children of an element. It leaves out false, null, undefined and empty strings. */
 export function fill(element: Element, ...children: Child[]) {
   element.replaceChildren(
     ...children
@@ -56,6 +56,7 @@ export function redraw(element: Element, ...children: Child[]) {
     left: descendant.scrollLeft,
     focused: descendant === document.activeElement,
   }));
+
   fill(element, ...children);
   for (const { id, left, focused } of old) {
     const successor = document.getElementById(id);
@@ -74,12 +75,12 @@ export function link(path: string[], ...children: Child[]): HTMLAnchorElement {
   return h("a", { href: href(...path) }, ...children);
 }
 
-/** A button that does something. */
+/** A button that calls `click`, and does not submit its form. */
 export function button(text: string, click: () => void, attributes: Attributes = {}): HTMLButtonElement {
   return h("button", { type: "button", on: { click }, ...attributes }, text);
 }
 
-/** Runs something at most once for each frame that is drawn. */
+/** Returns a function that schedules `run` for the next animation frame, at most once per frame. */
 export function eachFrame(run: () => void): () => void {
   let waiting = false;
   return () => {

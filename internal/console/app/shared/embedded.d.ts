@@ -1,4 +1,4 @@
-/** What the program knows of kinds and policies: the server puts it into the script. */
+/** The descriptions of the kinds and policies, which the server embeds in the script. */
 declare module "registry.json" {
   const registry: {
     kinds: import("./registry.ts").Kind[];
@@ -8,7 +8,7 @@ declare module "registry.json" {
   export default registry;
 }
 
-/** What code can use, read from the TypeScript declarations. */
+/** The API that modules can use, read from the TypeScript declarations. */
 declare module "declarations.json" {
   interface Declared {
     name: string;

@@ -1,6 +1,6 @@
 import { type Child, h } from "./dom.ts";
 
-/** Names with their values; those without one are left out. */
+/** A description list of names and values. Entries without a value are left out. */
 export function facts(entries: [string, Child][]): HTMLElement {
   return h(
     "dl",

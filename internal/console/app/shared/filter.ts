@@ -2,7 +2,7 @@ import type { Query } from "./metrics.ts";
 import { inScope } from "./scope.ts";
 import type { Seen } from "./stream.ts";
 
-/** A time range in milliseconds since the epoch, without its end. */
+/** A time range in milliseconds since the epoch. It excludes `to`. */
 export interface Period {
   from: number;
   to: number;
@@ -40,7 +40,9 @@ export function term(kind: string, namespace: string, name: string): string {
   return `${kind}:${namespace && namespace + "/"}${name}`;
 }
 
-/** Filter selects requests by terms such as `route:shop/cart`, which match exactly, and by words, which match anywhere. */
+/**
+ * Filter selects requests by terms such as `route:shop/cart`, which match exactly, and by words, which match anywhere.
+ */
 export class Filter {
   /** The terms, as the server takes them. */
   readonly query: Query = {};
@@ -61,7 +63,9 @@ export class Filter {
     if (route && (seen.route ?? noRoute) !== route) return false;
     if (service && seen.service !== service) return false;
     if (consumer && seen.consumer !== consumer && seen.user !== consumer) return false;
+
     if (!this.words.length) return true;
+
     const text = [
       `${seen.method} ${seen.host}${seen.path} ${seen.namespace}/${seen.route ?? ""} ${seen.status}`,
       ...[seen.service, seen.upstream, seen.failedUpstream, caller(seen), seen.client, seen.reason, seen.nodeName],

@@ -10,16 +10,19 @@ const units: [string, number][] = [
 /** A duration as Go writes it and the API reads it: 1500000000 is "1.5s". */
 export function duration(ns: number): string {
   if (!ns) return "0s";
+
   if (ns < 1e9) {
     const [unit, size] = units.find(([, size]) => ns >= size)!;
     return formatDecimal(ns / size) + unit;
   }
+
   let text = "";
   for (const [unit, size] of units.slice(0, 3)) {
     const n = unit === "s" ? ns / size : Math.floor(ns / size);
     if (n) text += formatDecimal(n) + unit;
     ns -= n * size;
   }
+
   return text;
 }
 
@@ -27,7 +30,7 @@ function formatDecimal(n: number): string {
   return String(Number(n.toFixed(9)));
 }
 
-/** How long something took, in three digits at most. */
+/** Formats nanoseconds with about three significant digits: "1.50 ms". */
 export function took(ns: number): string {
   const [unit, size] = units.find(([unit, size]) => ns >= size && unit !== "m" && unit !== "h") ?? units[5]!;
   const n = ns / size;
@@ -35,7 +38,7 @@ export function took(ns: number): string {
   return n.toFixed(n < 9.995 ? 2 : 1) + " " + unit;
 }
 
-/** A number in three digits at most, or whole. */
+/** Formats a number with one decimal, or with none if it is an integer or rounds to 100 or more. */
 export function amount(n: number): string {
   if (n >= 99.95 || Number.isInteger(n)) return Math.round(n).toLocaleString("en");
   return n.toFixed(1);
@@ -61,7 +64,7 @@ const dateFormat = new Intl.DateTimeFormat("en-GB", {
   minute: "2-digit",
 });
 
-/** The time of a day: 14:05:09. */
+/** Formats the time of day: "14:05:09". */
 export function clock(time: string | Date): string {
   return clockFormat.format(new Date(time));
 }
@@ -70,7 +73,7 @@ export function date(time: string): string {
   return dateFormat.format(new Date(time));
 }
 
-/** How long ago something was. */
+/** Formats the time since a moment in its largest unit: "3 hours ago". */
 export function ago(time: string): string {
   const seconds = Math.max(0, (Date.now() - Date.parse(time)) / 1000);
   for (const [unit, size] of [
@@ -81,10 +84,11 @@ export function ago(time: string): string {
     const n = Math.floor(seconds / size);
     if (n) return `${n} ${unit}${n > 1 ? "s" : ""} ago`;
   }
+
   return "just now";
 }
 
-/** How many there are: "1 route", "7 routes". */
+/** Formats a count with its noun: "1 route", "7 routes". */
 export function count(n: number, singular: string, plural = singular + "s"): string {
   return `${n.toLocaleString("en")} ${n === 1 ? singular : plural}`;
 }

@@ -1,6 +1,6 @@
 import { svg } from "./dom.ts";
 
-/** Strokes on a grid of 16 × 16, by the name of a page. */
+/** The SVG path of each page's icon, on a grid of 16 × 16. */
 const strokes: Record<string, string> = {
   overview: "M2.5 2.5h4.5v6H2.5zM9.5 2.5h4v3.5h-4zM2.5 11H7v2.5H2.5zM9.5 8.5h4v5h-4z",
   live: "M1.5 8h3l2-5 3 10 2-5h3",

@@ -22,12 +22,12 @@ export function parse(text: string): unknown {
   );
 }
 
-/** Whether a value is such a number. */
+/** Whether a value is a number whose original digits `parse` has preserved. */
 export function isExact(value: unknown): boolean {
   return json.isRawJSON?.(value) ?? false;
 }
 
-/** Whether a value is a number of either kind. */
+/** Whether a value is a number, either ordinary or preserved by `parse`. */
 export function isNumber(value: unknown): boolean {
   return typeof value === "number" || isExact(value);
 }

@@ -9,17 +9,20 @@ export function ownedByKubernetes({ project = "" }: { project?: string }): boole
 /** Tells where to change a resource of the controller, which tags each one with the objects that it comes from. */
 export function kubernetesNote(resource: Resource): Child {
   if (!ownedByKubernetes(resource)) return false;
+
   const tags = (resource.tags ?? []) as string[];
-  // A tag is too short for the whole reason, which is encoded as in a query.
+
+  // The reason is URL-encoded, and split over several tags because one is too short for it.
   const reason = tags.map((tag) => /^invalid-\d+:(.*)/.exec(tag)?.[1] ?? "").join("");
   const fault =
     reason && `It responds with 500, because its source is invalid: ${new URLSearchParams(`r=${reason}`).get("r")}. `;
+
   const sources = tags.flatMap((tag) => /^kubernetes:(\w+)\/(.+)/.exec(tag)?.slice(1).join(" ") ?? []);
   const origin = sources.join(" or ") || "its source in Kubernetes";
   return note(`${fault}The controller undoes changes made here. Change ${origin} instead.`);
 }
 
-/** Tells that a promotion will not last. */
+/** Warns that the controller will undo the promoted change of these resources. */
 export function promotionNote(names: string[]): Child {
   const shown = names.slice(0, 3).join(", ") + (names.length > 3 ? " and others" : "");
   return names.length > 0 && note(`After a promotion, the controller undoes the change of ${shown}.`);

@@ -3,7 +3,7 @@ import type { Period } from "./filter.ts";
 import { refill } from "./focus.ts";
 import { clock, count } from "./format.ts";
 
-/** A point on the time axis: a change, a step of a canary, or an event of a node. */
+/** A point on the time axis: a change, a stage of a canary, or an event of a node. */
 export interface Marker {
   key: string;
   time: number;
@@ -23,6 +23,7 @@ function groupNearby(markers: Marker[], distance: number): Marker[][] {
     if (last && last[0]!.time - marker.time < distance) last.push(marker);
     else groups.push([marker]);
   }
+
   return groups;
 }
 
@@ -32,7 +33,7 @@ export class MarkerLane {
   private readonly open: (markers: Marker[]) => void;
   private readonly describe: (share: number, lines: HTMLElement[]) => void;
 
-  /** `describe` shows a tooltip at a share of the width, or hides it if there are no lines. */
+  /** `describe` shows a tooltip at a fraction of the width, or hides it if there are no lines. */
   constructor(label: string, open: MarkerLane["open"], describe: MarkerLane["describe"]) {
     this.element.setAttribute("aria-label", label);
     this.open = open;
@@ -50,6 +51,7 @@ export class MarkerLane {
   private button(group: Marker[], share: number, newest: boolean): HTMLElement {
     const first = group[0]!;
     const line = (marker: Marker) => `${clock(new Date(marker.time))} ${marker.text}`;
+
     const show = () =>
       this.describe(share, [
         ...group.slice(0, 4).map((marker) => h("p", {}, line(marker))),
@@ -59,12 +61,15 @@ export class MarkerLane {
           group.length > 4 ? `and ${count(group.length - 4, "more", "more")}` : "Select for details",
         ),
       ]);
+
     const hide = () => this.describe(share, []);
+
     const capped = group.length > 99;
     const size = capped ? "99+" : group.length > 1 && group.length;
     const exactSize = capped ? ` (${group.length})` : "";
     const label = size ? `${size} changes and events${exactSize}, the last at ${line(first)}` : `At ${line(first)}`;
     const kinds = (["canary", "problem"] as const).filter((kind) => group.some((marker) => marker[kind]));
+
     const button = h(
       "button",
       {
@@ -77,6 +82,7 @@ export class MarkerLane {
       },
       h("span", {}, size),
     );
+
     button.style.left = `${share * 100}%`;
     return button;
   }

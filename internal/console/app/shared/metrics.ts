@@ -15,7 +15,7 @@ export interface Counts {
   p99?: number;
 }
 
-/** Every response names the nodes that it lacks. */
+/** A response that is merged from all nodes. `missing` names those whose data it lacks. */
 export interface Merged {
   missing: string[];
 }
@@ -23,7 +23,7 @@ export interface Merged {
 export interface TimeSeries extends Merged {
   from: string;
   to: string;
-  /** In nanoseconds. */
+  /** The interval between two points, in nanoseconds. */
   step: number;
   points: (Counts & { time: string })[];
   total: Counts;

@@ -17,7 +17,7 @@ export function warningLines(warnings: Finding[]): HTMLElement[] {
   );
 }
 
-/** Tells of something that went wrong, until somebody has read it. */
+/** Shows an error until the user closes it or another notice replaces it. An aborted request is ignored. */
 export function fail(error: unknown) {
   if (error instanceof Error && error.name === "AbortError") return;
   show(error instanceof Error ? error.message : String(error), "notice bad", 0);
@@ -30,6 +30,7 @@ function show(text: string, className: string, timeout: number, warnings: Findin
     h("div", {}, text, ...warningLines(warnings)),
     button("Close", () => notice.remove(), { class: "quiet" }),
   );
+
   // Unread warnings stay, but not so many that they cover the page.
   const unread = [...container.children].filter((old) => old.querySelector(".warn"));
   container.replaceChildren(...unread.slice(-2), notice);

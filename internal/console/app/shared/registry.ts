@@ -7,18 +7,18 @@ export interface Field {
   required?: boolean;
   default?: string;
   help: string;
-  /** What forms call it, if that is not its name in words. */
+  /** The label in forms, if it differs from the one that `labelOf` derives from the name. */
   label?: string;
   choices?: string[];
   /** A bool for which false differs from no value. */
   toggle?: boolean;
   quiet?: boolean;
   secret?: boolean;
-  /** The kind of resource that it names. */
+  /** The kind of resource that the field refers to by name. */
   refers?: string;
 }
 
-/** A kind of resource; requests are routed by some. */
+/** A kind of resource. `routed` marks those that affect how requests are routed. */
 export interface Kind {
   name: string;
   plural: string;
@@ -28,13 +28,13 @@ export interface Kind {
   fields: Field[];
 }
 
-/** A policy of the lists `use`. */
+/** A policy that can be a step in a `use` list. */
 export interface Policy {
   name: string;
   help: string;
   example: string;
   options: Option[];
-  /** A step has a string in place of options. */
+  /** Whether its step has a string in place of options. */
   takesString?: boolean;
 }
 
@@ -46,7 +46,7 @@ export interface Option {
   help: string;
 }
 
-/** A resource, as the API answers it. */
+/** A resource as the API returns it. */
 export interface Resource {
   [field: string]: unknown;
   version?: number;
@@ -61,22 +61,22 @@ export function kindOf(name: string): Kind | undefined {
   return kinds.find((kind) => kind.name === name);
 }
 
-/** The values that name a resource, in the order of the path. */
+/** The values that identify a resource, in the order of its URL path. */
 export function keyOf(kind: Kind, resource: Resource): string[] {
   return kind.keys.map((key) => String(resource[key] ?? ""));
 }
 
-/** The same for the key of a change, whose members have no order. */
+/** Like `keyOf`, for the key of a change, whose members have no order. */
 export function pathOf(kind: string, key: Record<string, string>): string[] {
   return kindOf(kind)?.keys.map((name) => key[name] ?? "") ?? Object.values(key);
 }
 
-/** What people call a resource: its last key. */
+/** The name of a resource, which is the last part of its key. */
 export function nameOf(kind: Kind, resource: Resource): string {
   return keyOf(kind, resource).at(-1)!;
 }
 
-/** A word with a capital. */
+/** Capitalizes the first letter. */
 export function title(word: string): string {
   return word.charAt(0).toUpperCase() + word.slice(1);
 }
@@ -84,6 +84,7 @@ export function title(word: string): string {
 /** What forms and tables call a field or an option: "Connect timeout" for connectTimeout, "Max age" for max_age. */
 export function labelOf({ name, label }: { name: string; label?: string }): string {
   if (label) return label;
+
   const words = name.replaceAll(/[A-Z]/g, " $&").replaceAll("_", " ").toLowerCase();
   return title(
     words.replaceAll(

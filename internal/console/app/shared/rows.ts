@@ -4,10 +4,10 @@ export interface RowsOptions<T> {
   label: string;
   /** The height of each row in pixels. */
   height: number;
-  /** Makes the row of an item, once for as long as it can be seen. */
+  /** Creates the row of an item. The row is reused until it scrolls out of view. */
   row(item: T): HTMLElement;
   open(item: T): void;
-  /** Is called when the end of the list can be seen, for lists that come in parts. */
+  /** Is called when the end of the list is in view, so that the next page can be loaded. */
   more?(): void;
 }
 
@@ -19,8 +19,8 @@ function nextListId(): string {
 }
 
 /**
- * Rows shows a long list: only what can be seen is in the page. It has the focus as a whole, and the arrow keys
- * choose among its rows.
+ * Rows is a virtual list: only the rows in view are in the DOM. The list takes the focus as a whole, and the arrow
+ * keys select among its rows.
  */
 export class Rows<T extends object> {
   readonly element: HTMLElement;
@@ -59,10 +59,11 @@ export class Rows<T extends object> {
       },
       this.spacer,
     );
+
     this.resizeObserver.observe(this.element);
   }
 
-  /** Shows a list. `added` is how many came before the first one: what people look at stays where it is. */
+  /** Shows a list. `added` counts the items that were inserted at the top, so that a scrolled view does not move. */
   set(count: number, at: (i: number) => T, added = 0) {
     this.count = count;
     this.itemAtIndex = at;
@@ -80,7 +81,7 @@ export class Rows<T extends object> {
     return this.rows;
   }
 
-  /** Marks the row that is shown elsewhere. */
+  /** Highlights the row of an item, or none. */
   select(item: T | undefined) {
     this.mark(this.active, false);
     this.active = item;
@@ -100,23 +101,28 @@ export class Rows<T extends object> {
   private draw() {
     const { height } = this.options;
     const first = Math.max(0, Math.floor(this.element.scrollTop / height) - 4);
+
     const last = Math.min(
       this.count,
       Math.ceil((this.element.scrollTop + this.element.clientHeight) / height) + 4,
     );
+
     const outOfView = new Map(this.rows);
     for (let i = first; i < last; i++) {
       const item = this.itemAtIndex(i);
       let row = this.rows.get(item);
+
       if (!row) {
         row = this.createRow(item);
         this.spacer.append(row);
       }
+
       outOfView.delete(item);
       row.style.transform = `translateY(${i * height}px)`;
       row.setAttribute("aria-posinset", String(i + 1));
       row.setAttribute("aria-setsize", String(this.count));
     }
+
     if (last === this.count) this.options.more?.();
     for (const [item, row] of outOfView) {
       row.remove();
@@ -140,7 +146,7 @@ export class Rows<T extends object> {
     return [...this.rows].find(([, element]) => element === row)?.[0];
   }
 
-  /** Opens the row that the button was pressed on: another one may be there when it is let go. */
+  /** Opens the row on which the mouse button went down, because another may be there when it is released. */
   private click(event: MouseEvent) {
     const item = this.pressed ?? this.itemUnder(event);
     this.pressed = undefined;
@@ -149,7 +155,7 @@ export class Rows<T extends object> {
     this.options.open(item);
   }
 
-  /** Does what a key does while the list has the focus; reports whether there is such a key. */
+  /** Handles a key as if the list had the focus, and reports whether the key had an effect. */
   press(key: string): boolean {
     const page = Math.floor(this.element.clientHeight / this.options.height) - 1;
     const steps: Record<string, number> = {
@@ -160,6 +166,7 @@ export class Rows<T extends object> {
       Home: -this.count,
       End: this.count,
     };
+
     const step = steps[key];
     if (step !== undefined && this.count) this.move(step);
     else if (key === "Enter" && this.active) this.options.open(this.active);
@@ -167,20 +174,24 @@ export class Rows<T extends object> {
     return true;
   }
 
-  /** Goes some rows on from the active one, or to the first that can be seen. */
+  /** Moves the selection by `step` rows. Without a selection, a short move selects the first row in view. */
   private move(step: number) {
     const { height } = this.options;
     let i = -1;
     for (let n = 0; this.active && n < this.count && i < 0; n++) {
       if (this.itemAtIndex(n) === this.active) i = n;
     }
+
     const startAtVisible = i < 0 && Math.abs(step) < this.count;
     i = startAtVisible ? Math.ceil(this.element.scrollTop / height) : i + step;
     i = Math.min(Math.max(i, 0), this.count - 1);
+
+    // Scroll the row into view.
     const top = i * height;
     if (top < this.element.scrollTop) this.element.scrollTop = top;
     const minScrollTop = top + height - this.element.clientHeight;
     if (minScrollTop > this.element.scrollTop) this.element.scrollTop = minScrollTop;
+
     this.draw();
     this.select(this.itemAtIndex(i));
   }

@@ -1,19 +1,19 @@
-/** How many seconds a series remembers. */
+/** How many seconds of history a series keeps. */
 export const span = 180;
 
-/** A value for each second that is remembered before one, oldest first. */
+/** Calls `value` for each second of the history up to `second`, and returns the results, oldest first. */
 export function eachSecond(second: number, value: (second: number) => number): number[] {
   return Array.from({ length: span - 1 }, (_, i) => value(second - span + 2 + i));
 }
 
-/** Four classes of latencies for each doubling, from a microsecond to three hours. */
+/** The latency histogram has four buckets for each doubling, from a microsecond to three hours. */
 const bucketCount = 134;
 
 function bucketOf(ns: number): number {
   return Math.min(bucketCount - 1, Math.max(0, Math.round(4 * Math.log2(ns / 1000))));
 }
 
-/** Series counts requests, failures and latencies by the second. It has the same size all the time. */
+/** Series counts requests, failures and latencies per second, in ring buffers of a fixed size. */
 export class Series {
   private readonly counts = new Uint32Array(span);
   private readonly failures = new Uint32Array(span);
@@ -30,12 +30,13 @@ export class Series {
     this.latencies[slot * bucketCount + bucketOf(ns)]!++;
   }
 
-  /** Forgets what is too old at a second. */
+  /** Moves on to a second: it stores the quantiles of the previous newest one, and clears the slots to reuse. */
   advance(second: number) {
     if (second > this.newest) {
       this.medians[this.newest % span] = this.quantile(0.5, this.newest + 1);
       this.p95s[this.newest % span] = this.quantile(0.95, this.newest + 1);
     }
+
     for (let s = Math.max(this.newest + 1, second - span + 1); s <= second; s++) {
       const slot = s % span;
       this.counts[slot] = 0;
@@ -44,6 +45,7 @@ export class Series {
       this.p95s[slot] = 0;
       this.latencies.fill(0, slot * bucketCount, (slot + 1) * bucketCount);
     }
+
     this.newest = Math.max(this.newest, second);
   }
 
@@ -51,7 +53,7 @@ export class Series {
     return this.newest;
   }
 
-  /** Requests of some seconds before `second`, which has not ended yet. */
+  /** Counts the requests in the `seconds` before `second`, which has not ended yet. */
   requests(second: number, seconds = 1): number {
     return this.sum(this.counts, second, seconds);
   }
@@ -60,11 +62,12 @@ export class Series {
     return this.sum(this.failures, second, seconds);
   }
 
-  /** The latency that half of the requests of the second before stayed below, and 95 % of them. */
+  /** The median latency in the second before `second`. */
   half(second: number): number {
     return this.medians[(second - 1) % span]!;
   }
 
+  /** The 95th percentile of the latency in the second before `second`. */
   high(second: number): number {
     return this.p95s[(second - 1) % span]!;
   }
@@ -73,6 +76,7 @@ export class Series {
   quantile(share: number, second: number, seconds = 1): number {
     const histogram = new Uint32Array(bucketCount);
     let count = 0;
+
     for (let s = second - seconds; s < second; s++) {
       const offset = (s % span) * bucketCount;
       for (let bucket = 0; bucket < bucketCount; bucket++) {
@@ -80,11 +84,13 @@ export class Series {
         count += this.latencies[offset + bucket]!;
       }
     }
+
     let remaining = count * share;
     for (let bucket = 0; bucket < bucketCount && count; bucket++) {
       remaining -= histogram[bucket]!;
       if (remaining <= 0) return 1000 * 2 ** (bucket / 4);
     }
+
     return 0;
   }
 
@@ -95,7 +101,7 @@ export class Series {
   }
 }
 
-/** SeriesMap has a series for each name, for the names that were seen last. */
+/** SeriesMap has a series for each name. When it is full, it drops the one that was seen least recently. */
 export class SeriesMap {
   private readonly max: number;
   private readonly series = new Map<string, Series>();
@@ -111,6 +117,7 @@ export class SeriesMap {
       found = new Series();
       this.series.set(name, found);
     }
+
     return found;
   }
 
@@ -121,12 +128,14 @@ export class SeriesMap {
   private forgetOldest() {
     let oldestName = "";
     let oldestSeen = Infinity;
+
     for (const [name, series] of this.series) {
       if (series.lastSeen < oldestSeen) {
         oldestName = name;
         oldestSeen = series.lastSeen;
       }
     }
+
     this.series.delete(oldestName);
   }
 }

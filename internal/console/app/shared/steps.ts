@@ -7,7 +7,7 @@ export interface Step {
   took: number;
 }
 
-/** Steps with their times; `whole` is how long all took. */
+/** Lists steps with their durations as bars. `total` is the duration of the whole request. */
 export function stepList(steps: Step[], total = 0): HTMLElement {
   const longest = Math.max(total, ...steps.map((step) => step.took));
   return h(

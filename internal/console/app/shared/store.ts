@@ -4,7 +4,7 @@ import { type Kind, kindOf, nameOf, type Resource } from "./registry.ts";
 import { scope } from "./scope.ts";
 import { servicesOf, stepModules } from "./use.ts";
 
-/** Names with numbers in their order: r2 comes before r10. */
+/** Sorts the numbers in names by value: r2 comes before r10. */
 const naturalOrder = new Intl.Collator("en", { numeric: true });
 
 /** The resources of a kind in a namespace, or in all for "*", sorted by name. */
@@ -16,7 +16,7 @@ export async function list(kindOrName: Kind | string, namespace = scope() || "*"
   return all.sort((a, b) => naturalOrder.compare(nameOf(kind, a), nameOf(kind, b)));
 }
 
-/** All resources but documents, kind by kind, as far as whoever asks may see them. */
+/** Loads all resources except documents, by kind. A kind that the user may not read is empty. */
 export function everything(): { kind: Kind; resources: Promise<Resource[]> }[] {
   const emptyIfForbidden = (error: ApiError) => (error.status === 403 ? [] : Promise.reject(error));
   return listed().map((kind) => ({ kind, resources: list(kind, "*").catch(emptyIfForbidden) }));
@@ -25,7 +25,7 @@ export function everything(): { kind: Kind; resources: Promise<Resource[]> }[] {
 /** How many documents are read at once. */
 export const pageSize = 200;
 
-/** Some documents of a collection, by id. */
+/** One page of the documents of a collection, ordered by id. */
 export function documents(path: string[], offset: number): Promise<Resource[]> {
   return exactData<Resource[]>(`${api("document", ...path)}?limit=${pageSize}&offset=${offset}`);
 }
@@ -36,13 +36,16 @@ export interface Dependent {
   resource: Resource;
 }
 
-/** What names a resource, and what names that, so that it comes before what it needs. */
+/** Finds the resources that depend on one, directly or indirectly. Each comes before those that it needs. */
 export async function dependents(kind: Kind, resource: Resource): Promise<Dependent[]> {
   if (kind.name === "token") return [];
+
+  // For each "kind/name", the resources that refer to it.
   const users = new Map<string, Dependent[]>();
   const candidates = listed().filter((other) => other.name !== "namespace");
   const namespace = String(resource.namespace ?? resource.name);
   const lists = await Promise.all(candidates.map((other) => list(other, namespace)));
+
   for (const [i, kind] of candidates.entries()) {
     for (const resource of lists[i]!) {
       const user = { kind, resource };
@@ -52,6 +55,7 @@ export async function dependents(kind: Kind, resource: Resource): Promise<Depend
       }
     }
   }
+
   const found = new Set<Dependent>();
   const visit = (target: Dependent) => {
     for (const user of users.get(`${target.kind.name}/${target.resource.name}`) ?? []) {
@@ -60,7 +64,9 @@ export async function dependents(kind: Kind, resource: Resource): Promise<Depend
       found.add(user);
     }
   };
+
   visit({ kind, resource });
+
   const collections = [...found, { kind, resource }].filter((dependent) => dependent.kind.name === "collection");
   const contents = await Promise.all(collections.map((dependent) => documentsOf(dependent.resource)));
   return [...contents.flat(), ...found];
@@ -73,24 +79,28 @@ async function documentsOf(collection: Resource): Promise<Dependent[]> {
   const kind = kindOf("document")!;
   const name = nameOf(kindOf("collection")!, collection);
   const all: Resource[] = [];
+
   for (let more = true; more;) {
     const page = await documents([String(collection.namespace), name], all.length);
     all.push(...page);
     more = page.length === pageSize;
+
     if (all.length > maxDocuments)
       throw new Error(
         `The collection ${name} has more than ${maxDocuments} documents. ` +
           `Delete them first, with dgate-cli document delete --all`,
       );
   }
+
   return all.map((resource) => ({ kind, resource }));
 }
 
-/** The resources that a resource names, each as "kind/name". */
+/** The resources that a resource refers to, each as "kind/name". */
 export function references(kind: Kind, resource: Resource): string[] {
   const inFields = kind.fields.flatMap((field) =>
     field.refers ? [resource[field.name] ?? []].flat().map((name) => `${field.refers}/${name}`) : [],
   );
+
   return [
     ...inFields,
     ...(resource.split ? servicesOf(resource) : []).map((name) => `service/${name}`),

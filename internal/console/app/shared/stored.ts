@@ -10,7 +10,7 @@ function keyOf(seen: Seen): string {
 
 /** StoredFailures has the failed requests that the nodes have stored for a query. */
 export class StoredFailures {
-  /** What the list lacks, or empty. */
+  /** Tells the user which requests the list lacks. It is empty until the first load ends. */
   note = "";
   private events = new Map<string, Seen>();
   private query: Query = {};
@@ -32,9 +32,11 @@ export class StoredFailures {
     this.loading.abort();
     this.loading = new AbortController();
     const { signal } = this.loading;
+
     try {
       const { events, more, missing } = await stats<Failures>("failures", { ...this.query, limit: "1000" }, signal);
       this.events = new Map(events.map((seen) => [keyOf(seen), seen]));
+
       this.note = [
         "From before the console was opened, only failed requests are listed.",
         more > 0 && `Narrow the filter to see ${amount(more)} older ones.`,
@@ -45,6 +47,7 @@ export class StoredFailures {
     } catch (error) {
       this.note = `Earlier failed requests cannot be loaded. ${(error as Error).message}`;
     }
+
     if (!signal.aborted) this.loaded();
   }
 
@@ -52,7 +55,7 @@ export class StoredFailures {
     return this.events.has(keyOf(seen));
   }
 
-  /** Adds the stored requests to streamed ones, oldest first. Of duplicates it keeps the streamed one, which has steps. */
+  /** Merges stored and streamed requests, oldest first. Of duplicates it keeps the streamed one, which has steps. */
   merge(streamed: Seen[]): Seen[] {
     const all = new Map(this.events);
     for (const seen of streamed) all.set(keyOf(seen), seen);

@@ -2,7 +2,7 @@ import { request } from "./api.ts";
 import { Bounded } from "./bounded.ts";
 import { Series, SeriesMap } from "./stats.ts";
 
-/** A request that was answered, or a line of a module's console. */
+/** An event of the tail stream: a completed request, or a line that a module logged. */
 export interface Seen {
   time: string;
   node?: string;
@@ -34,10 +34,10 @@ export interface Seen {
   message?: string;
 }
 
-/** How long a page that nobody looks at goes on watching: what is watched costs the gateway something. */
+/** Milliseconds for which a hidden page keeps streaming. It then stops, because streaming is work for the gateway. */
 const hiddenTimeout = 60_000;
 
-/** What passes through the gateway, for all views. */
+/** The latest requests and log lines, shared by all views. */
 export const requests = new Bounded<Seen>(5000);
 export const lines = new Bounded<Seen>(2000);
 const total = new Series();
@@ -46,16 +46,16 @@ export const routes = new SeriesMap(200);
 export const services = new SeriesMap(200);
 /** How many requests could not be shown, because there were too many at once. */
 export let missed = 0;
-/** Why nothing is seen now, or nothing. */
+/** Why the stream is down, or empty while it is connected. */
 export let problem = "Connecting …";
-/** The second since which there are figures. */
+/** The second in which the console was opened, and its statistics begin. */
 export const begun = now();
 
 const listeners = new Set<(added: Seen[]) => void>();
 let connection: AbortController | undefined;
 let stopTimer = 0;
 
-/** Calls a listener with the requests that have come, for each batch. */
+/** Calls a listener with the new requests of each batch. The result unsubscribes. */
 export function listen(listener: (added: Seen[]) => void): () => void {
   listeners.add(listener);
   return () => listeners.delete(listener);
@@ -66,12 +66,12 @@ export function totalOf(namespace: string): Series {
   return namespace ? namespaces.get(namespace) : total;
 }
 
-/** The second that has not ended yet. */
+/** The current second since the epoch. */
 export function now(): number {
   return Math.floor(Date.now() / 1000);
 }
 
-/** Watches from now on, while somebody looks at the page. */
+/** Starts streaming, and keeps it up while the page is visible. */
 export function watch() {
   document.addEventListener("visibilitychange", () => {
     clearTimeout(stopTimer);
@@ -92,6 +92,7 @@ function stop() {
   connection = undefined;
 }
 
+/** Reads the stream, and reconnects a second after each failure. */
 async function run(signal: AbortSignal) {
   while (!signal.aborted) {
     await read(signal).catch((error: Error) => {
@@ -108,6 +109,7 @@ async function read(signal: AbortSignal) {
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   problem = "";
   let partialLine = "";
+
   for (;;) {
     const { done, value } = await reader.read();
     if (done) throw new Error("The server closed the connection.");
@@ -120,15 +122,19 @@ async function read(signal: AbortSignal) {
 function addBatch(batch: { events?: Seen[]; missed?: number }) {
   const second = now();
   const added: Seen[] = [];
+
   for (const event of batch.events ?? []) {
+    // Only log lines have no status.
     if (event.status === undefined) {
       lines.add(event);
       continue;
     }
+
     added.push(event);
     requests.add(event);
     count(event, second);
   }
+
   missed += batch.missed ?? 0;
   notifyListeners(added);
 }
@@ -139,6 +145,7 @@ function count(event: Seen, second: number) {
   if (event.namespace) series.push(namespaces.get(event.namespace));
   if (event.route) series.push(routes.get(`${event.namespace}/${event.route}`));
   for (const s of series) s.add(second, event.took ?? 0, failed);
+
   // A service is not to blame for a hook's error, but it is for an attempt that a retry has hidden.
   const attemptFailed = !!event.failedUpstream || (failed && event.outcome === "client");
   if (event.service && (event.upstream || event.failedUpstream))

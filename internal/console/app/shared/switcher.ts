@@ -8,11 +8,13 @@ export function switcher(switched: () => void): { element: HTMLElement; refresh(
     setScope(namespace);
     switched();
   };
+
   const element = h("select", {
     class: "switcher",
     "aria-label": "Namespace to show",
     on: { change: () => select(element.value) },
   });
+
   let shown: string | undefined;
   const draw = (names: string[]) => {
     if (names.join() !== shown)
@@ -21,9 +23,11 @@ export function switcher(switched: () => void): { element: HTMLElement; refresh(
         h("option", { value: "" }, "All namespaces"),
         ...names.map((name) => h("option", { value: name }, name)),
       );
+
     shown = names.join();
     element.value = scope();
   };
+
   draw(scope() ? [scope()] : []);
   const refresh = () =>
     list("namespace").then(

@@ -4,7 +4,7 @@ import type { Period } from "./filter.ts";
 import { type Marker, MarkerLane } from "./markers.ts";
 import type { Counts } from "./metrics.ts";
 
-/** Points at equal distances. The step is in nanoseconds. */
+/** Points at equal intervals. `step` is the interval in nanoseconds. */
 interface Series<P> {
   from: string;
   to: string;
@@ -28,7 +28,7 @@ export interface ChartOptions<P = Counts> {
   /** Formats a value for the tooltip, and for the axis. */
   format(value: number): string;
   formatTick(value: number): string;
-  /** The least top of the axis. */
+  /** The value that the axis reaches at least. */
   least: number;
   openPeriod?(period: Period): void;
   openMarkers?(markers: Marker[]): void;
@@ -53,7 +53,7 @@ export class TimeChart<P = Counts> {
   private series: Series<P> | undefined;
   private markers: Marker[] = [];
   private selected: Period | undefined;
-  /** The point under the pointer or the keyboard's cursor. */
+  /** The index of the point under the cursor. `moveCursor` clamps it, so the keyboard starts at the last one. */
   private cursorIndex = Infinity;
 
   constructor(options: ChartOptions<P>) {
@@ -62,6 +62,7 @@ export class TimeChart<P = Counts> {
     this.lane = new MarkerLane(`Changes on the chart ${options.title}`, openMarkers, (share, lines) =>
       this.showTooltip(share, lines),
     );
+
     this.plot = h(
       "div",
       {
@@ -83,14 +84,17 @@ export class TimeChart<P = Counts> {
       this.drawing,
       this.cursor,
     );
+
     const entries = options.measures.map((measure) => h("li", { class: measure.tone }, measure.name));
     const legend = h("ul", { class: "legend" }, ...entries);
+
     this.element = h(
       "section",
       { class: "card tile time-chart" },
       h("header", {}, h("h2", {}, options.title), this.note, legend),
       h("div", { class: "canvas" }, this.plot, this.lane.element, this.valueAxis, this.timeAxis, this.tooltip),
     );
+
     this.resizeObserver.observe(this.plot);
   }
 
@@ -124,20 +128,25 @@ export class TimeChart<P = Counts> {
 
   private render() {
     if (!this.series?.points.length) return;
+
     const { measures, shape, least, formatTick } = this.options;
     const { points } = this.series;
     const span = this.span();
+
     const rows = points.map((point) => measures.map((measure) => measure.value(point)));
     const tops = rows.map((row) =>
       row.reduce<number>((top, value = 0) => (shape === "bars" ? top + value : Math.max(top, value)), 0),
     );
+
     const ticks = valueTicks(Math.max(least, ...tops));
     const top = ticks.at(-1)!;
     const share = (time: number) => (time - span.from) / (span.to - span.from);
     const x = (time: number) => share(time) * points.length;
     const scaled = rows.map((row) => row.map((value) => (value === undefined ? value : (value / top) * height)));
+
     const { selected } = this;
     this.drawing.setAttribute("viewBox", `0 0 ${points.length} ${height}`);
+
     fill(
       this.drawing,
       selected &&
@@ -157,9 +166,11 @@ export class TimeChart<P = Counts> {
         svg("path", { class: `${shape} ${measures[i]!.tone}`, d }),
       ),
     );
+
     fill(this.valueAxis, ...ticks.map((value) => axisLabel(formatTick(value), "bottom", value / top)));
     const labels = timeTicks(span, Math.max(2, this.plot.clientWidth / 80));
     fill(this.timeAxis, ...labels.map(({ time, label }) => axisLabel(label, "left", share(time))));
+
     this.lane.draw(this.markers, span);
     this.plot.setAttribute("aria-valuemax", String(points.length - 1));
     if (!this.cursor.hidden) this.moveCursor(this.cursorIndex);
@@ -173,20 +184,25 @@ export class TimeChart<P = Counts> {
   /** Moves the cursor to a point, or to the nearest one, and describes it. */
   private moveCursor(i: number) {
     if (!this.series?.points.length) return;
+
     const { points } = this.series;
     const { measures, format } = this.options;
     this.cursorIndex = Math.min(Math.max(i, 0), points.length - 1);
     const period = periodText(this.periodOf(this.cursorIndex));
+
     const rows = measures.map((measure) => {
       const value = measure.value(points[this.cursorIndex]!);
       return { ...measure, text: value === undefined ? "–" : format(value) };
     });
+
     this.cursor.style.left = `${(this.cursorIndex / points.length) * 100}%`;
     this.cursor.style.width = `${100 / points.length}%`;
     this.cursor.hidden = false;
+
     this.plot.setAttribute("aria-valuenow", String(this.cursorIndex));
     const readings = rows.map((row) => `${row.name}: ${row.text}`);
     this.plot.setAttribute("aria-valuetext", [period, ...readings].join(", "));
+
     this.showTooltip((this.cursorIndex + 0.5) / points.length, [
       h("p", {}, h("b", {}, period)),
       h("ul", { class: "legend" }, ...rows.map((row) => h("li", { class: row.tone }, row.name, h("b", {}, row.text)))),
@@ -198,10 +214,11 @@ export class TimeChart<P = Counts> {
     this.cursor.hidden = true;
   }
 
-  /** Shows the tooltip beside a share of the width, on the side that has more room. */
+  /** Shows the tooltip beside a fraction of the width, on the side that has more room. */
   private showTooltip(share: number, lines: Child[]) {
     fill(this.tooltip, ...lines);
     this.tooltip.hidden = !lines.length;
+
     const width = this.plot.clientWidth;
     const tooltipWidth = this.tooltip.offsetWidth;
     const left = share > 0.5 ? share * width - tooltipWidth - 16 : share * width + 16;
@@ -225,6 +242,7 @@ export class TimeChart<P = Counts> {
       Home: -1e6,
       End: 1e6,
     };
+
     const move = moves[event.key];
     if (move) this.moveCursor(this.cursorIndex + move);
     else if (event.key === "Enter" || event.key === " ") this.open(this.cursorIndex);
@@ -239,6 +257,7 @@ function axisLabel(text: string, side: "left" | "bottom", share: number): HTMLEl
   return label;
 }
 
+/** The values of one point in drawing units, with a column for each measure. */
 type Row = (number | undefined)[];
 
 /** The least height of a bar, so that a few errors are visible among many requests. */
@@ -250,6 +269,7 @@ function bars(rows: Row[]): string[] {
   rows.forEach((row, x) => {
     let base = 0;
     let sum = 0;
+
     row.forEach((value, column) => {
       if (!value) return;
       sum += value;
@@ -258,6 +278,7 @@ function bars(rows: Row[]): string[] {
       base = top;
     });
   });
+
   return paths;
 }
 

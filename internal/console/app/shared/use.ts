@@ -1,6 +1,6 @@
 import type { Resource } from "./registry.ts";
 
-/** A step of a list `use`: one member names the policy and has its options. */
+/** A step in a `use` list. One member has the name of the policy, and holds its options. */
 export type Step = {
   [policy: string]: unknown;
   when?: string;
@@ -16,7 +16,7 @@ export function stepsOf(resource: Resource | undefined): Step[] {
   return (resource?.use ?? []) as Step[];
 }
 
-/** Where a route sends a part of its requests, after steps of that part alone. */
+/** A share of a route's requests: the service that gets it, and the steps that run only for it. */
 export interface Share {
   service?: string;
   steps: Step[];
@@ -28,6 +28,7 @@ export interface Share {
 export function sharesOf(route: Resource | undefined): Share[] {
   const split = route?.split as { service?: string; weight: number; use?: Step[] }[] | undefined;
   if (!split) return [{ service: route?.service as string | undefined, steps: [], percent: "" }];
+
   const total = split.reduce((sum, entry) => sum + entry.weight, 0);
   return split.map(({ service, weight, use }) => ({
     service,

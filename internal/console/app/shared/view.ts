@@ -1,13 +1,13 @@
 import { pageDocs } from "./docs.ts";
 import { type Child, h } from "./dom.ts";
 
-/** What is shown beside the navigation. */
+/** A page of the console, which is shown beside the navigation. */
 export interface View {
   title: string;
   element: HTMLElement;
-  /** Ends what the view has begun. */
+  /** Stops the view's timers, requests and subscriptions. */
   close?(): void;
-  /** Whether something was typed that would be lost. */
+  /** Whether the view has input that would be lost. */
   unsaved?(): boolean;
   /** Continues after `close`. A view that has this is kept as a draft if it is left with unsaved changes. */
   resume?(): void;
@@ -18,17 +18,17 @@ export function head(title: Child, ...actions: Child[]): HTMLElement {
   return headOf(location.hash.split("/")[1] || "overview", title, ...actions);
 }
 
-/** The same for a named view or kind, which may be drawn while another one is shown. */
+/** Like `head`, for a named view or kind, which may be drawn while another one is shown. */
 export function headOf(page: string, title: Child, ...actions: Child[]): HTMLElement {
   return h("header", { class: "head" }, h("h1", {}, title), h("div", { class: "actions" }, ...actions), pageDocs(page));
 }
 
-/** What is said where nothing is. */
+/** The message that takes the place of missing content. */
 export function empty(text: string, ...more: Child[]): HTMLElement {
   return h("div", { class: "empty" }, h("p", {}, text), ...more);
 }
 
-/** A choice of one among a few, as buttons in a row. */
+/** A group of radio buttons in a row. */
 export function choice<T extends string>(
   label: string,
   options: readonly (readonly [T, string])[],
@@ -43,6 +43,7 @@ export function choice<T extends string>(
       checked: value === chosen,
       on: { change: () => choose(value) },
     });
+
     element.append(h("label", {}, input, h("span", {}, text)));
   }
   return element;
