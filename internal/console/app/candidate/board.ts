@@ -20,9 +20,9 @@ export function update(element: HTMLElement, ...children: Child[]) {
   const next = element.cloneNode() as HTMLElement;
   fill(next, ...children);
   if (next.isEqualNode(element)) return;
-  const focused = element.contains(document.activeElement) && document.activeElement!.textContent;
+  const focusedText = element.contains(document.activeElement) && document.activeElement!.textContent;
   fill(element, ...next.childNodes);
-  [...element.querySelectorAll<HTMLElement>("a, button")].find((e) => e.textContent === focused)?.focus();
+  [...element.querySelectorAll<HTMLElement>("a, button")].find((e) => e.textContent === focusedText)?.focus();
 }
 
 /** Board shows one candidate, and the actions that continue or end it. */
@@ -39,30 +39,36 @@ export class Board {
   private report: Report;
   private diffRequested = false;
   /** The changed resources that Kubernetes owns. */
-  private managed: string[] = [];
+  private kubernetesOwned: string[] = [];
 
   constructor(report: Report, refresh: () => void) {
-    [this.report, this.refresh] = [report, refresh];
+    this.report = report;
+    this.refresh = refresh;
     const columns = h("div", { class: "candidate-columns" }, this.results, section("Diff", this.diff));
     this.element = h("div", { class: "candidate-cards" }, this.summary, this.charts.element, columns);
   }
 
-  draw(r: Report) {
-    this.report = r;
-    const { tone, label, text, detail } = verdictOf(r);
-    const subject = r.changes.length === 1 ? resourceName(r.changes[0]!) : count(r.changes.length, "resource");
+  draw(report: Report) {
+    this.report = report;
+    const { tone, label, text, detail } = verdictOf(report);
+    const subject =
+      report.changes.length === 1 ? resourceName(report.changes[0]!) : count(report.changes.length, "resource");
     this.summary.className = `card candidate-summary is-${tone}`;
     update(
       this.verdict,
-      h("p", { class: "subject" }, h("span", { class: `badge ${tone}` }, label), `${title(r.mode)} of ${subject}`),
+      h("p", { class: "subject" }, h("span", { class: `badge ${tone}` }, label), `${title(report.mode)} of ${subject}`),
       h("h2", { class: "verdict" }, text),
       detail && h("p", {}, title(detail)),
-      isActive(r) && promotionNote(this.managed),
+      isActive(report) && promotionNote(this.kubernetesOwned),
     );
-    update(this.actions, ...(mayWrite(r.namespace ?? "*") ? this.buttons(tone) : []));
-    update(this.progress, stages(r), r.waiting && h("p", { class: "note" }, title(r.waiting.replace(`, because ${r.warning}`, ""))));
-    update(this.results, ...results(r));
-    this.charts.draw(r);
+    update(this.actions, ...(mayWrite(report.namespace ?? "*") ? this.buttons(tone) : []));
+    update(
+      this.progress,
+      stages(report),
+      report.waiting && h("p", { class: "note" }, title(report.waiting.replace(`, because ${report.warning}`, ""))),
+    );
+    update(this.results, ...results(report));
+    this.charts.draw(report);
     if (!this.diffRequested) void this.loadDiff();
   }
 
@@ -72,36 +78,43 @@ export class Board {
 
   /** The primary button is the safe next step, if there is one. */
   private buttons(tone: Tone): Child[] {
-    const r = this.report,
-      active = isActive(r);
-    const draft = openDrafts().find(({ name }) => r.changes.some((c) => resourceName(c) === name));
-    const edit = draft && h("a", { class: active ? "button" : "button primary", href: draft.address }, "Continue editing");
-    const end = (text: string) => () => void this.send("DELETE", "candidate", text).catch(fail);
-    if (!active) return [edit, button("Dismiss", end("The candidate was dismissed."))];
-    const rehearsal = r.mode === "rehearsal";
+    const report = this.report;
+    const active = isActive(report);
+    const draft = openDrafts().find(({ name }) => report.changes.some((c) => resourceName(c) === name));
+    const editLink =
+      draft && h("a", { class: active ? "button" : "button primary", href: draft.address }, "Continue editing");
+    const endWith = (text: string) => () => void this.send("DELETE", "candidate", text).catch(fail);
+    if (!active) return [editLink, button("Dismiss", endWith("The candidate was dismissed."))];
+    const isRehearsal = report.mode === "rehearsal";
     const start = (query: string) =>
-      this.send("POST", "candidate/canary", rehearsal ? "The canary has started." : "The canary was adjusted.", query);
+      this.send(
+        "POST",
+        "candidate/canary",
+        isRehearsal ? "The canary has started." : "The canary was adjusted.",
+        query,
+      );
     return [
-      edit,
-      button("Abort", end("The candidate was aborted."), { class: tone === "bad" && "primary" }),
-      button(rehearsal ? "Start canary …" : "Adjust …", () => askForCanary(start, this.report), {
-        class: rehearsal && tone !== "bad" && tone !== "muted" && "primary",
+      editLink,
+      button("Abort", endWith("The candidate was aborted."), { class: tone === "bad" && "primary" }),
+      button(isRehearsal ? "Start canary …" : "Adjust …", () => askForCanary(start, this.report), {
+        class: isRehearsal && tone !== "bad" && tone !== "muted" && "primary",
       }),
       button(tone === "good" ? "Promote" : "Promote …", () => void this.promote(tone).catch(fail), {
-        class: !rehearsal && !r.schedule && tone === "good" && "primary",
+        class: !isRehearsal && !report.schedule && tone === "good" && "primary",
       }),
     ];
   }
 
-  private async promote(shown: Tone) {
-    const verdict = verdictOf(await data<Report>(`candidate?id=${this.report.id}`)); // it may have changed since the last poll
+  private async promote(shownTone: Tone) {
+    const verdict = verdictOf(await data<Report>(`candidate?id=${this.report.id}`));
     const promote = () => this.send("POST", "candidate/promote", "The candidate was promoted. It is live.");
-    if (shown === "good" && verdict.tone === "good") await promote();
-    else confirmPromotion(verdict, promote, promotionNote(this.managed));
+    if (shownTone === "good" && verdict.tone === "good") await promote();
+    else confirmPromotion(verdict, promote, promotionNote(this.kubernetesOwned));
   }
 
   private async send(method: string, path: string, success: string, query = "") {
-    const { warnings } = await withWarnings<object>(`${path}?id=${this.report.id}${query && "&"}${query}`, { method });
+    const url = `${path}?id=${this.report.id}${query && "&"}${query}`;
+    const { warnings } = await withWarnings<object>(url, { method });
     tell(success, warnings);
     this.refresh();
   }
@@ -110,10 +123,10 @@ export class Board {
     this.diffRequested = true;
     try {
       const all = await exactData<(Result & { project?: string })[]>(`candidate/diff?id=${this.report.id}`);
-      this.managed = all.filter(ownedByKubernetes).map(resourceName);
-      if (this.managed.length) this.draw(this.report);
-      const shown = all.slice(0, maxShown),
-        more = this.report.changes.length - shown.length;
+      this.kubernetesOwned = all.filter(ownedByKubernetes).map(resourceName);
+      if (this.kubernetesOwned.length) this.draw(this.report);
+      const shown = all.slice(0, maxShown);
+      const more = this.report.changes.length - shown.length;
       fill(
         this.diff,
         ...shown.flatMap((c) => [
@@ -124,7 +137,7 @@ export class Board {
       );
     } catch (e) {
       fill(this.diff, h("p", { class: "bad" }, (e as Error).message));
-      this.diffRequested = false;
+      this.diffRequested = false; // the next draw tries again
     }
   }
 }

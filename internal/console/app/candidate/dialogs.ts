@@ -1,23 +1,25 @@
 import { button, type Child, fill, h } from "../shared/dom.ts";
 import { duration } from "../shared/format.ts";
 import { title } from "../shared/registry.ts";
-import { points, type Report, type Verdict, verdictOf } from "./report.ts";
+import { type Report, toPercent, type Verdict, verdictOf } from "./report.ts";
 
 /** Opens a dialog, which stays open and shows the error if `run` fails. */
-function ask(heading: string, action: string, tone: string, run: () => Promise<unknown>, ...body: Child[]) {
-  const problem = h("p", { class: "bad", role: "alert" }),
-    yes = h("button", { class: tone }, action);
+function openDialog(heading: string, action: string, tone: string, run: () => Promise<unknown>, ...body: Child[]) {
+  const problem = h("p", { class: "bad", role: "alert" });
+  const confirmButton = h("button", { class: tone }, action);
   const submit = (e: Event) => {
     e.preventDefault();
-    yes.disabled = true;
+    confirmButton.disabled = true;
     void run()
       .then(
         () => dialog.close(),
         (error: Error) => fill(problem, error.message),
       )
-      .finally(() => (yes.disabled = false));
+      .finally(() => {
+        confirmButton.disabled = false;
+      });
   };
-  const actions = h("div", { class: "actions" }, button("Cancel", () => dialog.close()), yes);
+  const actions = h("div", { class: "actions" }, button("Cancel", () => dialog.close()), confirmButton);
   const dialog: HTMLDialogElement = h(
     "dialog",
     { class: "ask", "aria-label": heading, on: { close: () => dialog.remove() } },
@@ -33,7 +35,7 @@ function evidence({ tone, text, detail }: Verdict): HTMLElement {
 
 export function confirmPromotion(verdict: Verdict, promote: () => Promise<unknown>, note: Child) {
   const harmful = verdict.tone === "bad";
-  ask(
+  openDialog(
     harmful ? "Promote a harmful change?" : "Promote this change?",
     harmful ? "Promote anyway" : "Promote",
     harmful ? "danger" : "primary",
@@ -45,42 +47,64 @@ export function confirmPromotion(verdict: Verdict, promote: () => Promise<unknow
 
 /** Asks for the settings of a canary, and passes them to `start` as a query. `from` is the candidate that it continues. */
 export function askForCanary(start: (query: string) => Promise<unknown>, from?: Report) {
-  const running = from?.mode === "canary" ? from : undefined,
-    share = running?.share ?? 0;
+  const running = from?.mode === "canary" ? from : undefined;
+  const share = running?.share ?? 0;
   const shares = running ? (running.schedule?.shares.filter((s) => s >= share) ?? [share]) : [0.05, 0.25, 1];
   const inputs: (HTMLInputElement | HTMLSelectElement)[] = [];
   const labeled = (input: HTMLInputElement | HTMLSelectElement, label: string, help: string) => {
-    const id = (input.id = `canary-${input.name}`);
+    const id = `canary-${input.name}`;
+    input.id = id;
     input.setAttribute("aria-describedby", `${id}-help`);
     inputs.push(input);
     return h("div", {}, h("label", { for: id }, label), input, h("div", { id: `${id}-help`, class: "note" }, help));
   };
   const field = (name: string, label: string, value: string | number, help: string) =>
     labeled(h("input", { name, value, required: name === "canary", autocomplete: "off" }), label, help);
-  const by = h("select", { name: "canaryBy" }, h("option", {}, "request"), h("option", {}, "address"));
-  if (running) by.value = running.by ?? "address";
-  const step = running ? running.schedule && duration(running.schedule.step) : "5m";
+  const assignBy = h("select", { name: "canaryBy" }, h("option", {}, "request"), h("option", {}, "address"));
+  if (running) assignBy.value = running.by ?? "address";
+  const stageDuration = running ? running.schedule && duration(running.schedule.step) : "5m";
   const fields = h(
     "div",
     { class: "canary-fields" },
-    field("canary", "Stages, in % of traffic", shares.map(points).join(", "), "In ascending order. The change is promoted after the last one."),
-    labeled(by, "Assign by", "By address, each client stays on one version. That needs many clients."),
-    field("step", "Duration of each stage", step ?? "", "Empty: stay at one share until you promote."),
+    field(
+      "canary",
+      "Stages, in % of traffic",
+      shares.map(toPercent).join(", "),
+      "In ascending order. The change is promoted after the last one.",
+    ),
+    labeled(assignBy, "Assign by", "By address, each client stays on one version. That needs many clients."),
+    field("step", "Duration of each stage", stageDuration ?? "", "Empty: stay at one share until you promote."),
     field("minRequests", "Minimum requests", running?.schedule?.minRequests ?? 20, "Before the automatic promotion."),
-    field("maxErrors", "Allowed rise of server errors", running ? points(running.maxErrors ?? 0) : 1, "In percentage points. More aborts the canary."),
-    field("max4xx", "Allowed rise of 4xx", running?.max4xx === undefined ? "" : points(running.max4xx), "Empty: no limit, as for a new guard."),
-    field("maxLatency", "Allowed rise of latency", running?.maxLatency ? duration(running.maxLatency) : "", "Such as 100ms. Empty: no limit."),
+    field(
+      "maxErrors",
+      "Allowed rise of server errors",
+      running ? toPercent(running.maxErrors ?? 0) : 1,
+      "In percentage points. More aborts the canary.",
+    ),
+    field(
+      "max4xx",
+      "Allowed rise of 4xx",
+      running?.max4xx === undefined ? "" : toPercent(running.max4xx),
+      "Empty: no limit, as for a new guard.",
+    ),
+    field(
+      "maxLatency",
+      "Allowed rise of latency",
+      running?.maxLatency ? duration(running.maxLatency) : "",
+      "Such as 100ms. Empty: no limit.",
+    ),
   );
   const query = () => {
-    const given = new URLSearchParams(inputs.map((i) => [i.name, i.value.trim().replace(/\s+%/g, "%")]).filter(([, value]) => value));
-    if (!given.has("step")) given.delete("minRequests");
-    if (running?.max4xx !== undefined && !given.has("max4xx")) given.set("max4xx", "100"); // an omitted limit is kept
-    if (running?.maxLatency && !given.has("maxLatency")) given.set("maxLatency", "24h");
-    return given.toString();
+    const entries = inputs.map((input) => [input.name, input.value.trim().replace(/\s+%/g, "%")]);
+    const parameters = new URLSearchParams(entries.filter(([, value]) => value));
+    if (!parameters.has("step")) parameters.delete("minRequests");
+    if (running?.max4xx !== undefined && !parameters.has("max4xx")) parameters.set("max4xx", "100");
+    if (running?.maxLatency && !parameters.has("maxLatency")) parameters.set("maxLatency", "24h");
+    return parameters.toString();
   };
-  const verdict = from && verdictOf(from),
-    harmful = verdict?.tone === "bad";
-  ask(
+  const verdict = from && verdictOf(from);
+  const harmful = verdict?.tone === "bad";
+  openDialog(
     running ? "Adjust the canary" : "Start a canary",
     running ? "Apply" : "Start canary",
     harmful ? "danger" : "primary",

@@ -83,7 +83,11 @@ export const severities = [
   { tone: "bad", label: "Would fail", effect: "would fail" },
   { tone: "bad", label: "Would be rejected", effect: "would be rejected" },
   { tone: "warn", label: "Different response", effect: "would get a different response or write different data" },
-  { tone: "info", label: "Upstream request or setting", effect: "would differ only in the upstream request or a setting" },
+  {
+    tone: "info",
+    label: "Upstream request or setting",
+    effect: "would differ only in the upstream request or a setting",
+  },
 ] as const;
 const [fails, rejected, response, upstream] = severities;
 
@@ -93,24 +97,24 @@ export function severityOf({ status = 0, newStatus = 0, error, impact }: Finding
   return impact === "upstream" ? upstream : response;
 }
 
-export function isActive(r: Report): boolean {
-  return r.state === "running" || r.state === "over";
+export function isActive(report: Report): boolean {
+  return report.state === "running" || report.state === "over";
 }
 
 /** A share as a number of percent, without rounding errors. */
-export function points(share: number): number {
+export function toPercent(share: number): number {
   return Number((share * 100).toPrecision(12));
 }
 
-export function totals(r: Report): Groups {
+export function totals(report: Report): Groups {
   return {
-    live: { ...r.live, rejected: r.rejected?.live ?? 0 },
-    canary: { ...r.canary, rejected: r.rejected?.canary ?? 0 },
+    live: { ...report.live, rejected: report.rejected?.live ?? 0 },
+    canary: { ...report.canary, rejected: report.rejected?.canary ?? 0 },
   };
 }
 
-export function latencyOf(r: Report, group: keyof Groups): string {
-  const latency = r.latency?.[group];
+export function latencyOf(report: Report, group: keyof Groups): string {
+  const latency = report.latency?.[group];
   return latency?.p50 ? `median ${took(latency.p50)}, p95 ${took(latency.p95)}` : "–";
 }
 
@@ -121,66 +125,73 @@ export function rate(group: Group, signal: Signal): number {
 }
 
 /** Whether a rate of the canary is above its limit. Without a limit for 4xx, a rise of 5 points is worth a warning. */
-export function exceeds(r: Report, { live, canary }: Groups, signal: Signal): boolean {
-  const limit = signal === "failures" ? (r.maxErrors ?? 0) : (r.max4xx ?? 0.05);
+export function exceeds(report: Report, { live, canary }: Groups, signal: Signal): boolean {
+  const limit = signal === "failures" ? (report.maxErrors ?? 0) : (report.max4xx ?? 0.05);
   return rate(canary, signal) > rate(live, signal) + limit;
 }
 
-export function verdictOf(r: Report): Verdict {
-  if (r.state === "aborted")
-    return { tone: "bad", label: "Aborted", text: `The ${r.mode} was aborted`, detail: r.reason };
-  if (r.state === "broken")
-    return { tone: "warn", label: "Out of date", text: `The ${r.mode} is out of date`, detail: r.reason };
-  return r.mode === "canary" ? canaryVerdict(r) : rehearsalVerdict(r);
+export function verdictOf(report: Report): Verdict {
+  if (report.state === "aborted") {
+    return { tone: "bad", label: "Aborted", text: `The ${report.mode} was aborted`, detail: report.reason };
+  }
+  if (report.state === "broken") {
+    return { tone: "warn", label: "Out of date", text: `The ${report.mode} is out of date`, detail: report.reason };
+  }
+  return report.mode === "canary" ? canaryVerdict(report) : rehearsalVerdict(report);
 }
 
-function rehearsalVerdict(r: Report): Verdict {
-  const of = (n: number) => `${n.toLocaleString("en")} of ${count(r.decided, "request")}`;
-  const detail = r.reasons?.join("; ");
+function rehearsalVerdict(report: Report): Verdict {
+  const outOfDecided = (requests: number) => `${requests.toLocaleString("en")} of ${count(report.decided, "request")}`;
+  const detail = report.reasons?.join("; ");
   for (const severity of severities) {
-    const found = r.findings.filter((f) => severityOf(f) === severity);
-    let n = found.reduce((sum, f) => sum + f.count, 0);
-    if (severity === response) n = r.changed - (r.changedUpstream ?? 0); // the list of findings is limited
-    if (severity === upstream) n = r.changed;
-    if (!n) continue;
+    const found = report.findings.filter((f) => severityOf(f) === severity);
+    let affected = found.reduce((sum, f) => sum + f.count, 0);
+    if (severity === response) affected = report.changed - (report.changedUpstream ?? 0);
+    if (severity === upstream) affected = report.changed;
+    if (!affected) continue;
     const label = { bad: "Harmful", warn: "Changed", info: "Changed upstream" }[severity.tone];
-    return { tone: severity.tone, label, text: `${of(n)} ${severity.effect}`, detail: detail ?? found[0]?.text };
+    const text = `${outOfDecided(affected)} ${severity.effect}`;
+    return { tone: severity.tone, label, text, detail: detail ?? found[0]?.text };
   }
-  const text = `${of(0)} would get a different response`;
-  if (r.verdict === "unchanged") return { tone: "good", label: "Unchanged", text };
-  return r.state === "running"
+  const text = `${outOfDecided(0)} would get a different response`;
+  if (report.verdict === "unchanged") return { tone: "good", label: "Unchanged", text };
+  return report.state === "running"
     ? { tone: "muted", label: "Rehearsing", text, detail }
     : { tone: "warn", label: "Inconclusive", text, detail };
 }
 
-function canaryVerdict(r: Report): Verdict {
-  const all = totals(r),
-    { live, canary } = all;
+function canaryVerdict(report: Report): Verdict {
+  const all = totals(report);
+  const { live, canary } = all;
   if (!canary.requests) {
-    const detail = r.by === "request" ? undefined : "Clients are assigned by IP address, so a small share may have none";
+    const detail =
+      report.by === "request" ? undefined : "Clients are assigned by IP address, so a small share may have none";
     return { tone: "muted", label: "Waiting", text: "No canary requests yet", detail };
   }
   const compare = (signal: Signal, verb: string) =>
-    `${percent(canary[signal] ?? 0, canary.requests)} of ${count(canary.requests, "request")} ${verb} with the changes` +
+    `${percent(canary[signal] ?? 0, canary.requests)} of ${count(canary.requests, "request")} ` +
+    `${verb} with the changes` +
     (live.requests ? `, ${percent(live[signal] ?? 0, live.requests)} without them` : "");
-  const text = compare("failures", "failed"),
-    routes = r.routes ?? [];
-  const failing = [all, ...routes].some((g) => exceeds(r, g, "failures")),
-    detail = r.warning && `${r.warning}. That is not enough evidence for an abort yet`;
-  const severe = failing && [all, ...routes].some((g) => rate(g.canary, "failures") > rate(g.live, "failures") + 0.05);
-  if (!severe && [all, ...routes].some((g) => exceeds(r, g, "rejected")))
+  const text = compare("failures", "failed");
+  const detail = report.warning && `${report.warning}. That is not enough evidence for an abort yet`;
+  const totalAndRoutes = [all, ...(report.routes ?? [])];
+  const failing = totalAndRoutes.some((groups) => exceeds(report, groups, "failures"));
+  const severe =
+    failing && totalAndRoutes.some((groups) => rate(groups.canary, "failures") > rate(groups.live, "failures") + 0.05);
+  if (!severe && totalAndRoutes.some((groups) => exceeds(report, groups, "rejected"))) {
     return {
       tone: "warn",
       label: "More 4xx",
       text: compare("rejected", "got a 4xx status"),
-      detail: detail ?? (r.max4xx === undefined ? "This canary has no limit for 4xx responses" : undefined),
+      detail: detail ?? (report.max4xx === undefined ? "This canary has no limit for 4xx responses" : undefined),
     };
+  }
   if (failing) return { tone: severe ? "bad" : "warn", label: "More server errors", text, detail };
   // The server also warns during an outage that the baseline shares, although the canary is then no worse.
-  const bothFail = [live, canary].every((group) => rate(group, "failures") > (r.maxErrors ?? 0));
-  if (r.warning) return { tone: "warn", label: bothFail ? "Both versions fail" : "Above a limit", text, detail };
+  const bothFail = [live, canary].every((group) => rate(group, "failures") > (report.maxErrors ?? 0));
+  if (report.warning) return { tone: "warn", label: bothFail ? "Both versions fail" : "Above a limit", text, detail };
   if (rate(canary, "failures") > 0.5) return { tone: "warn", label: "Most requests fail", text };
-  if (r.missing.length) return { tone: "warn", label: "Incomplete", text, detail: "Some nodes have not reported" };
-  if (canary.requests < (r.schedule?.minRequests ?? 20)) return { tone: "muted", label: "Too few requests", text };
+  if (report.missing.length) return { tone: "warn", label: "Incomplete", text, detail: "Some nodes have not reported" };
+  if (canary.requests < (report.schedule?.minRequests ?? 20)) return { tone: "muted", label: "Too few requests", text };
   return { tone: "good", label: "Within limits", text };
 }
