@@ -20,6 +20,8 @@ export function update(element: HTMLElement, ...children: Child[]) {
   const next = element.cloneNode() as HTMLElement;
   fill(next, ...children);
   if (next.isEqualNode(element)) return;
+
+  // The focused link or button is replaced, so its successor is found by its text.
   const focusedText = element.contains(document.activeElement) && document.activeElement!.textContent;
   fill(element, ...next.childNodes);
   [...element.querySelectorAll<HTMLElement>("a, button")].find((e) => e.textContent === focusedText)?.focus();
@@ -44,6 +46,7 @@ export class Board {
   constructor(report: Report, refresh: () => void) {
     this.report = report;
     this.refresh = refresh;
+
     const columns = h("div", { class: "candidate-columns" }, this.results, section("Diff", this.diff));
     this.element = h("div", { class: "candidate-cards" }, this.summary, this.charts.element, columns);
   }
@@ -53,6 +56,7 @@ export class Board {
     const { tone, label, text, detail } = verdictOf(report);
     const subject =
       report.changes.length === 1 ? resourceName(report.changes[0]!) : count(report.changes.length, "resource");
+
     this.summary.className = `card candidate-summary is-${tone}`;
     update(
       this.verdict,
@@ -69,6 +73,7 @@ export class Board {
     );
     update(this.results, ...results(report));
     this.charts.draw(report);
+
     if (!this.diffRequested) void this.loadDiff();
   }
 
@@ -83,8 +88,10 @@ export class Board {
     const draft = openDrafts().find(({ name }) => report.changes.some((c) => resourceName(c) === name));
     const editLink =
       draft && h("a", { class: active ? "button" : "button primary", href: draft.address }, "Continue editing");
+
     const endWith = (text: string) => () => void this.send("DELETE", "candidate", text).catch(fail);
     if (!active) return [editLink, button("Dismiss", endWith("The candidate was dismissed."))];
+
     const isRehearsal = report.mode === "rehearsal";
     const start = (query: string) =>
       this.send(
@@ -105,7 +112,9 @@ export class Board {
     ];
   }
 
+  /** Promotes without a question only if the verdict was good when it was shown, and still is. */
   private async promote(shownTone: Tone) {
+    // The verdict may have changed since the last poll.
     const verdict = verdictOf(await data<Report>(`candidate?id=${this.report.id}`));
     const promote = () => this.send("POST", "candidate/promote", "The candidate was promoted. It is live.");
     if (shownTone === "good" && verdict.tone === "good") await promote();
@@ -125,6 +134,7 @@ export class Board {
       const all = await exactData<(Result & { project?: string })[]>(`candidate/diff?id=${this.report.id}`);
       this.kubernetesOwned = all.filter(ownedByKubernetes).map(resourceName);
       if (this.kubernetesOwned.length) this.draw(this.report);
+
       const shown = all.slice(0, maxShown);
       const more = this.report.changes.length - shown.length;
       fill(

@@ -3,7 +3,7 @@ import { amount, duration, percent } from "../shared/format.ts";
 import { type Measure, TimeChart } from "../shared/timechart.ts";
 import { type Group, type Point, rate, type Report, type Signal } from "./report.ts";
 
-/** The least number of points, so that the first bars do not fill the chart. */
+/** The chart has at least this many points, so that the first bars do not fill it. */
 const minPoints = 30;
 
 function measuresOfBoth(value: (group: Group) => number | undefined): Measure<Point>[] {
@@ -44,10 +44,12 @@ export class GroupCharts {
   draw({ timeline }: Report) {
     this.element.hidden = !timeline;
     if (!timeline) return;
+
     const { step } = timeline;
     const from = timeline.points[0]!.time;
     const noRequests = { requests: 0, failures: 0 };
     const timeOf = (i: number) => new Date(Date.parse(from) + (i * step) / 1e6).toISOString();
+    // The timeline is padded with empty intervals.
     const points = Array.from(
       { length: Math.max(minPoints, timeline.points.length) },
       (_, i) => timeline.points[i] ?? { time: timeOf(i), share: 0, live: noRequests, canary: noRequests },

@@ -7,6 +7,7 @@ import { type Report, toPercent, type Verdict, verdictOf } from "./report.ts";
 function openDialog(heading: string, action: string, tone: string, run: () => Promise<unknown>, ...body: Child[]) {
   const problem = h("p", { class: "bad", role: "alert" });
   const confirmButton = h("button", { class: tone }, action);
+
   const submit = (e: Event) => {
     e.preventDefault();
     confirmButton.disabled = true;
@@ -19,12 +20,14 @@ function openDialog(heading: string, action: string, tone: string, run: () => Pr
         confirmButton.disabled = false;
       });
   };
+
   const actions = h("div", { class: "actions" }, button("Cancel", () => dialog.close()), confirmButton);
   const dialog: HTMLDialogElement = h(
     "dialog",
     { class: "ask", "aria-label": heading, on: { close: () => dialog.remove() } },
     h("form", { on: { submit } }, h("h2", {}, heading), ...body, problem, actions),
   );
+
   document.body.append(dialog);
   dialog.showModal();
 }
@@ -45,11 +48,14 @@ export function confirmPromotion(verdict: Verdict, promote: () => Promise<unknow
   );
 }
 
-/** Asks for the settings of a canary, and passes them to `start` as a query. `from` is the candidate that it continues. */
+/**
+ * Asks for the settings of a canary, and passes them to `start` as a query. `from` is the candidate that it continues.
+ */
 export function askForCanary(start: (query: string) => Promise<unknown>, from?: Report) {
   const running = from?.mode === "canary" ? from : undefined;
   const share = running?.share ?? 0;
   const shares = running ? (running.schedule?.shares.filter((s) => s >= share) ?? [share]) : [0.05, 0.25, 1];
+
   const inputs: (HTMLInputElement | HTMLSelectElement)[] = [];
   const labeled = (input: HTMLInputElement | HTMLSelectElement, label: string, help: string) => {
     const id = `canary-${input.name}`;
@@ -60,9 +66,11 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
   };
   const field = (name: string, label: string, value: string | number, help: string) =>
     labeled(h("input", { name, value, required: name === "canary", autocomplete: "off" }), label, help);
+
   const assignBy = h("select", { name: "canaryBy" }, h("option", {}, "request"), h("option", {}, "address"));
   if (running) assignBy.value = running.by ?? "address";
   const stageDuration = running ? running.schedule && duration(running.schedule.step) : "5m";
+
   const fields = h(
     "div",
     { class: "canary-fields" },
@@ -94,14 +102,18 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
       "Such as 100ms. Empty: no limit.",
     ),
   );
+
   const query = () => {
     const entries = inputs.map((input) => [input.name, input.value.trim().replace(/\s+%/g, "%")]);
     const parameters = new URLSearchParams(entries.filter(([, value]) => value));
     if (!parameters.has("step")) parameters.delete("minRequests");
+
+    // The server keeps a limit that is omitted, so one that was cleared is set very high instead.
     if (running?.max4xx !== undefined && !parameters.has("max4xx")) parameters.set("max4xx", "100");
     if (running?.maxLatency && !parameters.has("maxLatency")) parameters.set("maxLatency", "24h");
     return parameters.toString();
   };
+
   const verdict = from && verdictOf(from);
   const harmful = verdict?.tone === "bad";
   openDialog(

@@ -70,7 +70,7 @@ export interface Report extends Groups {
 
 export type Tone = "bad" | "warn" | "info" | "good" | "muted";
 
-/** What matters most about a candidate. Only one whose tone is `good` is promoted without a question. */
+/** What matters most about a candidate. It is promoted without a confirmation only if the tone is `good`. */
 export interface Verdict {
   tone: Tone;
   label: string;
@@ -101,7 +101,7 @@ export function isActive(report: Report): boolean {
   return report.state === "running" || report.state === "over";
 }
 
-/** A share as a number of percent, without rounding errors. */
+/** Converts a share to a percentage, without rounding errors. */
 export function toPercent(share: number): number {
   return Number((share * 100).toPrecision(12));
 }
@@ -143,16 +143,20 @@ export function verdictOf(report: Report): Verdict {
 function rehearsalVerdict(report: Report): Verdict {
   const outOfDecided = (requests: number) => `${requests.toLocaleString("en")} of ${count(report.decided, "request")}`;
   const detail = report.reasons?.join("; ");
+
   for (const severity of severities) {
     const found = report.findings.filter((f) => severityOf(f) === severity);
     let affected = found.reduce((sum, f) => sum + f.count, 0);
+    // The list of findings is limited, so these two use the totals of the report.
     if (severity === response) affected = report.changed - (report.changedUpstream ?? 0);
     if (severity === upstream) affected = report.changed;
     if (!affected) continue;
+
     const label = { bad: "Harmful", warn: "Changed", info: "Changed upstream" }[severity.tone];
     const text = `${outOfDecided(affected)} ${severity.effect}`;
     return { tone: severity.tone, label, text, detail: detail ?? found[0]?.text };
   }
+
   const text = `${outOfDecided(0)} would get a different response`;
   if (report.verdict === "unchanged") return { tone: "good", label: "Unchanged", text };
   return report.state === "running"
@@ -168,16 +172,19 @@ function canaryVerdict(report: Report): Verdict {
       report.by === "request" ? undefined : "Clients are assigned by IP address, so a small share may have none";
     return { tone: "muted", label: "Waiting", text: "No canary requests yet", detail };
   }
+
   const compare = (signal: Signal, verb: string) =>
     `${percent(canary[signal] ?? 0, canary.requests)} of ${count(canary.requests, "request")} ` +
     `${verb} with the changes` +
     (live.requests ? `, ${percent(live[signal] ?? 0, live.requests)} without them` : "");
   const text = compare("failures", "failed");
   const detail = report.warning && `${report.warning}. That is not enough evidence for an abort yet`;
+
   const totalAndRoutes = [all, ...(report.routes ?? [])];
   const failing = totalAndRoutes.some((groups) => exceeds(report, groups, "failures"));
   const severe =
     failing && totalAndRoutes.some((groups) => rate(groups.canary, "failures") > rate(groups.live, "failures") + 0.05);
+
   if (!severe && totalAndRoutes.some((groups) => exceeds(report, groups, "rejected"))) {
     return {
       tone: "warn",
@@ -187,6 +194,7 @@ function canaryVerdict(report: Report): Verdict {
     };
   }
   if (failing) return { tone: severe ? "bad" : "warn", label: "More server errors", text, detail };
+
   // The server also warns during an outage that the baseline shares, although the canary is then no worse.
   const bothFail = [live, canary].every((group) => rate(group, "failures") > (report.maxErrors ?? 0));
   if (report.warning) return { tone: "warn", label: bothFail ? "Both versions fail" : "Above a limit", text, detail };

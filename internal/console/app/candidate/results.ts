@@ -28,6 +28,7 @@ export function resourceName({ kind, key }: Change): string {
 
 /** The stages on the way to a promotion, and where the candidate is. */
 export function stages(report: Report): HTMLElement {
+  /** `position` is negative for a past stage, 0 for the current one, and positive for a later one. */
   const stage = (name: string, position: number, note?: Child) =>
     h(
       "li",
@@ -35,16 +36,19 @@ export function stages(report: Report): HTMLElement {
       h("b", {}, name),
       h("span", {}, note),
     );
+
   const { schedule, share = 0 } = report;
   const until = report.ends ?? schedule?.due;
   let currentNote = until ? `until ${clock(until)}` : "running";
   if (report.state !== "running") currentNote = isActive(report) ? "finished" : "stopped";
   else if (report.waiting) currentNote = "extended";
+
   const noteOf = (stageShare: number) => {
     if (stageShare === share) return currentNote;
     if (stageShare < share) return report.emptySteps?.includes(stageShare) ? "served no request" : "passed";
     return duration(schedule!.step);
   };
+
   const stageItems =
     report.mode === "rehearsal"
       ? [stage("Rehearsal", 0, currentNote), stage("Canary", 1, "some clients")]
@@ -72,6 +76,7 @@ function findings(report: Report): Child {
 }
 
 function findingItem(finding: Finding): HTMLElement {
+  // Consecutive examples with the same detail show it once, after the last of them.
   const examples = finding.examples.flatMap((example, i) => [
     h("li", { class: "path" }, `${example.method} ${example.url}`),
     example.detail &&
@@ -97,12 +102,14 @@ function undecided(report: Report): Child {
 function routes(report: Report): HTMLElement {
   const cell = (canary: string, baseline: string, tone: string | false = false) =>
     h("td", { class: "number" }, h("b", { class: tone }, canary), h("div", { class: "note" }, `vs ${baseline}`));
+
   const rates = (groups: Groups, signal: Signal, tone: string) => {
     const [canary, live] = [groups.canary, groups.live].map((group) =>
       group.requests ? percent(group[signal] ?? 0, group.requests) : "–",
     );
     return cell(canary!, live!, exceeds(report, groups, signal) && tone);
   };
+
   const row = (name: string, groups: Groups) =>
     h(
       "tr",
@@ -112,6 +119,7 @@ function routes(report: Report): HTMLElement {
       rates(groups, "failures", "bad"),
       rates(groups, "rejected", "warn"),
     );
+
   const columns = ["Requests", "Server errors", "4xx"].map((name) => h("th", { class: "number" }, name));
   const rows = (report.routes ?? []).map(
     (route) => row(report.namespace ? route.name : `${route.namespace}/${route.name}`, route),
