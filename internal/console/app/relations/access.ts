@@ -37,13 +37,13 @@ export type Level = keyof typeof levels;
 /** The access level of a route with these paths. A way around a guard on any of them counts for the route. */
 export function levelOf(paths: Endpoint[]): Level {
   const { access } = paths[0]!;
-  return access === "guarded" && paths.some((e) => e.bypass) ? "bypassable" : access;
+  return access === "guarded" && paths.some((endpoint) => endpoint.bypass) ? "bypassable" : access;
 }
 
 /** The endpoints of a namespace, or of all for "". */
 export async function endpoints(namespace: string): Promise<Endpoint[]> {
-  return (await data<{ endpoints: Endpoint[] }>(`${api("audit")}?${new URLSearchParams({ namespace })}`))
-    .endpoints;
+  const audit = await data<{ endpoints: Endpoint[] }>(`${api("audit")}?${new URLSearchParams({ namespace })}`);
+  return audit.endpoints;
 }
 
 export function accessBadge(access: Level): HTMLElement {
@@ -54,7 +54,7 @@ export function accessBadge(access: Level): HTMLElement {
 export function accessCard(route: Resource): Card {
   return card({
     title: "Access",
-    load: async () => (await endpoints(String(route.namespace))).filter((e) => e.route === route.name),
+    load: async () => (await endpoints(String(route.namespace))).filter((endpoint) => endpoint.route === route.name),
     render,
   });
 }
@@ -65,17 +65,21 @@ function render(paths: Endpoint[]): Child[] {
   const { guards, namespace, sharesServiceWith, denial } = first;
   const access = levelOf(paths);
   const routeLink = (name: string) => link(["route", namespace, name], name);
-  const bypass = paths.find((e) => e.bypass)?.bypass;
-  const caveat = paths.find((e) => e.caveat)?.caveat;
-  const names = guards
+  const bypass = paths.find((endpoint) => endpoint.bypass)?.bypass;
+  const caveat = paths.find((endpoint) => endpoint.caveat)?.caveat;
+  const guardNames = guards
     .filter((guard) => !guard.partial && access !== "denied")
     .map((guard) => guard.name + (guard.when ? ` when ${guard.when}` : ""))
     .join(", ");
+  const guardIntro = access === "public" ? " These steps may still reject a request:" : "";
   return [
     h("p", {}, accessBadge(access)),
-    h("p", {}, levels[access].text, names && `${access === "public" ? " These steps may still reject a request:" : ""} ${names}.`),
+    h("p", {}, levels[access].text, guardNames && `${guardIntro} ${guardNames}.`),
     first.percent !== undefined &&
-      note(`This is the least guarded share of the split: ${percentText(first.percent)} to ${first.service ?? "no service"}.`),
+      note(
+        "This is the least guarded share of the split: " +
+          `${percentText(first.percent)} to ${first.service ?? "no service"}.`,
+      ),
     first.public && note("The route is declared public."),
     caveat && note(`Here, ${caveat}.`),
     denial && note(`With denyByDefault, ${denial.all ? "all" : "some"} requests get 403, because ${denial.reason}.`),

@@ -26,14 +26,14 @@ export function certificatesCard(namespace: string, domain: string): Card {
     render: ({ names, more, ...warned }) => [
       ...warningLines(findingsOf(warned)),
       names?.length
-        ? h("ul", { class: "items", tabindex: 0, "aria-label": "Hosts" }, ...names.map(row))
+        ? h("ul", { class: "items", tabindex: 0, "aria-label": "Hosts" }, ...names.map(hostItem))
         : note("No host of this domain has a certificate yet."),
       !!more && note(`… and ${count(more, "more host")}`),
     ],
   });
 }
 
-function row(host: Host): HTMLElement {
+function hostItem(host: Host): HTMLElement {
   const details = [
     host.notAfter && `Valid until ${date(host.notAfter)}`,
     host.issuer && `issued by ${host.issuer}`,
@@ -43,13 +43,13 @@ function row(host: Host): HTMLElement {
     "li",
     {},
     h("span", { class: "path" }, host.name),
-    status(host),
+    statusBadge(host),
     details.length > 0 && note(details.join(" · ")),
     host.error && note(h("span", { class: "bad" }, host.error)),
   );
 }
 
-function status({ notAfter, error, obtaining }: Host): HTMLElement {
+function statusBadge({ notAfter, error, obtaining }: Host): HTMLElement {
   if (notAfter && Date.parse(notAfter) <= Date.now()) return badge("Expired", "bad");
   if (notAfter) return error ? badge("Renewal failed", "warn") : badge("Valid", "good");
   if (obtaining) return badge("Obtaining");

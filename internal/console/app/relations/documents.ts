@@ -15,11 +15,11 @@ export function documentsCard(namespace: string, collection: string): Card {
     title: "Documents",
     action: mayWrite(namespace) && link(["document", "+", namespace, collection], "New document"),
     load: () => exactData<Resource[]>(`${api(...path)}?limit=${maxShown + 1}`),
-    render: (first) => [
-      first.length
-        ? h("ul", { class: "documents" }, ...first.slice(0, maxShown).map(row))
+    render: (documents) => [
+      documents.length
+        ? h("ul", { class: "documents" }, ...documents.slice(0, maxShown).map(row))
         : note("There are none yet. Modules read and write them with ", h("code", {}, "dgate/state"), "."),
-      first.length > maxShown && note(link(path, "Show all documents")),
+      documents.length > maxShown && note(link(path, "Show all documents")),
     ],
   });
 }

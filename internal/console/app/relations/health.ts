@@ -47,9 +47,9 @@ export function healthCard(namespace: string, service: string, action?: Child): 
 
 function render([{ checks, upstreams, problems = [], missing }, rows]: [Health, Ranked[]]): Child[] {
   const all = upstreams ?? [];
-  const probed = checks?.includes("active") ?? false;
+  const hasActiveChecks = checks?.includes("active") ?? false;
   const row = (upstream: Upstream) => {
-    const own = problems.filter((p) => p.address === upstream.address);
+    const ownProblems = problems.filter((p) => p.address === upstream.address);
     const details = [
       !upstream.url.includes(upstream.address) && upstream.address,
       upstream.requests > 0 && `${upstream.requests} in flight`,
@@ -59,25 +59,25 @@ function render([{ checks, upstreams, problems = [], missing }, rows]: [Health, 
       "li",
       {},
       h("span", { class: "path" }, upstream.url),
-      status(upstream, own, probed),
+      statusBadge(upstream, ownProblems, hasActiveChecks),
       details.length > 0 && note(details.join(" · ")),
       ...rows.filter((r) => r.address === upstream.address).map(trafficLine),
-      ...own.map(problemLine),
+      ...ownProblems.map(problemLine),
     );
   };
   return [
     h("ul", { class: "items", tabindex: 0, "aria-label": "URLs" }, ...all.map(row)),
     ...problems.filter((p) => !all.some((upstream) => upstream.address === p.address)).map(problemLine),
     !!missing?.length && h("p", { class: "warn" }, `No response from ${missing.join(", ")}.`),
-    !probed && note("Without active health checks, only requests reveal a failure."),
+    !hasActiveChecks && note("Without active health checks, only requests reveal a failure."),
   ];
 }
 
-function status(upstream: Upstream, problems: Problem[], probed: boolean): HTMLElement {
+function statusBadge(upstream: Upstream, problems: Problem[], hasActiveChecks: boolean): HTMLElement {
   if (!upstream.healthy) return badge("Unhealthy", "bad");
   if (problems.length) return badge(`Unhealthy on ${count(problems.length, "node")}`, "warn");
   if (upstream.fails) return badge("Failing", "warn");
-  return probed ? badge("Healthy", "good") : badge("In rotation");
+  return hasActiveChecks ? badge("Healthy", "good") : badge("In rotation");
 }
 
 function problemLine({ node, since, error }: Problem): HTMLElement {
@@ -87,5 +87,8 @@ function problemLine({ node, since, error }: Problem): HTMLElement {
 
 function trafficLine(r: Ranked): HTMLElement {
   const latency = r.p50 && r.p95 ? [h("br"), `Median ${took(r.p50)} · p95 ${took(r.p95)}`] : [];
-  return note(`Last 15 minutes: ${count(r.requests, "attempt")} · ${percent(errors(r), r.requests)} errors`, ...latency);
+  return note(
+    `Last 15 minutes: ${count(r.requests, "attempt")} · ${percent(errors(r), r.requests)} errors`,
+    ...latency,
+  );
 }

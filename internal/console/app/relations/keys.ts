@@ -15,7 +15,8 @@ export async function lastUses(query: Query, signal: AbortSignal, prefix = "") {
   const times = new Map(keys.map((key) => [`${key.namespace}/${key.name}`, key.lastUsed]));
   const of = (key: Resource): string => {
     const time = times.get(`${key.namespace}/${key.name}`);
-    return time ? prefix + ago(time) : missing.length ? "use unknown" : "no use recorded";
+    if (time) return prefix + ago(time);
+    return missing.length ? "use unknown" : "no use recorded";
   };
   return { of, missing };
 }
@@ -33,7 +34,10 @@ export function keysCard(kind: Kind, consumer: Resource, action: Child): Card {
     among: ["key"],
     none: "This consumer has no key.",
     action,
-    prepare: async () => (lastUse = (await lastUses(query, AbortSignal.timeout(30_000), "used ")).of),
+    prepare: async () => {
+      const uses = await lastUses(query, AbortSignal.timeout(30_000), "used ");
+      lastUse = uses.of;
+    },
     describe: ({ resource: key }) =>
       isExpired(key)
         ? h("span", {}, badge("Expired", "bad"), " ", lastUse(key))

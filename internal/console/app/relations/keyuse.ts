@@ -15,9 +15,12 @@ export function keyUseCard(namespace: string, key: string): Card {
     title: "Last used",
     live: true,
     load: () => data<KeyUses>(`stats/keys?${new URLSearchParams({ namespace, key })}`),
-    render: ({ keys: [own], missing }) => [
-      h("p", {}, own?.lastUsed ? date(own.lastUsed) : missing.length ? "Unknown" : "No use recorded"),
-      missing.length > 0 && h("p", { class: "warn" }, `No response from ${missing.join(", ")}.`),
-    ],
+    render: ({ keys: [use], missing }) => {
+      const fallback = missing.length ? "Unknown" : "No use recorded";
+      return [
+        h("p", {}, use?.lastUsed ? date(use.lastUsed) : fallback),
+        missing.length > 0 && h("p", { class: "warn" }, `No response from ${missing.join(", ")}.`),
+      ];
+    },
   });
 }

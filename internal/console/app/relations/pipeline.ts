@@ -8,7 +8,7 @@ import { modulesOf, policyOf, type Share, stepsOf, type Step } from "../shared/u
 export function pipelineCard(route: Resource, share: Share): Card {
   const namespace = String(route.namespace);
   const moduleLink = (name: string) => link(["module", namespace, name], name);
-  const steps = (list: Step[], origin: Child) =>
+  const stepItems = (list: Step[], origin: Child) =>
     list.map((step) =>
       h(
         "li",
@@ -32,23 +32,23 @@ export function pipelineCard(route: Resource, share: Share): Card {
         exactData<Resource>(api("namespace", namespace)),
         share.service ? exactData<Resource>(api("service", namespace, share.service)) : undefined,
       ]),
-    render([outer, service]) {
+    render([namespaceResource, service]) {
       const all = [
-        ...steps(stepsOf(outer), link(["namespace", namespace], "namespace")),
-        ...steps(stepsOf(route).filter((step) => !step.origin), "this route"),
-        ...steps(share.steps, "this share"),
-        ...steps(stepsOf(service), link(["service", namespace, String(share.service)], "service")),
-        ...steps(stepsOf(route).filter((step) => step.origin), "this route, in front of the service"),
+        ...stepItems(stepsOf(namespaceResource), link(["namespace", namespace], "namespace")),
+        ...stepItems(stepsOf(route).filter((step) => !step.origin), "this route"),
+        ...stepItems(share.steps, "this share"),
+        ...stepItems(stepsOf(service), link(["service", namespace, String(share.service)], "service")),
+        ...stepItems(stepsOf(route).filter((step) => step.origin), "this route, in front of the service"),
       ];
-      const [entry] = (route.modules ?? []) as string[];
+      const [entryModule] = (route.modules ?? []) as string[];
       return [
         all.length
           ? h("ol", { class: "pipeline" }, ...all)
           : note("None on the route, its service or its namespace."),
-        entry &&
+        entryModule &&
           note(
             "The hooks of module ",
-            moduleLink(entry),
+            moduleLink(entryModule),
             all.length ? " run after these." : " run for each request.",
           ),
       ];

@@ -19,9 +19,9 @@ import { usersCard } from "./users.ts";
 
 /** The cards that show how a stored resource relates to others. */
 export function relations(kind: Kind, resource: Resource): Card[] {
-  const namespace = String(resource.namespace),
-    name = String(resource.name);
-  const create = (other: string) =>
+  const namespace = String(resource.namespace);
+  const name = String(resource.name);
+  const createLink = (other: string) =>
     mayWrite(namespace) && link([other, "+", namespace, `${kind.name}=${name}`], `New ${other}`);
   switch (kind.name) {
     case "route": {
@@ -44,8 +44,8 @@ export function relations(kind: Kind, resource: Resource): Card[] {
           title: "Routes",
           among: ["route"],
           none: "No route proxies to this service.",
-          describe: requests,
-          action: create("route"),
+          describe: describeRequests,
+          action: createLink("route"),
         }),
         busiestCard({ namespace, service: name }),
       ];
@@ -56,11 +56,11 @@ export function relations(kind: Kind, resource: Resource): Card[] {
           title: "Used by",
           among: ["namespace", "service", "route"],
           none: "No route, service or namespace lists this module.",
-          describe: requests,
+          describe: describeRequests,
         }),
       ];
     case "consumer":
-      return [keysCard(kind, resource, create("key")), usageCard(namespace, name)];
+      return [keysCard(kind, resource, createLink("key")), usageCard(namespace, name)];
     case "collection":
       return [documentsCard(namespace, name)];
     case "key":
@@ -73,7 +73,7 @@ export function relations(kind: Kind, resource: Resource): Card[] {
 }
 
 /** Says which requests a user of a service or module handles. */
-function requests({ kind, resource }: Dependent): string {
+function describeRequests({ kind, resource }: Dependent): string {
   if (kind.name !== "route") return `all routes of this ${kind.name}`;
   const [methods, paths] = [resource.methods, resource.paths] as string[][];
   return `${methods![0] === "*" ? "" : methods!.join(", ")} ${paths!.join(", ")}`;

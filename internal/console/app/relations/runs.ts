@@ -16,7 +16,12 @@ function item(run: Run): HTMLElement {
   return h(
     "li",
     { class: "entry event" },
-    h("span", { class: "entry-head" }, h("b", {}, date(run.time)), run.error ? badge("failed", "bad") : badge("succeeded", "good")),
+    h(
+      "span",
+      { class: "entry-head" },
+      h("b", {}, date(run.time)),
+      run.error ? badge("failed", "bad") : badge("succeeded", "good"),
+    ),
     run.error && h("span", { class: "reason" }, run.error),
     h("small", {}, `${took(run.took)} on ${run.node}`),
   );
@@ -29,7 +34,9 @@ export function runsCard(namespace: string, module: string): Card {
     live: true,
     load: () => data<Merged & { runs: Run[] }>(`stats/runs?${new URLSearchParams({ namespace, module })}`),
     render: ({ runs, missing }) => [
-      runs.length ? h("ul", { class: "tile-body runs", tabindex: 0, "aria-label": "Last runs" }, ...runs.map(item)) : note("No run is recorded."),
+      runs.length
+        ? h("ul", { class: "tile-body runs", tabindex: 0, "aria-label": "Last runs" }, ...runs.map(item))
+        : note("No run is recorded."),
       missing.length > 0 && h("p", { class: "warn" }, `No response from ${missing.join(", ")}.`),
     ],
   });

@@ -38,8 +38,10 @@ export function usageOf(namespace: string, consumer: string, signal?: AbortSigna
 
 /** A consumer's fullest quota on one line, or else its tokens. */
 export function usageSummary(usage: Usage): HTMLElement {
-  const [quota] = (usage ?? []).filter((r): r is Quota => !("model" in r)).sort((a, b) => share(b) - share(a));
-  if (quota) return h("span", { class: "usage", title: used(quota) }, bar(quota), h("span", {}, used(quota)));
+  const [quota] = (usage ?? []).filter((r): r is Quota => !("model" in r)).sort((a, b) => usedShare(b) - usedShare(a));
+  if (quota) {
+    return h("span", { class: "usage", title: formatUsage(quota) }, bar(quota), h("span", {}, formatUsage(quota)));
+  }
   const total = usage?.reduce((sum, model) => sum + model.used, 0);
   return h("span", { class: !total && "muted" }, total ? `${count(total, "token")} this month` : "No quota");
 }
@@ -55,7 +57,7 @@ export function usageCard(namespace: string, consumer: string): Card {
       const models = rows?.filter((r): r is ModelUsage => "model" in r) ?? [];
       return [
         quotas.length > 0
-          ? items("Quotas", quotas.toSorted((a, b) => share(b) - share(a)).slice(0, maxShown).map(row))
+          ? items("Quotas", quotas.toSorted((a, b) => usedShare(b) - usedShare(a)).slice(0, maxShown).map(quotaRow))
           : note("No quota applies to this consumer."),
         quotas.length > maxShown && note(`These are the ${maxShown} most used of ${count(quotas.length, "quota")}.`),
         models.length > 0 && items("Tokens by model", models.toSorted((a, b) => b.used - a.used).map(modelRow)),
@@ -78,23 +80,25 @@ function modelRow(usage: ModelUsage): HTMLElement {
   );
 }
 
-function share(quota: Quota): number {
+function usedShare(quota: Quota): number {
   return quota.limit ? Math.min(1, quota.used / quota.limit) : 1;
 }
 
-function used(quota: Quota): string {
+function formatUsage(quota: Quota): string {
   if (quota.count === "cost") return `${spent(quota)} per ${quota.window}`;
   return `${amount(quota.used)} of ${count(quota.limit, quota.count ? "token" : "request")} per ${quota.window}`;
 }
 
 function bar(quota: Quota): HTMLElement {
-  const tone = quota.remaining <= 0 ? "bad" : share(quota) >= nearlyUsed ? "warn" : "";
+  let tone = "";
+  if (quota.remaining <= 0) tone = "bad";
+  else if (usedShare(quota) >= nearlyUsed) tone = "warn";
   const filled = h("i");
-  filled.style.width = `${share(quota) * 100}%`;
+  filled.style.width = `${usedShare(quota) * 100}%`;
   return h("div", { class: `quota-bar ${tone}` }, filled);
 }
 
-function row(quota: Quota): HTMLElement {
+function quotaRow(quota: Quota): HTMLElement {
   const holders =
     quota.of.slice(0, 3).join(", ") + (quota.of.length > 3 ? ` and ${amount(quota.of.length - 3)} more` : "");
   const details = [
@@ -106,7 +110,7 @@ function row(quota: Quota): HTMLElement {
     "li",
     {},
     h("span", {}, h("b", {}, quota.name ?? holders), " ", quota.remaining <= 0 && badge("Exhausted", "bad")),
-    h("span", {}, used(quota), quota.timezone && ` (${quota.timezone})`),
+    h("span", {}, formatUsage(quota), quota.timezone && ` (${quota.timezone})`),
     bar(quota),
     details.length > 0 && note(details.join(" · ")),
   );

@@ -37,17 +37,19 @@ export function usersCard(
         h("span", {}, String(user.resource.name)),
         h("span", {}, describe(user)),
       ),
-    open: (user) => (location.hash = href(user.kind.name, ...keyOf(user.kind, user.resource))),
+    open: (user) => {
+      location.hash = href(user.kind.name, ...keyOf(user.kind, user.resource));
+    },
   });
   const usersOfKind = async (name: string): Promise<Dependent[]> => {
-    const of = kindOf(name)!;
-    return (await list(of, String(target.namespace)))
+    const userKind = kindOf(name)!;
+    return (await list(userKind, String(target.namespace)))
       .filter(
         (r) =>
           (r.namespace ?? r.name) === target.namespace &&
-          references(of, r).includes(`${kind.name}/${target.name}`),
+          references(userKind, r).includes(`${kind.name}/${target.name}`),
       )
-      .map((resource) => ({ kind: of, resource }));
+      .map((resource) => ({ kind: userKind, resource }));
   };
   let users: Dependent[] = [];
   const { element, close } = card({
@@ -55,15 +57,22 @@ export function usersCard(
     action: h("span", { class: "card-actions" }, total, action),
     async load() {
       const [found] = await Promise.all([Promise.all(among.map(usersOfKind)), prepare?.().catch(() => undefined)]);
-      return (users = found.flat()).length;
+      users = found.flat();
+      return users.length;
     },
-    render(n) {
-      if (!n) return [note(none)];
-      total.textContent = amount(n);
-      rows.element.style.height = `${Math.min(n, visibleRows) * rowHeight}px`;
+    render(userCount) {
+      if (!userCount) return [note(none)];
+      total.textContent = amount(userCount);
+      rows.element.style.height = `${Math.min(userCount, visibleRows) * rowHeight}px`;
       rows.setList(users);
       return [rows.element];
     },
   });
-  return { element, close: () => (close(), rows.close()) };
+  return {
+    element,
+    close: () => {
+      close();
+      rows.close();
+    },
+  };
 }
