@@ -34,7 +34,7 @@ const levels = {
 
 export type Level = keyof typeof levels;
 
-/** The access level of a route with these paths. A way around a guard on any of them counts for the route. */
+/** The access level of a route with these paths. If a guard can be bypassed on any path, the route is bypassable. */
 export function levelOf(paths: Endpoint[]): Level {
   const { access } = paths[0]!;
   return access === "guarded" && paths.some((endpoint) => endpoint.bypass) ? "bypassable" : access;
@@ -62,16 +62,19 @@ export function accessCard(route: Resource): Card {
 function render(paths: Endpoint[]): Child[] {
   const [first] = paths;
   if (!first) return [note("The route is not in this node's routing table.")];
+
   const { guards, namespace, sharesServiceWith, denial } = first;
   const access = levelOf(paths);
   const routeLink = (name: string) => link(["route", namespace, name], name);
   const bypass = paths.find((endpoint) => endpoint.bypass)?.bypass;
   const caveat = paths.find((endpoint) => endpoint.caveat)?.caveat;
+
   const guardNames = guards
     .filter((guard) => !guard.partial && access !== "denied")
     .map((guard) => guard.name + (guard.when ? ` when ${guard.when}` : ""))
     .join(", ");
   const guardIntro = access === "public" ? " These steps may still reject a request:" : "";
+
   return [
     h("p", {}, accessBadge(access)),
     h("p", {}, levels[access].text, guardNames && `${guardIntro} ${guardNames}.`),

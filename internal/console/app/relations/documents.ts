@@ -11,9 +11,11 @@ export function documentsCard(namespace: string, collection: string): Card {
   const path = ["document", namespace, collection];
   const row = ({ id, data }: Resource) =>
     h("li", {}, link([...path, String(id)], String(id)), h("code", {}, JSON.stringify(data ?? null).slice(0, 300)));
+
   return card({
     title: "Documents",
     action: mayWrite(namespace) && link(["document", "+", namespace, collection], "New document"),
+    // One more than is shown reveals whether there are others.
     load: () => exactData<Resource[]>(`${api(...path)}?limit=${maxShown + 1}`),
     render: (documents) => [
       documents.length

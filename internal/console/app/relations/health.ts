@@ -22,9 +22,9 @@ interface Problem {
 /** See `GET /dgate/api/v1/service/<namespace>/<name>/health`. */
 interface Health {
   checks: string[] | null;
-  /** As the queried node sees them. */
+  /** The upstreams, as the queried node sees them. */
   upstreams: Upstream[] | null;
-  /** Of all nodes. */
+  /** The problems that any node reports. */
   problems?: Problem[];
   missing?: string[];
 }
@@ -48,6 +48,7 @@ export function healthCard(namespace: string, service: string, action?: Child): 
 function render([{ checks, upstreams, problems = [], missing }, rows]: [Health, Ranked[]]): Child[] {
   const all = upstreams ?? [];
   const hasActiveChecks = checks?.includes("active") ?? false;
+
   const row = (upstream: Upstream) => {
     const ownProblems = problems.filter((p) => p.address === upstream.address);
     const details = [
@@ -65,6 +66,7 @@ function render([{ checks, upstreams, problems = [], missing }, rows]: [Health, 
       ...ownProblems.map(problemLine),
     );
   };
+
   return [
     h("ul", { class: "items", tabindex: 0, "aria-label": "URLs" }, ...all.map(row)),
     ...problems.filter((p) => !all.some((upstream) => upstream.address === p.address)).map(problemLine),

@@ -9,10 +9,11 @@ interface Uses extends Merged {
   keys: { namespace: string; name: string; lastUsed?: string }[];
 }
 
-/** Loads when keys were last used. `of` says it in words, with `prefix` before a time. */
+/** Loads when keys were last used. `of` describes the last use of a key, and puts `prefix` before a time. */
 export async function lastUses(query: Query, signal: AbortSignal, prefix = "") {
   const { keys, missing } = await stats<Uses>("keys", query, signal);
   const times = new Map(keys.map((key) => [`${key.namespace}/${key.name}`, key.lastUsed]));
+
   const of = (key: Resource): string => {
     const time = times.get(`${key.namespace}/${key.name}`);
     if (time) return prefix + ago(time);
@@ -29,6 +30,7 @@ export function isExpired(key: Resource): boolean {
 export function keysCard(kind: Kind, consumer: Resource, action: Child): Card {
   const query = { namespace: String(consumer.namespace), consumer: String(consumer.name) };
   let lastUse = (_: Resource) => "use unknown";
+
   return usersCard(kind, consumer, {
     title: "Keys",
     among: ["key"],

@@ -4,10 +4,14 @@ import { type Child, h, link } from "../shared/dom.ts";
 import type { Resource } from "../shared/registry.ts";
 import { modulesOf, policyOf, type Share, stepsOf, type Step } from "../shared/use.ts";
 
-/** Lists what a route's requests pass, in order: the policies of its namespace, its own and its service's, then its module. */
+/**
+ * Lists the steps that a route's requests pass, in order: those of its namespace, its own and its service's. Its module
+ * comes last.
+ */
 export function pipelineCard(route: Resource, share: Share): Card {
   const namespace = String(route.namespace);
   const moduleLink = (name: string) => link(["module", namespace, name], name);
+
   const stepItems = (list: Step[], origin: Child) =>
     list.map((step) =>
       h(
@@ -22,9 +26,11 @@ export function pipelineCard(route: Resource, share: Share): Card {
           step.public === true && " (public)",
           step.when && h("code", {}, ` when ${step.when}`),
         ),
+        // A node can be in only one place, so each item gets a copy of the link.
         h("span", { class: "muted" }, origin instanceof Node ? origin.cloneNode(true) : origin),
       ),
     );
+
   return card({
     title: share.percent ? `Policies for ${share.percent} to ${share.service ?? "no service"}` : "Policies in effect",
     load: () =>
@@ -40,6 +46,7 @@ export function pipelineCard(route: Resource, share: Share): Card {
         ...stepItems(stepsOf(service), link(["service", namespace, String(share.service)], "service")),
         ...stepItems(stepsOf(route).filter((step) => step.origin), "this route, in front of the service"),
       ];
+
       const [entryModule] = (route.modules ?? []) as string[];
       return [
         all.length

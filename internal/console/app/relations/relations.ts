@@ -23,6 +23,7 @@ export function relations(kind: Kind, resource: Resource): Card[] {
   const name = String(resource.name);
   const createLink = (other: string) =>
     mayWrite(namespace) && link([other, "+", namespace, `${kind.name}=${name}`], `New ${other}`);
+
   switch (kind.name) {
     case "route": {
       const upstreams = servicesOf(resource).map((service) =>
@@ -72,9 +73,10 @@ export function relations(kind: Kind, resource: Resource): Card[] {
   }
 }
 
-/** Says which requests a user of a service or module handles. */
+/** Describes the requests that are handled by a resource that uses a service or module. */
 function describeRequests({ kind, resource }: Dependent): string {
   if (kind.name !== "route") return `all routes of this ${kind.name}`;
+
   const [methods, paths] = [resource.methods, resource.paths] as string[][];
   return `${methods![0] === "*" ? "" : methods!.join(", ")} ${paths!.join(", ")}`;
 }

@@ -6,7 +6,9 @@ import { facts } from "../shared/facts.ts";
 import { amount, percent, took } from "../shared/format.ts";
 import type { TimeSeries } from "../shared/metrics.ts";
 
-/** Shows what a route's clients have got. Unlike the attempts of its upstreams, that includes the gateway's responses. */
+/**
+ * Shows what a route's clients have got. Unlike the attempts of its upstreams, that includes the gateway's responses.
+ */
 export function requestsCard(namespace: string, route: string): Card {
   const query = new URLSearchParams({ namespace, route, since: "15m", step: "1m" });
   return card({ title: "This route", live: true, load: () => data<TimeSeries>(`stats?${query}`), render });

@@ -26,7 +26,7 @@ interface ModelUsage {
   used: number;
 }
 
-/** From this share of its limit on, a quota is highlighted. */
+/** A quota is highlighted once this share of its limit is used. */
 const nearlyUsed = 0.8;
 const maxShown = 100;
 
@@ -42,6 +42,7 @@ export function usageSummary(usage: Usage): HTMLElement {
   if (quota) {
     return h("span", { class: "usage", title: formatUsage(quota) }, bar(quota), h("span", {}, formatUsage(quota)));
   }
+
   const total = usage?.reduce((sum, model) => sum + model.used, 0);
   return h("span", { class: !total && "muted" }, total ? `${count(total, "token")} this month` : "No quota");
 }
@@ -93,6 +94,7 @@ function bar(quota: Quota): HTMLElement {
   let tone = "";
   if (quota.remaining <= 0) tone = "bad";
   else if (usedShare(quota) >= nearlyUsed) tone = "warn";
+
   const filled = h("i");
   filled.style.width = `${usedShare(quota) * 100}%`;
   return h("div", { class: `quota-bar ${tone}` }, filled);

@@ -20,7 +20,7 @@ interface Options {
 const rowHeight = 28;
 const visibleRows = 5.5; // half a row shows that the list scrolls
 
-/** Lists the resources that name a resource. There may be many thousands. */
+/** Lists the resources that refer to a resource. There may be many thousands. */
 export function usersCard(
   kind: Kind,
   target: Resource,
@@ -41,6 +41,7 @@ export function usersCard(
       location.hash = href(user.kind.name, ...keyOf(user.kind, user.resource));
     },
   });
+
   const usersOfKind = async (name: string): Promise<Dependent[]> => {
     const userKind = kindOf(name)!;
     return (await list(userKind, String(target.namespace)))
@@ -51,6 +52,7 @@ export function usersCard(
       )
       .map((resource) => ({ kind: userKind, resource }));
   };
+
   let users: Dependent[] = [];
   const { element, close } = card({
     title,
@@ -62,12 +64,14 @@ export function usersCard(
     },
     render(userCount) {
       if (!userCount) return [note(none)];
+
       total.textContent = amount(userCount);
       rows.element.style.height = `${Math.min(userCount, visibleRows) * rowHeight}px`;
       rows.setList(users);
       return [rows.element];
     },
   });
+
   return {
     element,
     close: () => {
