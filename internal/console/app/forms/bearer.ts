@@ -9,10 +9,9 @@ function isBearer(kind: Kind): boolean {
 /** Gives a new key or token a text that nobody can guess, if people have given none; other resources stay as they are. */
 export function withText(kind: Kind, resource: Resource): Resource {
   if (!isBearer(kind) || resource.hash || resource.value) return resource;
-  const letters = "abcdefghijklmnopqrstuvwxyz234567"; // 52 of them have 260 bits
-  const random = Array.from(crypto.getRandomValues(new Uint8Array(52)), (byte) => letters[byte % 32]).join(
-    "",
-  );
+  const alphabet = "abcdefghijklmnopqrstuvwxyz234567"; // 52 of them have 260 bits
+  const bytes = crypto.getRandomValues(new Uint8Array(52));
+  const random = Array.from(bytes, (byte) => alphabet[byte % 32]).join("");
   return { ...resource, value: `dgate_${resource.name}_${random}` };
 }
 

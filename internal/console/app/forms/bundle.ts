@@ -14,11 +14,11 @@ const mapComment = "//# sourceMappingURL=data:application/json;base64,";
 
 /** Reads the source map in the last line of a module's code. Code without one is no bundle. */
 export function readBundle(code: string): Bundle | undefined {
-  const last = code.trimEnd().lastIndexOf("\n") + 1;
-  if (!code.startsWith(mapComment, last)) return undefined;
+  const lastLineStart = code.trimEnd().lastIndexOf("\n") + 1;
+  if (!code.startsWith(mapComment, lastLineStart)) return undefined;
   try {
     const map: { sources: string[]; sourcesContent?: (string | null)[] } = JSON.parse(
-      decodeText(code.slice(last + mapComment.length)),
+      decodeText(code.slice(lastLineStart + mapComment.length)),
     );
     const embedded = map.sources.flatMap((name, i) =>
       map.sourcesContent?.[i] ? [{ name, text: map.sourcesContent[i] }] : [],
@@ -27,7 +27,7 @@ export function readBundle(code: string): Bundle | undefined {
     const imports = map.sources
       .filter((name) => name !== source?.name)
       .map((name) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(name)?.[1] ?? name);
-    return { script: code.slice(0, last), source, imports: [...new Set(imports)] };
+    return { script: code.slice(0, lastLineStart), source, imports: [...new Set(imports)] };
   } catch {
     return undefined; // the server ignores a malformed map, too
   }

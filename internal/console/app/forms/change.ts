@@ -34,13 +34,13 @@ export function apply(operations: Operation[], dryRun = false, signal?: AbortSig
 
 /** The fields of an error of the first operation, as they are called in its form. */
 export function fieldsOf(error: ApiError): FieldError[] {
-  return (error.fields ?? []).map((f) => ({
-    ...f,
-    field: f.field.replace(/^operations\[0\]\.?(put\.?)?/, ""),
+  return (error.fields ?? []).map((fieldError) => ({
+    ...fieldError,
+    field: fieldError.field.replace(/^operations\[0\]\.?(put\.?)?/, ""),
   }));
 }
 
-const forms = [
+const formats = [
   ["difference", "Diff"],
   ["file", "Resource file"],
   ["command", "Command"],
@@ -57,13 +57,13 @@ export class Preview {
   });
   private readonly warnings = h("div", { "aria-live": "polite" });
   private readonly copy = copyButton(() => this.body.textContent ?? "");
-  private form: (typeof forms)[number][0];
+  private format: (typeof formats)[number][0];
   private texts: Record<"file" | "command", string> = { file: "", command: "" };
   private difference: HTMLElement = h("p", { class: "muted" }, "Nothing has changed yet.");
 
   /** `changing` tells that there can be a difference. */
-  constructor(changing: boolean) {
-    this.form = changing ? "difference" : "file";
+  constructor(editable: boolean) {
+    this.format = editable ? "difference" : "file";
     this.copy.hidden = true;
     this.element = h(
       "section",
@@ -71,8 +71,8 @@ export class Preview {
       h(
         "div",
         { class: "bar" },
-        choice("Show as", changing ? forms : forms.slice(1), this.form, (form) => {
-          this.form = form;
+        choice("Show as", editable ? formats : formats.slice(1), this.format, (format) => {
+          this.format = format;
           this.draw();
         }),
         this.copy,
@@ -94,8 +94,10 @@ export class Preview {
       file: resourceFile(kind.plural, payload ? { ...fields, payloadFile: codeFile(after) } : fields),
       command: saveCommand(kind, after, result?.action === "changed" ? before : undefined),
     };
-    if (result)
-      this.difference = h("div", {}, differences(before ? withDetails(result, before, after) : result));
+    if (result) {
+      const detailed = before ? withDetails(result, before, after) : result;
+      this.difference = h("div", {}, differences(detailed));
+    }
     fill(this.warnings, ...warningLines(warnings));
     this.draw();
   }
@@ -109,8 +111,8 @@ export class Preview {
   private draw() {
     fill(
       this.body,
-      this.form === "difference" ? this.difference : h("pre", { class: this.form }, this.texts[this.form]),
+      this.format === "difference" ? this.difference : h("pre", { class: this.format }, this.texts[this.format]),
     );
-    this.copy.hidden = this.form === "difference";
+    this.copy.hidden = this.format === "difference";
   }
 }

@@ -25,23 +25,22 @@ export function differences(result: Result): HTMLElement {
   if (result.action === "unchanged") return h("p", { class: "muted" }, "Nothing has changed yet.");
   if (!result.fields?.length)
     return h("p", {}, `${result.kind} ${pathOf(result.kind, result.key).join("/")} is ${result.action}.`);
-  const hidden = { created: "added", changed: "changed", deleted: "removed" }[result.action];
+  const placeholder = { created: "added", changed: "changed", deleted: "removed" }[result.action];
   return h(
     "dl",
     { class: "difference" },
-    ...result.fields.flatMap((d) => {
-      const name = d.field.split(/[.[]/, 1)[0]!;
+    ...result.fields.flatMap((difference) => {
+      const name = difference.field.split(/[.[]/, 1)[0]!;
       const field = fieldOf(result, name);
-      const shown = d.lines ? code(d.lines) : values(field, d.old, d.new);
+      const shown = difference.lines
+        ? renderDiff(difference.lines)
+        : renderValues(field, difference.old, difference.new);
+      const fallbackLabel = name === "project" ? "Project" : name;
+      const label = field ? labelOf(field) : fallbackLabel;
+      const innerPath = difference.field.slice(name.length).replace(/^\./, "");
       return [
-        h(
-          "dt",
-          {},
-          field ? labelOf(field) : name === "project" ? "Project" : name,
-          " ",
-          h("code", {}, d.field.slice(name.length).replace(/^\./, "")),
-        ),
-        shown.length ? h("dd", {}, ...shown) : h("dd", { class: "muted" }, hidden),
+        h("dt", {}, label, " ", h("code", {}, innerPath)),
+        shown.length ? h("dd", {}, ...shown) : h("dd", { class: "muted" }, placeholder),
       ];
     }),
   );
@@ -49,27 +48,29 @@ export function differences(result: Result): HTMLElement {
 
 /** Adds the differences within JSON fields, which the server omits because they can be large. */
 export function withDetails(result: Result, before: Resource, after: Resource): Result {
-  const fields = (result.fields ?? []).flatMap((d) => {
-    const omitted = fieldOf(result, d.field)?.type === "json" && !("old" in d || "new" in d);
-    const found = omitted ? members(d.field, before[d.field], after[d.field]) : [];
-    return found.length ? found : [d];
+  const fields = (result.fields ?? []).flatMap((difference) => {
+    const hasValues = "old" in difference || "new" in difference;
+    const omitted = fieldOf(result, difference.field)?.type === "json" && !hasValues;
+    const found = omitted ? memberDifferences(difference.field, before[difference.field], after[difference.field]) : [];
+    return found.length ? found : [difference];
   });
   return { ...result, fields };
 }
 
-function members(path: string, before: unknown, after: unknown): Difference[] {
+function memberDifferences(path: string, before: unknown, after: unknown): Difference[] {
   if (same(before, after)) return [];
-  const [old, now] = [before, after].map((value) => (value === undefined ? {} : value));
+  const old = before === undefined ? {} : before;
+  const now = after === undefined ? {} : after;
   if (!isObject(old) || !isObject(now)) return [{ field: path, old: before, new: after }];
-  return Object.keys({ ...old, ...now }).flatMap((name) => members(`${path}.${name}`, old[name], now[name]));
+  return Object.keys({ ...old, ...now }).flatMap((name) => memberDifferences(`${path}.${name}`, old[name], now[name]));
 }
 
 function fieldOf(result: Result, name: string): Field | undefined {
-  return kindOf(result.kind)?.fields.find((f) => f.name === name);
+  return kindOf(result.kind)?.fields.find((field) => field.name === name);
 }
 
 /** Renders a unified diff. */
-function code(lines: string): Child[] {
+function renderDiff(lines: string): Child[] {
   return lines
     .replace(/\n$/, "")
     .split("\n")
@@ -82,18 +83,23 @@ function code(lines: string): Child[] {
 }
 
 /** Renders the old and the new value. Of two lists, it leaves out the entries that both have. */
-function values(field: Field | undefined, before: unknown, after: unknown): Child[] {
-  let [old, now] = [texts(readable(field, before)), texts(readable(field, after))];
+function renderValues(field: Field | undefined, before: unknown, after: unknown): Child[] {
+  let old = texts(readable(field, before));
+  let now = texts(readable(field, after));
   if (Array.isArray(before) && Array.isArray(after)) {
-    const [was, is] = [new Set(old), new Set(now)];
-    const gone = old.filter((text) => !is.has(text)),
-      fresh = now.filter((text) => !was.has(text));
-    if (gone.length || fresh.length) [old, now] = [gone, fresh];
+    const oldSet = new Set(old);
+    const newSet = new Set(now);
+    const removed = old.filter((text) => !newSet.has(text));
+    const added = now.filter((text) => !oldSet.has(text));
+    if (removed.length || added.length) {
+      old = removed;
+      now = added;
+    }
   }
   return [...old.map((text) => h("del", {}, text)), ...now.map((text) => h("ins", {}, text))];
 }
 
 function texts(value: unknown): string[] {
   if (value === undefined || value === null || value === "") return [];
-  return [value].flat().map((v) => (typeof v === "string" ? v : flow(v)));
+  return [value].flat().map((item) => (typeof item === "string" ? item : flow(item)));
 }

@@ -11,14 +11,15 @@ export function placeOf(element: Element): string {
 export function locate(form: Element, reported: FieldError): { place: Element; text: string } | undefined {
   const places = [...form.querySelectorAll("[data-at]")].map((element) => ({ element, at: placeOf(element) }));
   const error = narrow(places, { ...reported, field: dotted(reported.field) });
-  const place = find(places, error.field)?.element;
+  const place = findPlace(places, error.field)?.element;
   if (!place) return undefined;
   // An error of a list or a step often begins with the rejected value.
   const text = detail(error.problem);
-  const holder = [...(place.closest(".field, .policies > li")?.querySelectorAll("input") ?? [])].find(
+  const inputWithValue = [...(place.closest(".field, .policies > li")?.querySelectorAll("input") ?? [])].find(
     (input) => input.value && text?.startsWith(`${JSON.stringify(input.value.trim())} `),
   );
-  return holder ? { place: holder, text: text! } : { place, text: sentence(error, place) };
+  if (inputWithValue) return { place: inputWithValue, text: text! };
+  return { place, text: sentence(error, place) };
 }
 
 interface Place {
@@ -36,19 +37,20 @@ function narrow(places: Place[], error: FieldError): FieldError {
   const text = detail(error.problem) ?? "";
   for (const { index } of text.matchAll(/[\s:,]/g)) {
     const field = `${error.field}.${dotted(text.slice(0, index))}`;
-    if (find(places, field)?.at.startsWith(`${error.field}.`))
+    if (findPlace(places, field)?.at.startsWith(`${error.field}.`))
       return narrow(places, { field, problem: text.slice(index).trimStart() });
   }
   return error;
 }
 
 /** The smallest part of the form that contains a path. */
-function find(places: Place[], path: string): Place | undefined {
+function findPlace(places: Place[], path: string): Place | undefined {
   let best: Place | undefined;
   for (const place of places) {
     const { element, at } = place;
     if (at === `${path}[0]` && element.matches("input")) return place; // the first input of a list stands for all
-    if (at.length > (best?.at.length ?? 0) && path.startsWith(at) && /^$|^[.[]/.test(path.slice(at.length))) best = place;
+    const containsPath = path.startsWith(at) && /^$|^[.[]/.test(path.slice(at.length));
+    if (containsPath && at.length > (best?.at.length ?? 0)) best = place;
   }
   return best;
 }

@@ -74,7 +74,7 @@ export function plainControl(field: Field, at: string, value: unknown, changed: 
   const text = (value as string | undefined) ?? "";
   if (field.secret) return secret(at, text, changed);
   if (field.choices) return select(field, at, text, changed);
-  if (field.quiet || text.includes("\n")) return lines(at, text, changed); // an input would drop the line breaks
+  if (field.quiet || text.includes("\n")) return multiline(at, text, changed); // an input would drop the line breaks
   return line(at, text, changed, {
     list: field.refers && `names-${field.refers}`,
     placeholder: field.default,
@@ -83,7 +83,8 @@ export function plainControl(field: Field, at: string, value: unknown, changed: 
 
 /** Yes, no or no value, which a checkbox cannot show. */
 function toggle(field: Field, at: string, value: unknown, changed: () => void): Control {
-  const chosen = value === undefined ? "" : value ? "yes" : "no";
+  const yesOrNo = value ? "yes" : "no";
+  const chosen = value === undefined ? "" : yesOrNo;
   const list = select({ ...field, choices: ["yes", "no"] }, at, chosen, changed);
   return { element: list.element, value: () => list.value() && list.value() === "yes" };
 }
@@ -100,10 +101,10 @@ function select(field: Field, at: string, value: string, changed: () => void): C
   return { element, value: () => element.value || undefined };
 }
 
-function lines(at: string, value: string, changed: () => void): Control {
+function multiline(at: string, value: string, changed: () => void): Control {
   const element = area(at, value, changed, 3);
-  const start = element.value; // with normalized line breaks
-  return { element, value: () => (element.value === start ? value : element.value) || undefined };
+  const initial = element.value; // with normalized line breaks
+  return { element, value: () => (element.value === initial ? value : element.value) || undefined };
 }
 
 /** A text on one line; none is no value. */
@@ -180,24 +181,21 @@ export function textList(
         blur: () => {
           if (!input.value && input !== inputs().at(-1)) input.remove();
         },
-        keydown: (e) => {
-          const next =
-            e.key === "Enter"
-              ? input.nextElementSibling
-              : e.key === "Backspace" && !input.value
-                ? input.previousElementSibling
-                : null;
+        keydown: (event) => {
+          let next: Element | null = null;
+          if (event.key === "Enter") next = input.nextElementSibling;
+          else if (event.key === "Backspace" && !input.value) next = input.previousElementSibling;
           if (next) {
-            e.preventDefault();
+            event.preventDefault();
             (next as HTMLElement).focus();
           }
         },
       },
     });
     element.append(input);
-    number();
+    renumber();
   };
-  const number = () =>
+  const renumber = () =>
     inputs().forEach((input, i) => {
       input.setAttribute("data-at", `${at}[${i}]`);
       input.setAttribute("aria-label", `${label} ${i + 1}`);
@@ -216,14 +214,14 @@ export function textList(
 
 /** Any JSON, as text. */
 export function json(at: string, value: unknown, changed: () => void): Control {
-  const element = area(
-    at,
-    value === undefined || value === null ? "" : JSON.stringify(value, null, 2),
-    changed,
-    3,
-  );
+  const text = value === undefined || value === null ? "" : JSON.stringify(value, null, 2);
+  const element = area(at, text, changed, 3);
   element.className = "json";
-  return { element, format: "JSON", value: () => (element.value.trim() ? readJSON(element.value, element) : undefined) };
+  return {
+    element,
+    format: "JSON",
+    value: () => (element.value.trim() ? readJSON(element.value, element) : undefined),
+  };
 }
 
 /** A text that the server never shows. */

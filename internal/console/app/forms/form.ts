@@ -31,7 +31,7 @@ const prominent: Record<string, string[]> = {
 export class Form {
   readonly element: HTMLFormElement;
   private readonly controls: [Field, Control][];
-  private readonly helps = new Map<Element, Node[]>();
+  private readonly replacedHelp = new Map<Element, Node[]>();
 
   /** `stored` tells that the resource exists, so that what names it is fixed. */
   constructor(kind: Kind, resource: Resource, stored: boolean, changed: () => void) {
@@ -41,30 +41,31 @@ export class Form {
       controlOf(field, (field.toggle ? given : resource)[field.name], changed, () => this.value()),
     ]);
     const namespace = () => String(this.valueAt("namespace") ?? resource.name ?? "default");
-    const isKey = (f: Field) => kind.keys.includes(f.name);
-    const rank = (f: Field) => (isKey(f) ? 0 : f.name === "proxy" ? 2 : 1);
-    const shown = this.controls.filter(([f]) => !(stored && isKey(f))).sort(([a], [b]) => rank(a) - rank(b));
+    const isKey = (field: Field) => kind.keys.includes(field.name);
+    const rank = (field: Field) => {
+      if (isKey(field)) return 0;
+      return field.name === "proxy" ? 2 : 1;
+    };
+    const shown = this.controls.filter(([field]) => !(stored && isKey(field))).sort(([a], [b]) => rank(a) - rank(b));
     // A route's field `modules` is the older way to run a module. New routes list theirs in `use`.
-    const isUsual = (f: Field) => (f.refers && f.name !== "modules") || prominent[kind.name]?.includes(f.name);
-    const first = (f: Field) => f.required || f.name in given || isUsual(f);
+    const isUsual = (field: Field) =>
+      (field.refers && field.name !== "modules") || prominent[kind.name]?.includes(field.name);
+    const isProminent = (field: Field) => field.required || field.name in given || isUsual(field);
     const fieldRow = ([field, control]: [Field, Control]) => {
       const input = () => (control.element.lastElementChild ?? control.element) as HTMLInputElement;
-      return row(
-        field,
-        control,
-        field.refers && !isKey(field) && createButton(field.refers, input, namespace),
-      );
+      const action = field.refers && !isKey(field) && createButton(field.refers, input, namespace);
+      return row(field, control, action);
     };
-    const rest = shown.filter(([f]) => !first(f));
+    const rest = shown.filter(([field]) => !isProminent(field));
     this.element = h(
       "form",
-      { class: "form", on: { submit: (e) => e.preventDefault() } },
-      ...shown.filter(([f]) => first(f)).map(fieldRow),
+      { class: "form", on: { submit: (event) => event.preventDefault() } },
+      ...shown.filter(([field]) => isProminent(field)).map(fieldRow),
       rest.length > 0 &&
         h(
           "details",
           { class: "section more" },
-          h("summary", {}, "More ", h("span", { class: "muted" }, rest.map(([f]) => labelOf(f)).join(", "))),
+          h("summary", {}, "More ", h("span", { class: "muted" }, rest.map(([field]) => labelOf(field)).join(", "))),
           ...rest.map(fieldRow),
         ),
     );
@@ -108,15 +109,15 @@ export class Form {
 
   /** Shows mistakes at their fields, in place of the help, and returns those that have no field here. */
   show(mistakes: FieldError[]): FieldError[] {
-    for (const [help, before] of this.helps) help.replaceChildren(...before);
-    this.helps.clear();
+    for (const [help, before] of this.replacedHelp) help.replaceChildren(...before);
+    this.replacedHelp.clear();
     for (const marked of this.element.querySelectorAll("[aria-invalid]"))
       marked.removeAttribute("aria-invalid");
     let rest = mistakes;
     for (const [field, control] of this.controls) {
       if (!control.show) continue;
-      control.show(rest.filter((m) => m.field === field.name));
-      rest = rest.filter((m) => m.field !== field.name);
+      control.show(rest.filter((mistake) => mistake.field === field.name));
+      rest = rest.filter((mistake) => mistake.field !== field.name);
     }
     return rest.filter((mistake) => !this.mark(mistake));
   }
@@ -135,8 +136,8 @@ export class Form {
     const help = place?.closest(".field, .policies > li")?.querySelector(":scope > :is(.below, details) > .help");
     if (!place || !help) return false;
     place.setAttribute("aria-invalid", "true");
-    if (!this.helps.has(help)) {
-      this.helps.set(help, [...help.childNodes]);
+    if (!this.replacedHelp.has(help)) {
+      this.replacedHelp.set(help, [...help.childNodes]);
       fill(help);
     }
     help.append(h("span", { class: "bad" }, text), " ");

@@ -26,7 +26,10 @@ const codecs: Record<string, Codec> = {
   integer: { hint: "Number", write: scalar, read: readInt },
   JSON: {
     hint: "Text or JSON",
-    write: (v) => (typeof v === "string" && v && v === v.trim() && !isJSON(v) ? v : JSON.stringify(v)),
+    write(value) {
+      const isPlainText = typeof value === "string" && value && value === value.trim() && !isJSON(value);
+      return isPlainText ? value : JSON.stringify(value);
+    },
     read: (text, input) => (isJSON(text) ? readJSON(text, input) : text),
   },
 };
@@ -45,7 +48,7 @@ export function mapRows(at: string, stored: object, changed: () => void, { label
   const [nameHint, valueHint] = hints ?? ["Name", codec.hint];
   const element = h("div", { class: "map" });
   const rows: ReturnType<typeof entryRow>[] = [];
-  const number = () =>
+  const renumber = () =>
     rows.forEach(({ name, value, remove }, i) => {
       name.dataset.at = `${at}[${i}]`;
       value.dataset.subject = name.value.trim();
@@ -56,7 +59,7 @@ export function mapRows(at: string, stored: object, changed: () => void, { label
     });
   const edited = () => {
     if (rows.at(-1)!.name.value || rows.at(-1)!.value.value) add();
-    number();
+    renumber();
     changed();
   };
   const add = (entry?: [string, unknown]) => {
@@ -67,41 +70,44 @@ export function mapRows(at: string, stored: object, changed: () => void, { label
       rows[i]!.name.focus();
       edited();
     });
-    [row.name.placeholder, row.value.placeholder] = [nameHint, valueHint];
+    row.name.placeholder = nameHint;
+    row.value.placeholder = valueHint;
     rows.push(row);
     element.append(row.element);
   };
   for (const entry of [...Object.entries(stored), undefined]) add(entry);
-  number();
+  renumber();
   return {
     element,
     group: true,
     value() {
-      const all = new Map<string, unknown>();
+      const entries = new Map<string, unknown>();
       for (const row of rows) {
         const entry = row.read();
         if (!entry) continue;
-        if (all.has(entry[0])) throw new Unreadable(row.name, `cannot have ${entry[0]} twice`);
-        all.set(...entry);
+        if (entries.has(entry[0])) throw new Unreadable(row.name, `cannot have ${entry[0]} twice`);
+        entries.set(...entry);
       }
-      return all.size ? Object.fromEntries(all) : undefined;
+      return entries.size ? Object.fromEntries(entries) : undefined;
     },
   };
 }
 
 function entryRow(stored: [string, unknown] | undefined, codec: Codec, edited: () => void, removed: () => void) {
-  const input = (value: string) => h("input", { value, spellcheck: "false", autocomplete: "off", on: { input: edited } });
+  const input = (value: string) =>
+    h("input", { value, spellcheck: "false", autocomplete: "off", on: { input: edited } });
   const text = stored ? codec.write(stored[1]) : "";
-  const name = input(stored?.[0] ?? ""),
-    value = codec === codecs.JSON ? area("", text, edited, 1) : input(text),
-    remove = button("×", removed, { class: "quiet", title: "Remove" });
-  const start = { name: name.value, value: value.value };
+  const name = input(stored?.[0] ?? "");
+  const value = codec === codecs.JSON ? area("", text, edited, 1) : input(text);
+  const remove = button("×", removed, { class: "quiet", title: "Remove" });
+  const initial = { name: name.value, value: value.value };
   // What is untouched keeps its type and its spaces.
   const read = (): [string, unknown] | undefined => {
-    const keptName = stored && name.value === start.name,
-      keptValue = stored && value.value === start.value;
+    const keptName = stored && name.value === initial.name;
+    const keptValue = stored && value.value === initial.value;
     if (keptName && keptValue) return stored;
-    const [key, typed] = [keptName ? stored[0] : name.value.trim(), value.value.trim()];
+    const key = keptName ? stored[0] : name.value.trim();
+    const typed = value.value.trim();
     if (!key && !typed) return undefined;
     if (!key) throw new Unreadable(name, "must have a name in each row");
     if (keptValue) return [key, stored[1]];

@@ -12,7 +12,7 @@ export interface Entry {
 }
 
 /** The event that makes a hidden row visible. */
-const revealing = "reveal";
+const revealEvent = "reveal";
 
 /** The rows of the entries that are shown, followed by a button for each of the others. */
 export function onDemand(entries: Entry[]): HTMLElement[] {
@@ -31,7 +31,7 @@ export function onDemand(entries: Entry[]): HTMLElement[] {
       offer.remove();
     };
     element.hidden = true;
-    element.addEventListener(revealing, show, { once: true });
+    element.addEventListener(revealEvent, show, { once: true });
     offers.append(offer);
     return element;
   });
@@ -40,7 +40,7 @@ export function onDemand(entries: Entry[]): HTMLElement[] {
 
 /** Makes a part of a form visible. */
 export function reveal(element: Element) {
-  element.dispatchEvent(new Event(revealing, { bubbles: true }));
+  element.dispatchEvent(new Event(revealEvent, { bubbles: true }));
   for (let outer = element.closest("details"); outer; outer = outer.parentElement!.closest("details"))
     outer.open = true;
 }

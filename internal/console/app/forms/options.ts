@@ -29,9 +29,9 @@ export function helpOf(option: Option, at: string): string {
 
 /** The control that fits the type of an option, which is given in words. */
 export function optionControl(option: Option, at: string, value: unknown, changed: () => void): Control {
-  const on = option.default === "true";
+  const onByDefault = option.default === "true";
   if (option.type === "bool" && (value === undefined || typeof value === "boolean"))
-    return check(at, value ?? on, changed, on);
+    return check(at, value ?? onByDefault, changed, onByDefault);
   const type = /^object of (.+)/.exec(option.type)?.[1];
   if (type && (value === undefined || isObject(value)))
     return mapRows(at, value ?? {}, changed, { label: labelOf(option), type, hints: hints[at] });
@@ -48,10 +48,8 @@ export function optionControl(option: Option, at: string, value: unknown, change
       },
     };
   }
-  if (
-    ["string", "duration", "size"].includes(option.type) &&
-    (value === undefined || typeof value === "string")
-  )
+  const isText = ["string", "duration", "size"].includes(option.type);
+  if (isText && (value === undefined || typeof value === "string"))
     return plainControl(
       {
         ...option,

@@ -13,13 +13,13 @@ import { same, scalar } from "./values.ts";
 import { flow } from "./yaml.ts";
 
 /** Options that an empty step shows although they are optional, because most uses need them. */
-const usual = [
+const commonOptions = [
   "cache.ttl", "headers.request_set", "headers.response_set", "ip.allow", "jwt.issuer", "jwt.audience", "mirror.to",
   "oidc.secret", "redirect.host", "redirect.path", "validate.body",
 ];
 
 /** The policies that `auth` can list. */
-const methods = ["key-auth", "jwt", "authenticate"];
+const authMethods = ["key-auth", "jwt", "authenticate"];
 
 /** The options of a step, and the members that they give it. */
 interface StepForm {
@@ -34,30 +34,30 @@ interface StepForm {
 export function policyList(at: string, value: unknown, changed: () => void, only?: string[]): Control {
   const rows: { element: HTMLElement; value(): Step }[] = [];
   const list = h("ol", { class: "policies" });
-  const number = () => rows.forEach((row, i) => row.element.setAttribute("data-at", `${at}[${i}]`));
+  const renumber = () => rows.forEach((row, i) => row.element.setAttribute("data-at", `${at}[${i}]`));
   const add = (step: Step, open: boolean) => {
     const row = policyRow(step, { open, nested: !!only }, changed, () => {
       rows.splice(rows.indexOf(row), 1);
       row.element.remove();
-      number();
+      renumber();
       changed();
     });
     rows.push(row);
     list.append(row.element);
-    number();
+    renumber();
   };
   for (const step of (value ?? []) as Step[]) add(step, false);
   sortable(list, (from, to) => {
     rows.splice(to, 0, ...rows.splice(from, 1));
-    number();
+    renumber();
     changed();
   });
-  const more = policyMenu(at, only ?? [...policies.map((p) => p.name), "module"], (name) => {
+  const menu = policyMenu(at, only ?? [...policies.map((policy) => policy.name), "module"], (name) => {
     add({ [name]: name === "module" || takesText(name) ? "" : {} }, true);
     changed();
   });
   return {
-    element: h("div", {}, list, more),
+    element: h("div", {}, list, menu),
     group: true,
     value: () => (rows.length ? rows.map((row) => row.value()) : undefined),
   };
@@ -69,22 +69,28 @@ export function policyList(at: string, value: unknown, changed: () => void, only
  */
 function policyMenu(at: string, names: string[], add: (name: string) => void): HTMLElement {
   let browsing = false;
-  const confirm = () => {
+  const addChosen = () => {
     const name = select.value;
     select.value = "";
     browsing = false;
     if (name) add(name);
   };
-  const keydown = (e: KeyboardEvent) => {
-    const opensList = e.key === " " || e.key === "Enter" || e.altKey;
+  const keydown = (event: KeyboardEvent) => {
+    const opensList = event.key === " " || event.key === "Enter" || event.altKey;
     browsing = !opensList;
-    if (e.key === "Escape") select.value = "";
-    if (e.key === "Enter" && select.value) {
-      e.preventDefault();
-      confirm();
+    if (event.key === "Escape") select.value = "";
+    if (event.key === "Enter" && select.value) {
+      event.preventDefault();
+      addChosen();
     }
   };
-  const on = { keydown, pointerdown: () => (browsing = false), change: () => browsing || confirm(), blur: confirm };
+  const pointerdown = () => {
+    browsing = false;
+  };
+  const change = () => {
+    if (!browsing) addChosen();
+  };
+  const on = { keydown, pointerdown, change, blur: addChosen };
   const label = names.includes("module") ? "Add a policy or module" : "Add a policy";
   const select: HTMLSelectElement = h(
     "select",
@@ -96,16 +102,21 @@ function policyMenu(at: string, names: string[], add: (name: string) => void): H
 }
 
 function takesText(name: string): boolean {
-  return policies.some((p) => p.name === name && p.takesString);
+  return policies.some((policy) => policy.name === name && policy.takesString);
 }
 
-function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boolean>, changed: () => void, remove: () => void) {
+function policyRow(
+  step: Step,
+  { open, nested }: Record<"open" | "nested", boolean>,
+  changed: () => void,
+  remove: () => void,
+) {
   const name = policyOf(step);
-  const policy = policies.find((p) => p.name === name),
-    summary = h("span", { class: "muted path" });
+  const policy = policies.find((policy) => policy.name === name);
+  const summary = h("span", { class: "muted path" });
   const update = () => {
     try {
-      fill(summary, brief(name, value()));
+      fill(summary, summarize(name, value()));
     } catch {
       /* it says so at its field */
     }
@@ -115,12 +126,10 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
   const when = line("when", step.when ?? "", update, {
     placeholder: "always; or an expression such as method('POST')",
   });
-  const guard =
-    (name === "module" || name === "caddy" || typeof step.guard === "boolean") &&
-    check("guard", step.guard === true, update);
+  const runsCustomCode = name === "module" || name === "caddy";
+  const guard = (runsCustomCode || typeof step.guard === "boolean") && check("guard", step.guard === true, update);
   const isPublic =
-    (name === "module" || name === "caddy" || typeof step.public === "boolean") &&
-    check("public", step.public === true, update);
+    (runsCustomCode || typeof step.public === "boolean") && check("public", step.public === true, update);
   const origin = name === "module" && check("origin", step.origin === true, update);
   const servesRefused = name === "module" && check("servesRefused", step.servesRefused === true, update);
   const typed = (): Step => {
@@ -135,8 +144,8 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
       ...(servesRefused && servesRefused.value() === true && { servesRefused: true }),
     };
   };
-  const start = typed();
-  const value = () => (same(typed(), start) ? step : typed()); // untouched, it keeps its order and spelling
+  const initial = typed();
+  const value = () => (same(typed(), initial) ? step : typed()); // untouched, it keeps its order and spelling
   const entries = [...options.entries];
   if (!nested) {
     const option = { name: "when", label: "Condition", help: "When the policy runs." };
@@ -144,7 +153,8 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
   }
   if (guard) {
     const help =
-      "It admits only the clients that may use the route, so it counts for denyByDefault. For a login, use the policy authenticate instead.";
+      "It admits only the clients that may use the route, so it counts for denyByDefault. " +
+      "For a login, use the policy authenticate instead.";
     entries.push({ option: { name: "guard", help }, control: guard, shown: step.guard === true });
   }
   if (isPublic) {
@@ -152,12 +162,14 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
     entries.push({ option: { name: "public", help }, control: isPublic, shown: step.public === true });
   }
   if (origin) {
-    const help = "The module is a Worker in front of the route's service, which its fetch reaches. It must be the last step.";
+    const help =
+      "The module is a Worker in front of the route's service, which its fetch reaches. It must be the last step.";
     entries.push({ option: { name: "origin", help }, control: origin, shown: step.origin === true });
   }
   if (servesRefused) {
     const help = "Its hooks may fetch, and respond with any status, after a later step has refused the request.";
-    entries.push({ option: { name: "servesRefused", help }, control: servesRefused, shown: step.servesRefused === true });
+    const shown = step.servesRefused === true;
+    entries.push({ option: { name: "servesRefused", help }, control: servesRefused, shown });
   }
   const element = h(
     "li",
@@ -181,26 +193,26 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
     ),
     button("Remove", remove, { class: "quiet", "aria-label": `Remove ${name}` }),
   );
-  fill(summary, brief(name, step));
+  fill(summary, summarize(name, step));
   return { element, value };
 }
 
 /** The options of a step on one line. */
-function brief(name: string, step: Step): string {
+function summarize(name: string, step: Step): string {
   const declared = ["guard", "public", "origin", "servesRefused"].filter((flag) => step[flag] === true);
   const flags = [...declared, step.guard === "never" && "no guard", step.when && `when ${step.when}`];
   if (name === "module") return [step.module, ...flags].filter(Boolean).join(" ");
   const options = step[name];
   const texts = isObject(options)
-    ? Object.entries(options).map(([key, v]) => `${key}: ${typeof v === "string" ? v : flow(v)}`)
+    ? Object.entries(options).map(([key, value]) => `${key}: ${typeof value === "string" ? value : flow(value)}`)
     : [scalar(options ?? "")];
   return [...texts, ...flags].filter(Boolean).join(" · ");
 }
 
 function moduleForm(step: Step, changed: () => void): StepForm {
   const option = { name: "options", type: "object of JSON", help: "The module reads them in `ctx.options`." };
-  const module = line("module", step.module ?? "", changed, { list: "names-module" }),
-    options = optionControl(option, "options", step.options, changed);
+  const module = line("module", step.module ?? "", changed, { list: "names-module" });
+  const options = optionControl(option, "options", step.options, changed);
   return {
     entries: [
       { option: { name: "module", required: true, help: "Name of the module." }, control: module, shown: true },
@@ -214,34 +226,37 @@ function moduleForm(step: Step, changed: () => void): StepForm {
 }
 
 function policyForm(name: string, policy: Policy | undefined, value: unknown, changed: () => void): StepForm {
-  if (!policy || policy.takesString || (typeof value !== "object" && value !== undefined)) {
+  const isScalar = typeof value !== "object" && value !== undefined;
+  if (!policy || policy.takesString || isScalar) {
     const text = policy?.takesString ? area(name, String(value ?? ""), changed, 3) : undefined;
     const control = text ? { element: text, value: () => text.value } : json(name, value, changed);
     const option = { name, help: policy ? `Example: ${policy.example}` : "The options of the policy." };
     return { entries: [{ option, control, shown: true }], value: () => ({ [name]: control.value() }) };
   }
   const given = (value ?? {}) as Record<string, unknown>;
-  const others = Object.entries(given).filter(
+  const unknownOptions = Object.entries(given).filter(
     ([name]) => !policy.options.some((option) => option.name === name),
   );
   const entries = policy.options.map((option): Entry => {
-    const at = `${name}.${option.name}`,
-      set = given[option.name];
+    const at = `${name}.${option.name}`;
+    const optionValue = given[option.name];
     return {
       option: { ...option, help: helpOf(option, at) },
       control:
-        at === "auth.any" ? policyList(at, set, changed, methods) : optionControl(option, at, set, changed),
-      shown: option.required || set !== undefined || (usual.includes(at) && !Object.keys(given).length),
+        at === "auth.any"
+          ? policyList(at, optionValue, changed, authMethods)
+          : optionControl(option, at, optionValue, changed),
+      shown: option.required || optionValue !== undefined || (commonOptions.includes(at) && !Object.keys(given).length),
     };
   });
   return {
     entries,
     value: (): Step => ({
       [name]: Object.fromEntries([
-        ...others,
+        ...unknownOptions,
         ...entries
           .map(({ option, control }) => [option.name, control.value()] as const)
-          .filter(([, v]) => v !== undefined),
+          .filter(([, value]) => value !== undefined),
       ]),
     }),
   };

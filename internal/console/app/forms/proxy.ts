@@ -83,29 +83,29 @@ export function proxyForm(field: Field, stored: unknown, changed: () => void): C
   const sections = Object.entries(checks).map(([check, { title, help, fields }]) => {
     const rows = fields.map((option) => {
       const path = ["health_checks", check, option.name];
-      const control = plainControl(option, [field.name, ...path].join("."), get(stored, path), changed);
-      const start = control.value();
+      const control = plainControl(option, [field.name, ...path].join("."), getPath(stored, path), changed);
+      const initial = control.value();
       // Untouched, an option keeps its spelling.
       options.push({
         path,
-        value: () => (same(control.value(), start) ? get(stored, path) : control.value()),
+        value: () => (same(control.value(), initial) ? getPath(stored, path) : control.value()),
       });
-      rest = set(rest, path, undefined);
+      rest = withPath(rest, path, undefined);
       return row(option, control);
     });
-    const on = get(stored, ["health_checks", check]) !== undefined;
-    return section(title, on, h("p", { class: "help" }, help), ...rows);
+    const used = getPath(stored, ["health_checks", check]) !== undefined;
+    return section(title, used, h("p", { class: "help" }, help), ...rows);
   });
   const other = json(field.name, rest, changed);
   const typed = () => {
     const base = other.value();
     if (base !== undefined && !isObject(base)) throw new Unreadable(other.element, "must be a JSON object");
     return options.reduce<unknown>(
-      (all, { path, value }) => (value() === undefined ? all : set(all, path, value())),
+      (all, { path, value }) => (value() === undefined ? all : withPath(all, path, value())),
       base,
     );
   };
-  const start = typed();
+  const initial = typed();
   return {
     element: h(
       "div",
@@ -114,7 +114,7 @@ export function proxyForm(field: Field, stored: unknown, changed: () => void): C
       section("Other proxy settings", rest !== undefined, row({ ...field, label: "Settings" }, other)),
     ),
     labelled: true,
-    value: () => (same(typed(), start) ? stored : typed()), // untouched, it keeps its order
+    value: () => (same(typed(), initial) ? stored : typed()), // untouched, it keeps its order
   };
 }
 
@@ -122,14 +122,14 @@ function section(title: string, used: boolean, ...content: HTMLElement[]): HTMLE
   return h("details", { class: "section", open: used }, h("summary", {}, title), ...content);
 }
 
-function get(value: unknown, path: string[]): unknown {
+function getPath(value: unknown, path: string[]): unknown {
   return path.reduce((outer, name) => (isObject(outer) ? outer[name] : undefined), value);
 }
 
 /** Returns a copy with another value at a path. Undefined removes the member, and the objects that this leaves empty. */
-function set(outer: unknown, [name, ...inner]: string[], value: unknown): Members | undefined {
+function withPath(outer: unknown, [name, ...inner]: string[], value: unknown): Members | undefined {
   const copy: Members = isObject(outer) ? { ...outer } : {};
-  copy[name!] = inner.length ? set(copy[name!], inner, value) : value;
+  copy[name!] = inner.length ? withPath(copy[name!], inner, value) : value;
   if (copy[name!] === undefined) delete copy[name!];
   return Object.keys(copy).length ? copy : undefined;
 }

@@ -1,5 +1,5 @@
 import { button, fill, h, href } from "../shared/dom.ts";
-import type { Kind, Resource } from "../shared/registry.ts";
+import type { Field, Kind, Resource } from "../shared/registry.ts";
 import { list } from "../shared/store.ts";
 
 /** The field that waits for a resource to be created, with the addresses of its page and of the new resource's. */
@@ -12,9 +12,10 @@ export function createButton(
   namespace: () => string,
 ): HTMLElement {
   const open = async () => {
-    const field = input(),
-      name = field.value.trim();
-    const taken = (await list(kind, namespace()).catch(() => [])).some((r) => r.name === name);
+    const field = input();
+    const name = field.value.trim();
+    const existing = await list(kind, namespace()).catch(() => []);
+    const taken = existing.some((resource) => resource.name === name);
     waiting = {
       input: field,
       from: location.hash,
@@ -42,12 +43,14 @@ export function finishCreating(created: Resource): boolean {
 
 /** Suggests the names in the form's namespace whenever a field that refers to other resources gets the focus. */
 export function suggestNames(form: HTMLFormElement, kind: Kind, namespace: () => string) {
-  const referred = new Set(kind.fields.flatMap((f) => (f.name === "use" ? ["module", "secret", "service"] : (f.refers ?? []))));
+  const kindsReferredBy = (field: Field) =>
+    field.name === "use" ? ["module", "secret", "service"] : (field.refers ?? []);
+  const referred = new Set(kind.fields.flatMap(kindsReferredBy));
   for (const other of referred) {
     const names = h("datalist", { id: `names-${other}` });
     form.append(names);
-    form.addEventListener("focusin", async (e) => {
-      if ((e.target as HTMLInputElement).list !== names) return;
+    form.addEventListener("focusin", async (event) => {
+      if ((event.target as HTMLInputElement).list !== names) return;
       const all = await list(other, namespace()).catch(() => []); // only suggestions are lost
       fill(names, ...all.map(({ name }) => h("option", { value: name })));
     });

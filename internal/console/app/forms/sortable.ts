@@ -3,51 +3,51 @@ const slack = 8;
 
 /** Lets people change the order of a list: by dragging the handles of its items, or with the arrow keys on them. */
 export function sortable(list: HTMLElement, moved: (from: number, to: number) => void) {
-  const item = (target: EventTarget | null) =>
+  const itemOfHandle = (target: EventTarget | null) =>
     target instanceof Element && target.closest(".handle")?.parentElement?.parentElement === list
       ? (target.closest(".handle")!.parentElement as HTMLElement)
       : null;
-  const index = (element: Element) => [...list.children].indexOf(element);
+  const indexOf = (element: Element) => [...list.children].indexOf(element);
 
-  const put = (element: HTMLElement, to: number) => {
+  const moveTo = (element: HTMLElement, to: number) => {
     const others = [...list.children].filter((other) => other !== element);
     list.insertBefore(element, others[to] ?? null);
   };
 
-  list.addEventListener("keydown", (e) => {
-    const element = item(e.target),
-      step = { ArrowUp: -1, ArrowDown: 1 }[e.key];
+  list.addEventListener("keydown", (event) => {
+    const element = itemOfHandle(event.target);
+    const step = { ArrowUp: -1, ArrowDown: 1 }[event.key];
     if (!element || !step) return;
-    e.preventDefault();
-    const from = index(element),
-      to = from + step;
+    event.preventDefault();
+    const from = indexOf(element);
+    const to = from + step;
     if (to < 0 || to >= list.children.length) return;
-    put(element, to);
-    (e.target as HTMLElement).focus();
+    moveTo(element, to);
+    (event.target as HTMLElement).focus();
     moved(from, to);
   });
 
-  list.addEventListener("pointerdown", (e) => {
-    const element = item(e.target);
-    if (!element || e.button !== 0) return;
-    e.preventDefault();
-    const from = index(element);
+  list.addEventListener("pointerdown", (event) => {
+    const element = itemOfHandle(event.target);
+    if (!element || event.button !== 0) return;
+    event.preventDefault();
+    const from = indexOf(element);
     element.classList.add("dragged");
-    let last = e.clientY;
-    const drag = (e: PointerEvent) => {
-      const reach = e.clientY + Math.sign(e.clientY - last) * slack;
+    let lastY = event.clientY;
+    const drag = (event: PointerEvent) => {
+      const reach = event.clientY + Math.sign(event.clientY - lastY) * slack;
       const others = [...list.children].filter((other) => other !== element);
       const to = others.filter((other) => {
         const box = other.getBoundingClientRect();
         return reach > box.top + box.height / 2;
       }).length;
-      last = e.clientY;
-      if (to !== index(element)) put(element, to);
+      lastY = event.clientY;
+      if (to !== indexOf(element)) moveTo(element, to);
     };
     const drop = () => {
       removeEventListener("pointermove", drag);
       element.classList.remove("dragged");
-      if (index(element) !== from) moved(from, index(element));
+      if (indexOf(element) !== from) moved(from, indexOf(element));
     };
     addEventListener("pointermove", drag);
     addEventListener("pointerup", drop, { once: true });

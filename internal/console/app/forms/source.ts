@@ -20,17 +20,17 @@ export function sourceEditor(
   const code = new Code(at, bundle?.source?.text ?? bundle?.script ?? text, changed);
   code.area.readOnly = bundle?.source !== undefined;
   const mistakes = new Mistakes(code);
-  const keys = h(
+  const shortcuts = h(
     "p",
     { class: "keys help", id: "keys" },
     "Ctrl+S saves, Ctrl+Enter runs the test request. Tab indents; Esc, then Tab leaves the editor.",
   );
-  code.area.setAttribute("aria-describedby", keys.id);
+  code.area.setAttribute("aria-describedby", shortcuts.id);
   const completion = new Completion(code, () => Number(module().edition));
-  let start = code.area.value; // which has other line ends, if the source is from Windows
+  let initial = code.area.value; // which has other line ends, if the source is from Windows
   const editBundle = () => {
     code.load(bundle!.script);
-    start = code.area.value;
+    initial = code.area.value;
     code.area.readOnly = false;
     code.area.focus();
   };
@@ -42,10 +42,10 @@ export function sourceEditor(
       h("div", { class: "code-place" }, code.element, completion.element),
       mistakes.element,
       mistakes.said,
-      keys,
+      shortcuts,
     ),
     group: true,
-    value: () => (code.area.value === start ? base64 : encodeText(code.area.value) || undefined),
+    value: () => (code.area.value === initial ? base64 : encodeText(code.area.value) || undefined),
     beside: () => new Trial(code, module).element,
     show: (found) => mistakes.show(found, String(module().name ?? "")),
   };
@@ -55,7 +55,8 @@ export function sourceEditor(
 function bundleNote({ source, imports }: Bundle, editBundle: () => void): HTMLElement {
   const names =
     imports.slice(0, 5).join(", ") + (imports.length > 5 ? ` and ${imports.length - 5} more` : "");
-  const aboutBundle = `This is a generated bundle${names && ` of ${names}`}. The next deployment replaces edits made here.`;
+  const aboutBundle =
+    `This is a generated bundle${names && ` of ${names}`}. The next deployment replaces edits made here.`;
   if (!source) return h("p", { class: "callout" }, aboutBundle, " Deploy it again to see its source.");
   const edit = () => {
     note.replaceChildren(aboutBundle);

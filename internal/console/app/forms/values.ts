@@ -46,8 +46,8 @@ export function asChosen(kind: Kind, resource: Resource): Resource {
 
 function isDefault(field: Field, value: unknown): boolean {
   if (field.type === "json") return value === undefined || (value === null && !field.required);
-  if (value === undefined || value === null || value === "" || (Array.isArray(value) && !value.length))
-    return true;
+  const isEmptyList = Array.isArray(value) && !value.length;
+  if (value === undefined || value === null || value === "" || isEmptyList) return true;
   if (field.required || field.toggle) return false;
   if (field.default) return [value].flat().map(scalar).join() === field.default;
   return value === false || value === 0 || value === "0s";
@@ -60,7 +60,7 @@ export function codeFile(module: Resource): string {
 
 /** The text that base64 of UTF-8 stands for. */
 export function decodeText(base64: string): string {
-  return new TextDecoder().decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0)));
+  return new TextDecoder().decode(Uint8Array.from(atob(base64), (char) => char.charCodeAt(0)));
 }
 
 export function encodeText(text: string): string {
