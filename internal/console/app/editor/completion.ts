@@ -1,10 +1,10 @@
 import { eachFrame, fill, h } from "../shared/dom.ts";
 import type { Code } from "./code.ts";
-import { type } from "./keys.ts";
+import { insertText } from "./keys.ts";
 import { type Suggestion, suggestions } from "./suggestions.ts";
 
 /** How many suggestions are shown. */
-const most = 50;
+const maxSuggestions = 50;
 
 /**
  * Completion lists what can stand at the cursor. Typing goes on as if it were not there: Tab takes the first
@@ -16,27 +16,28 @@ export class Completion {
   private readonly edition: () => number;
   private readonly list = h("ul", { id: "completion", role: "listbox", "aria-label": "Suggestions" });
   private readonly help = h("p", { class: "help" });
-  private readonly look = eachFrame(() => this.show());
+  private readonly scheduleShow = eachFrame(() => this.show());
   private all: Suggestion[] = [];
   private before = ""; // the text before the cursor
-  private typed = "";
-  private chosen = -1;
+  private typed = ""; // the part of the name that is already typed
+  private chosen = -1; // the index of the suggestion that was chosen with the arrow keys
 
   /** `edition` is what the form says now. */
   constructor(code: Code, edition: () => number) {
-    [this.code, this.edition] = [code, edition];
+    this.code = code;
+    this.edition = edition;
     this.element.append(this.list, this.help);
     const { area } = code;
     area.setAttribute("aria-autocomplete", "list");
     area.setAttribute("aria-controls", this.list.id);
     area.addEventListener("input", (e) => {
-      if ((e as InputEvent).inputType === "insertText" || !this.element.hidden) this.look();
+      if ((e as InputEvent).inputType === "insertText" || !this.element.hidden) this.scheduleShow();
     });
-    area.addEventListener("keydown", (e) => this.key(e), { capture: true });
+    area.addEventListener("keydown", (e) => this.onKeyDown(e), { capture: true });
     for (const event of ["blur", "pointerdown"]) area.addEventListener(event, () => this.close());
     this.list.addEventListener("pointerdown", (e) => {
       e.preventDefault(); // the cursor stays in the code
-      this.take([...this.list.children].indexOf((e.target as Element).closest("li")!));
+      this.accept([...this.list.children].indexOf((e.target as Element).closest("li")!));
     });
   }
 
@@ -49,7 +50,8 @@ export class Completion {
       area.selectionStart === area.selectionEnd
         ? suggestions(before, this.edition())
         : { typed: "", all: [] };
-    [this.typed, this.all] = [typed, all.slice(0, most)];
+    this.typed = typed;
+    this.all = all.slice(0, maxSuggestions);
     if (!this.all.length || document.activeElement !== area) return this.close();
     fill(
       this.list,
@@ -63,14 +65,15 @@ export class Completion {
       ),
     );
     this.element.hidden = false;
-    const place = this.code.cursor(typed.length);
-    this.element.style.left = `${Math.max(0, Math.min(place.x, this.code.element.clientWidth - this.element.offsetWidth))}px`;
-    this.element.style.top = `${place.y}px`;
+    const point = this.code.cursorPoint(typed.length);
+    const maxLeft = this.code.element.clientWidth - this.element.offsetWidth;
+    this.element.style.left = `${Math.max(0, Math.min(point.x, maxLeft))}px`;
+    this.element.style.top = `${point.y}px`;
     this.choose(-1);
   }
 
   /** Tells whether there is a list, which is of what is typed by now. */
-  private open(): boolean {
+  private refreshIfOpen(): boolean {
     if (!this.element.hidden) this.show();
     return !this.element.hidden;
   }
@@ -91,25 +94,36 @@ export class Completion {
     this.code.area.setAttribute("aria-activedescendant", option.id);
   }
 
-  private take(index: number) {
+  private accept(index: number) {
     const found = this.all[index];
     this.close();
-    if (found) type(this.code.area, found.name, this.code.area.selectionStart - this.typed.length);
+    if (found) insertText(this.code.area, found.name, this.code.area.selectionStart - this.typed.length);
   }
 
-  private key(e: KeyboardEvent) {
-    if (e.key === " " && e.ctrlKey) this.look();
-    else if (!this.open() || e.ctrlKey || e.metaKey || e.altKey || e.isComposing) return;
-    else if (e.key === "ArrowDown") this.choose((this.chosen + 1) % this.all.length);
-    else if (e.key === "ArrowUp")
-      this.choose((Math.max(this.chosen, 0) + this.all.length - 1) % this.all.length);
-    else if (e.key === "Tab" && !e.shiftKey) this.take(Math.max(0, this.chosen));
-    else if (e.key === "Enter" && this.chosen >= 0) this.take(this.chosen);
-    else {
-      if (/^(Escape|Enter|Arrow|Home|End|Page)/.test(e.key)) this.close();
-      if (e.key !== "Escape") return;
-    }
+  private onKeyDown(e: KeyboardEvent) {
+    if (!this.handleKey(e)) return;
     e.preventDefault();
     e.stopImmediatePropagation();
+  }
+  private handleKey(e: KeyboardEvent): boolean {
+    if (e.key === " " && e.ctrlKey) {
+      this.scheduleShow();
+      return true;
+    }
+    if (!this.refreshIfOpen()) return false;
+    if (e.ctrlKey || e.metaKey || e.altKey || e.isComposing) return false;
+    if (e.key === "ArrowDown") {
+      this.choose((this.chosen + 1) % this.all.length);
+    } else if (e.key === "ArrowUp") {
+      this.choose((Math.max(this.chosen, 0) + this.all.length - 1) % this.all.length);
+    } else if (e.key === "Tab" && !e.shiftKey) {
+      this.accept(Math.max(0, this.chosen));
+    } else if (e.key === "Enter" && this.chosen >= 0) {
+      this.accept(this.chosen);
+    } else {
+      if (/^(Escape|Enter|Arrow|Home|End|Page)/.test(e.key)) this.close();
+      return e.key === "Escape";
+    }
+    return true;
   }
 }

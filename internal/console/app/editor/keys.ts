@@ -1,5 +1,5 @@
 /** Replaces what is selected as if it were typed, so that it can be undone. */
-export function type(
+export function insertText(
   area: HTMLTextAreaElement,
   text: string,
   from = area.selectionStart,
@@ -12,54 +12,58 @@ export function type(
 }
 
 /** Has Tab and new lines indent code. After Esc, Tab leaves the text, as it does elsewhere. */
-export function indenting(area: HTMLTextAreaElement) {
-  let leaving = false;
-  area.addEventListener("blur", () => (leaving = false));
+export function enableIndenting(area: HTMLTextAreaElement) {
+  let afterEscape = false;
+  area.addEventListener("blur", () => {
+    afterEscape = false;
+  });
   area.addEventListener("keydown", (e) => {
     if (area.readOnly || e.defaultPrevented || e.isComposing || e.key === "Shift") return;
-    const left = leaving;
-    leaving = e.key === "Escape";
-    if (e.key !== "Tab" || left || e.ctrlKey || e.metaKey || e.altKey) return;
+    const wasAfterEscape = afterEscape;
+    afterEscape = e.key === "Escape";
+    if (e.key !== "Tab" || wasAfterEscape || e.ctrlKey || e.metaKey || e.altKey) return;
     e.preventDefault();
-    tab(area, e.shiftKey);
+    indent(area, e.shiftKey);
   });
   area.addEventListener("beforeinput", (e) => {
     if (e.inputType === "insertLineBreak") {
       e.preventDefault();
-      enter(area);
+      breakLine(area);
     } else if (e.inputType === "insertText" && closesBlock(area, e.data)) {
       e.preventDefault();
-      const back = Math.min(unitOf(area.value).length, before(area).length);
-      type(area, e.data!, area.selectionStart - back);
+      const removed = Math.min(indentUnitOf(area.value).length, lineBeforeCursor(area).length);
+      insertText(area, e.data!, area.selectionStart - removed);
     }
   });
 }
 
 /** Whether a letter closes a block on a line of its own, which stands where the block began. */
-function closesBlock(area: HTMLTextAreaElement, letter: string | null): boolean {
+function closesBlock(area: HTMLTextAreaElement, character: string | null): boolean {
   return (
-    /^[})\]]$/.test(letter ?? "") && area.selectionStart === area.selectionEnd && /^\s+$/.test(before(area))
+    /^[})\]]$/.test(character ?? "") &&
+    area.selectionStart === area.selectionEnd &&
+    /^\s+$/.test(lineBeforeCursor(area))
   );
 }
 
 /** Begins a line as far in as the one before, or further after an open bracket; what closes that gets its own line. */
-function enter(area: HTMLTextAreaElement) {
-  const line = before(area),
-    start = "\n" + /^\s*/.exec(line)![0];
-  const inside = /[{([]\s*$/.test(line) ? start + unitOf(area.value) : start;
-  const closes = inside !== start && /^[})\]]/.test(area.value.slice(area.selectionEnd));
-  const cursor = area.selectionStart + inside.length;
-  type(area, inside + (closes ? start : ""));
+function breakLine(area: HTMLTextAreaElement) {
+  const line = lineBeforeCursor(area);
+  const sameLevel = "\n" + /^\s*/.exec(line)![0];
+  const newLine = /[{([]\s*$/.test(line) ? sameLevel + indentUnitOf(area.value) : sameLevel;
+  const closes = newLine !== sameLevel && /^[})\]]/.test(area.value.slice(area.selectionEnd));
+  const cursor = area.selectionStart + newLine.length;
+  insertText(area, newLine + (closes ? sameLevel : ""));
   area.setSelectionRange(cursor, cursor);
 }
 
 /** What one step of indentation is in a text. */
-function unitOf(text: string): string {
+function indentUnitOf(text: string): string {
   return /^(\t| {2,4})\S/m.exec(text)?.[1] ?? "  ";
 }
 
 /** The line of the cursor, up to it. */
-function before(area: HTMLTextAreaElement): string {
+function lineBeforeCursor(area: HTMLTextAreaElement): string {
   return area.value.slice(startOfLine(area), area.selectionStart);
 }
 
@@ -67,17 +71,17 @@ function startOfLine(area: HTMLTextAreaElement): number {
   return area.value.lastIndexOf("\n", area.selectionStart - 1) + 1;
 }
 
-function tab(area: HTMLTextAreaElement, back: boolean) {
-  const { value, selectionStart, selectionEnd } = area,
-    unit = unitOf(value);
-  if (!back && !value.slice(selectionStart, selectionEnd).includes("\n")) return type(area, unit);
+function indent(area: HTMLTextAreaElement, outdent: boolean) {
+  const { value, selectionStart, selectionEnd } = area;
+  const unit = indentUnitOf(value);
+  if (!outdent && !value.slice(selectionStart, selectionEnd).includes("\n")) return insertText(area, unit);
   const start = startOfLine(area);
   const old = value.slice(start, selectionEnd);
-  const shifted = back
+  const shifted = outdent
     ? old.replace(/^(?:\t| {1,4})/gm, (space) => space.slice(unit.length))
     : old.replace(/^(?=.)/gm, unit);
   if (shifted === old) return;
-  type(area, shifted, start, selectionEnd);
+  insertText(area, shifted, start, selectionEnd);
   if (selectionStart === selectionEnd) return;
   area.setSelectionRange(start, start + shifted.length);
 }

@@ -1,12 +1,12 @@
 import type { FieldError } from "../shared/api.ts";
 import { button, fill, h } from "../shared/dom.ts";
 import { count } from "../shared/format.ts";
-import type { Code, Place } from "./code.ts";
+import type { Code, Position } from "./code.ts";
 
 /** A mistake, and where it is if it is in the text that is edited. */
 interface Mistake {
   text: string;
-  place?: Place;
+  position?: Position;
 }
 
 /** Mistakes are listed below the code, underlined in it, and read out when they are others than before. */
@@ -21,29 +21,32 @@ export class Mistakes {
 
   /** `name` is that of the module, which the server calls its text by. */
   show(mistakes: FieldError[], name: string) {
-    const all = mistakes.map(({ problem }) => read(problem, name));
-    this.code.mark(all.flatMap((m) => m.place ?? []));
+    const all = mistakes.map(({ problem }) => parseProblem(problem, name));
+    this.code.mark(all.flatMap((m) => m.position ?? []));
     this.code.area.setAttribute("aria-invalid", String(all.length > 0));
-    fill(this.element, ...mistakes.map(({ problem }) => h("li", {}, lineOf(this.code, problem, name))));
-    const said = all.length
-      ? `${count(all.length, "error")}. ${all[0]!.place ? `Line ${all[0]!.place.line}: ` : ""}${all[0]!.text}`
-      : this.said.textContent && "No errors";
-    if (said !== this.said.textContent) fill(this.said, said);
+    fill(this.element, ...mistakes.map(({ problem }) => h("li", {}, problemElement(this.code, problem, name))));
+    const [first] = all;
+    let announcement = this.said.textContent && "No errors";
+    if (first) {
+      const where = first.position ? `Line ${first.position.line}: ` : "";
+      announcement = `${count(all.length, "error")}. ${where}${first.text}`;
+    }
+    if (announcement !== this.said.textContent) fill(this.said, announcement);
   }
 }
 
 /** What is wrong in the code, with its place, which it leads to. */
-export function lineOf(code: Code, problem: string, name: string): HTMLElement {
-  const { text, place } = read(problem, name);
-  if (!place) return h("span", { class: "bad" }, text);
-  const go = button("", () => code.go(place), { class: "quiet place" });
-  fill(go, h("span", { class: "muted" }, `${place.line}:${place.column}`), h("span", { class: "bad" }, text));
-  return go;
+export function problemElement(code: Code, problem: string, name: string): HTMLElement {
+  const { text, position } = parseProblem(problem, name);
+  if (!position) return h("span", { class: "bad" }, text);
+  const jump = button("", () => code.goTo(position), { class: "quiet place" });
+  fill(jump, h("span", { class: "muted" }, `${position.line}:${position.column}`), h("span", { class: "bad" }, text));
+  return jump;
 }
 
 /** Takes the place out of what the server says, as in `hello.ts:3:7: Unexpected ";"`. */
-function read(problem: string, name: string): Mistake {
-  const found = /^(.+?):(\d+):(\d+): ([^]*)$/.exec(problem);
-  if (!found || found[1]!.replace(/\.\w+$/, "") !== name.replace(/\.\w+$/, "")) return { text: problem };
-  return { text: found[4]!, place: { line: Number(found[2]), column: Number(found[3]) } };
+function parseProblem(problem: string, name: string): Mistake {
+  const match = /^(.+?):(\d+):(\d+): ([^]*)$/.exec(problem);
+  if (!match || match[1]!.replace(/\.\w+$/, "") !== name.replace(/\.\w+$/, "")) return { text: problem };
+  return { text: match[4]!, position: { line: Number(match[2]), column: Number(match[3]) } };
 }

@@ -7,7 +7,7 @@ import { type Step, stepList } from "../shared/steps.ts";
 import { list } from "../shared/store.ts";
 import { stepModules } from "../shared/use.ts";
 import type { Code } from "./code.ts";
-import { lineOf } from "./mistakes.ts";
+import { problemElement } from "./mistakes.ts";
 
 /** What became of a request: see `POST /dgate/api/v1/module-test`. */
 interface Answer {
@@ -27,7 +27,7 @@ interface Answer {
 }
 
 /** The fields of the last test request of each module, by its address. Saving a module creates a new Trial. */
-const typed = new Map<string, { values: string[]; skipGuards: boolean }>();
+const lastRequests = new Map<string, { values: string[]; skipGuards: boolean }>();
 
 /** Trial sends a request through the module as it is typed. Nothing is saved, and nobody else gets a request. */
 export class Trial {
@@ -45,19 +45,20 @@ export class Trial {
     spellcheck: "false",
     autocomplete: "off",
   });
-  private readonly headers = text("Headers, one per line", "Accept: text/html");
-  private readonly body = text("Body", "");
-  private readonly upstream = text(
+  private readonly headers = textArea("Headers, one per line", "Accept: text/html");
+  private readonly body = textArea("Body", "");
+  private readonly upstream = textArea(
     "Mock response for upstreams and fetch",
     "Leave empty to echo the request as JSON",
   );
   private readonly skipGuards = h("input", { type: "checkbox" });
   private readonly answer = h("div", { class: "answer", role: "status" });
-  private asking = new AbortController();
+  private pendingRequest = new AbortController();
 
   /** `module` is what the form says now. */
   constructor(code: Code, module: () => Resource) {
-    [this.code, this.module] = [code, module];
+    this.code = code;
+    this.module = module;
     const run = button("Run", () => void this.run(), { title: "Ctrl+Enter" });
     this.element = h(
       "section",
@@ -74,30 +75,34 @@ export class Trial {
       h(
         "p",
         { class: "help" },
-        "Runs the unsaved code in memory, against a copy of the namespace. Nothing is saved or sent; each secret's value is its name, and a JWT's signature is not checked.",
+        "Runs the unsaved code in memory, against a copy of the namespace. Nothing is saved or sent; " +
+          "each secret's value is its name, and a JWT's signature is not checked.",
       ),
       this.answer,
     );
-    for (const element of [this.element, code.area]) element.addEventListener("keydown", (e) => this.key(e));
-    if (!this.remember()) void this.suggest();
+    for (const element of [this.element, code.area]) element.addEventListener("keydown", (e) => this.onKeyDown(e));
+    if (!this.restoreAndRemember()) void this.suggest();
   }
 
   /** Keeps what is typed for the next Trial on this page, and reports whether an earlier one left something. */
-  private remember(): boolean {
-    const fields = [this.method, this.url, this.headers, this.body, this.upstream],
-      page = location.hash,
-      last = typed.get(page);
+  private restoreAndRemember(): boolean {
+    const fields = [this.method, this.url, this.headers, this.body, this.upstream];
+    const page = location.hash;
+    const last = lastRequests.get(page);
     this.element.addEventListener("input", () =>
-      typed.set(page, { values: fields.map((f) => f.value), skipGuards: this.skipGuards.checked }),
+      lastRequests.set(page, { values: fields.map((f) => f.value), skipGuards: this.skipGuards.checked }),
     );
     if (!last) return false;
-    fields.forEach((field, i) => (field.value = last.values[i]!));
+    fields.forEach((field, i) => {
+      field.value = last.values[i]!;
+    });
     this.skipGuards.checked = last.skipGuards;
     return true;
   }
 
-  private key(e: KeyboardEvent) {
-    if (e.key !== "Enter" || !(e.ctrlKey || e.metaKey || e.target === this.url)) return;
+  private onKeyDown(e: KeyboardEvent) {
+    const submits = e.key === "Enter" && (e.ctrlKey || e.metaKey || e.target === this.url);
+    if (!submits) return;
     e.preventDefault();
     void this.run();
   }
@@ -121,8 +126,9 @@ export class Trial {
   }
 
   private async run() {
-    this.asking.abort();
-    const { signal } = (this.asking = new AbortController());
+    this.pendingRequest.abort();
+    this.pendingRequest = new AbortController();
+    const { signal } = this.pendingRequest;
     this.answer.setAttribute("aria-busy", "true");
     try {
       const request = {
@@ -142,27 +148,27 @@ export class Trial {
       if (signal.aborted) return;
       const problems =
         e instanceof ApiError && e.fields.length ? e.fields.map((f) => f.problem) : [(e as Error).message];
-      fill(this.answer, ...problems.map((problem) => h("p", {}, this.line(problem))));
+      fill(this.answer, ...problems.map((problem) => h("p", {}, this.problemLine(problem))));
     }
     this.answer.removeAttribute("aria-busy");
   }
 
-  private show(a: Answer) {
-    const failed = a.reason && !a.lines.some((line) => line.text.includes(a.reason!));
+  private show(answer: Answer) {
+    const showReason = answer.reason && !answer.lines.some((line) => line.text.includes(answer.reason!));
     fill(
       this.answer,
       h(
         "p",
-        { class: a.status < 400 ? "verdict" : "verdict bad" },
-        String(a.status),
-        h("span", {}, took(a.took)),
+        { class: answer.status < 400 ? "verdict" : "verdict bad" },
+        String(answer.status),
+        h("span", {}, took(answer.took)),
       ),
-      ...warningLines(a.warnings),
-      failed && h("p", {}, this.line(a.reason!)),
-      a.broken && h("p", { class: "bad" }, "The response was aborted: a hook failed after it had started."),
-      a.ownRoute &&
+      ...warningLines(answer.warnings),
+      showReason && h("p", {}, this.problemLine(answer.reason!)),
+      answer.broken && h("p", { class: "bad" }, "The response was aborted: a hook failed after it had started."),
+      answer.ownRoute &&
         h("p", { class: "muted" }, "No route uses this module, so the test used a temporary one."),
-      a.sent.length > 0 &&
+      answer.sent.length > 0 &&
         h(
           "p",
           { class: "muted stand-in" },
@@ -172,32 +178,32 @@ export class Trial {
       h(
         "pre",
         { class: "answer-body", tabindex: 0 },
-        a.body || (a.size ? `${count(a.size, "byte")} of binary data` : "No body"),
+        answer.body || (answer.size ? `${count(answer.size, "byte")} of binary data` : "No body"),
       ),
-      part(
+      optionalSection(
         "Console",
-        a.lines.length > 0 && h("ul", { class: "console" }, ...a.lines.map((l) => this.written(l))),
+        answer.lines.length > 0 && h("ul", { class: "console" }, ...answer.lines.map((l) => this.consoleLine(l))),
       ),
-      part("Steps", a.steps.length > 0 && stepList(a.steps, a.took)),
-      part(
+      optionalSection("Steps", answer.steps.length > 0 && stepList(answer.steps, answer.took)),
+      optionalSection(
         "Outgoing requests (not sent)",
-        a.sent.length > 0 && h("ul", { class: "console" }, ...a.sent.map((url) => h("li", {}, url))),
+        answer.sent.length > 0 && h("ul", { class: "console" }, ...answer.sent.map((url) => h("li", {}, url))),
       ),
-      part(
+      optionalSection(
         "Headers",
-        a.headers.length > 0 && h("ul", { class: "console" }, ...a.headers.map((line) => h("li", {}, line))),
+        answer.headers.length > 0 && h("ul", { class: "console" }, ...answer.headers.map((line) => h("li", {}, line))),
       ),
     );
   }
 
-  private written({ level, text }: Answer["lines"][number]): HTMLElement {
-    if (level === "error") return h("li", {}, this.line(text));
+  private consoleLine({ level, text }: Answer["lines"][number]): HTMLElement {
+    if (level === "error") return h("li", {}, this.problemLine(text));
     return h("li", { class: level === "warn" ? "warn" : "" }, text);
   }
 
   /** What went wrong; if it says where in the code, that is a way there. */
-  private line(problem: string): HTMLElement {
-    return lineOf(
+  private problemLine(problem: string): HTMLElement {
+    return problemElement(
       this.code,
       problem.replace(/^[^:]*: (?=[^\s:]+:\d+:\d+: )/, ""),
       String(this.module().name ?? ""),
@@ -205,10 +211,10 @@ export class Trial {
   }
 }
 
-function text(title: string, placeholder: string): HTMLTextAreaElement {
+function textArea(title: string, placeholder: string): HTMLTextAreaElement {
   return h("textarea", { title, placeholder, rows: 2, spellcheck: "false", autocomplete: "off" });
 }
 
-function part(title: string, content: Child): Child {
+function optionalSection(title: string, content: Child): Child {
   return content && h("section", {}, h("h3", {}, title), content);
 }
