@@ -29,15 +29,15 @@ const views: Record<string, { title: string; everywhere?: boolean; open: (path: 
 };
 
 const main = h("main", { id: "main", tabindex: -1 });
-const nav = h("nav", { "aria-label": "Pages", on: { click: () => expand(false) } });
+const nav = h("nav", { "aria-label": "Pages", on: { click: () => expandMenu(false) } });
 /** On a phone, this button shows and hides the navigation. */
-const menu = button("Menu", () => expand(menu.ariaExpanded !== "true"), { class: "menu" });
+const menu = button("Menu", () => expandMenu(menu.ariaExpanded !== "true"), { class: "menu" });
 const draftList = h("div", { class: "drafts" });
-const namespaces = switcher(switched);
+const namespaces = switcher(onNamespaceSwitch);
 /** The views that were left with unsaved changes, by address. */
 const drafts = new Map<string, View>();
-let shown: View | undefined,
-  address = "";
+let shown: View | undefined;
+let address = "";
 
 /** Shows the navigation, and the view that the address names. */
 export function shell(access: Access) {
@@ -49,29 +49,29 @@ export function shell(access: Access) {
     h("ul", { "aria-label": "Resources" }, ...listed().map((kind) => item(kind.name, title(kind.plural)))),
     draftList,
   );
-  const find = button("Search", search, { class: "find" });
-  find.append(h("kbd", {}, "/"));
+  const searchButton = button("Search", search, { class: "find" });
+  searchButton.append(h("kbd", {}, "/"));
   const side = h(
     "header",
     { class: "side" },
     h("a", { class: "brand", href: "#/overview" }, "DGate"),
     namespaces.element,
-    find,
+    searchButton,
     menu,
     nav,
-    who(access),
+    userInfo(access),
   );
   document.body.append(h("div", { class: "shell" }, connectionBanner(), side, main));
   addEventListener("hashchange", () => location.hash !== address && show());
   addEventListener(draftsSettled, listDrafts);
-  addEventListener("keydown", key);
-  addEventListener("beforeunload", (e) => {
-    if ([shown, ...drafts.values()].some((view) => view?.unsaved?.())) e.preventDefault();
+  addEventListener("keydown", onKeyDown);
+  addEventListener("beforeunload", (event) => {
+    if ([shown, ...drafts.values()].some((view) => view?.unsaved?.())) event.preventDefault();
   });
   show();
 }
 
-function expand(expanded: boolean) {
+function expandMenu(expanded: boolean) {
   menu.ariaExpanded = String(expanded);
 }
 
@@ -93,7 +93,7 @@ function connectionBanner(): HTMLElement {
 }
 
 /** Shows the same page for another namespace. From a resource of a different one, it goes to the list. */
-function switched() {
+function onNamespaceSwitch() {
   const [name = "", namespace] = pathOf(address);
   const elsewhere =
     kindOf(name)?.keys[0] === "namespace" && namespace && scope() && ![scope(), "+"].includes(namespace);
@@ -109,7 +109,7 @@ function pathOf(hash: string): string[] {
   }
 }
 
-function who(access: Access): HTMLElement {
+function userInfo(access: Access): HTMLElement {
   const name = access.person ?? access.author.replace(/^token\//, "");
   return h(
     "div",
@@ -135,13 +135,12 @@ function who(access: Access): HTMLElement {
 }
 
 /** `/` searches, wherever nothing is typed. */
-function key(e: KeyboardEvent) {
-  const typing = (e.target as Element).matches?.("input, textarea, select, [contenteditable]");
-  if (
-    (e.key === "/" && !typing && !e.ctrlKey && !e.metaKey && !e.altKey) ||
-    (e.key === "k" && (e.ctrlKey || e.metaKey))
-  ) {
-    e.preventDefault();
+function onKeyDown(event: KeyboardEvent) {
+  const typing = (event.target as Element).matches?.("input, textarea, select, [contenteditable]");
+  const isSlash = event.key === "/" && !typing && !event.ctrlKey && !event.metaKey && !event.altKey;
+  const isCtrlK = event.key === "k" && (event.ctrlKey || event.metaKey);
+  if (isSlash || isCtrlK) {
+    event.preventDefault();
     search();
   }
 }
@@ -155,27 +154,29 @@ function show() {
   }
   shown?.close?.();
   address = location.hash;
-  const path = pathOf(address),
-    draft = drafts.get(address);
+  const path = pathOf(address);
+  const draft = drafts.get(address);
   drafts.delete(address);
   shown = draft ?? open(path);
   fill(main, shown.element);
   draft?.resume?.();
   main.scrollTop = 0;
-  expand(false);
+  expandMenu(false);
   document.title = `${shown.title} · DGate`;
   namespaces.refresh();
   listDrafts();
   const current = path[0] === "document" ? "collection" : path[0] || "overview";
-  for (const a of nav.querySelectorAll("a")) {
-    if (a.hash === href(current)) a.setAttribute("aria-current", "page");
-    else a.removeAttribute("aria-current");
+  for (const anchor of nav.querySelectorAll("a")) {
+    if (anchor.hash === href(current)) anchor.setAttribute("aria-current", "page");
+    else anchor.removeAttribute("aria-current");
   }
   nav.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest" });
 }
 
 function listDrafts() {
-  for (const [hash, view] of drafts) if (!view.unsaved?.() && !isWaiting(hash)) drafts.delete(hash);
+  for (const [hash, view] of drafts) {
+    if (!view.unsaved?.() && !isWaiting(hash)) drafts.delete(hash);
+  }
   const links = [...drafts].map(([hash, view]) =>
     h("li", {}, h("a", { href: hash, title: "Unsaved draft" }, view.title)),
   );
@@ -196,5 +197,6 @@ function open([name = "overview", ...rest]: string[]): View {
       title: "Not found",
       element: h("div", { class: "view" }, head("Not found"), empty("There is no such page.")),
     };
-  return rest.length < kind.keys.length && rest[0] !== "+" ? resources(kind, rest) : resource(kind, rest);
+  const isList = rest.length < kind.keys.length && rest[0] !== "+";
+  return isList ? resources(kind, rest) : resource(kind, rest);
 }

@@ -35,23 +35,23 @@ interface Status {
 }
 
 /** How often the nodes are asked while the view is open. */
-const pause = 2000;
+const pollInterval = 2000;
 
 /** Cluster shows the nodes, and what to do next. */
 export function cluster(): View {
   const body = h("div", { class: "scroll" });
-  let closed = false,
-    timer = 0;
-  const ask = async () => {
+  let closed = false;
+  let timer = 0;
+  const poll = async () => {
     try {
       const status = await data<Status>("cluster/status");
-      if (!closed) redraw(body, next(status), nodes(status));
-    } catch (e) {
-      if (!closed) fill(body, empty((e as Error).message));
+      if (!closed) redraw(body, adviceCard(status), nodeTable(status));
+    } catch (error) {
+      if (!closed) fill(body, empty((error as Error).message));
     }
-    if (!closed) timer = setTimeout(ask, pause);
+    if (!closed) timer = setTimeout(poll, pollInterval);
   };
-  void ask();
+  void poll();
   return {
     title: "Cluster",
     element: h("div", { class: "view" }, head("Cluster"), body),
@@ -62,16 +62,10 @@ export function cluster(): View {
   };
 }
 
-function next(status: Status): HTMLElement {
-  const alone = status.members.length < 2;
-  const fail = alone
-    ? "This node is standalone."
-    : status.faultTolerance === 0
-      ? "Failure tolerance: none."
-      : status.faultTolerance === 1
-        ? "Failure tolerance: 1 node."
-        : `Failure tolerance: ${status.faultTolerance} nodes.`;
-  const leader = status.members.find((m) => m.leader);
+function adviceCard(status: Status): HTMLElement {
+  const tolerance = toleranceText(status);
+  const leader = status.members.find((member) => member.leader);
+  const leadership = leader ? `${leader.name || leader.id} is the leader` : "There is no leader";
   return h(
     "section",
     { class: "next card" },
@@ -79,17 +73,20 @@ function next(status: Status): HTMLElement {
     status.next.length
       ? h("ol", {}, ...status.next.map((text) => h("li", {}, text)))
       : h("p", {}, "None: the cluster is healthy."),
-    h(
-      "p",
-      { class: "muted" },
-      `${leader ? `${leader.name || leader.id} is the leader` : "There is no leader"}, in term ${status.term}. ${fail}`,
-    ),
+    h("p", { class: "muted" }, `${leadership}, in term ${status.term}. ${tolerance}`),
   );
 }
 
-function nodes(status: Status): HTMLElement {
-  const names = ["Node", "Role", "State", "Lag", "Applied", "Last contact", "Version", "Address"],
-    numbers = ["Lag", "Applied", "Last contact"];
+function toleranceText(status: Status): string {
+  if (status.members.length < 2) return "This node is standalone.";
+  if (status.faultTolerance === 0) return "Failure tolerance: none.";
+  if (status.faultTolerance === 1) return "Failure tolerance: 1 node.";
+  return `Failure tolerance: ${status.faultTolerance} nodes.`;
+}
+
+function nodeTable(status: Status): HTMLElement {
+  const columns = ["Node", "Role", "State", "Lag", "Applied", "Last contact", "Version", "Address"];
+  const numericColumns = ["Lag", "Applied", "Last contact"];
   return h(
     "div",
     { id: "nodes", class: "table card", tabindex: 0, role: "region", "aria-label": "Nodes" },
@@ -102,28 +99,29 @@ function nodes(status: Status): HTMLElement {
         h(
           "tr",
           {},
-          ...names.map((name) => h("th", { scope: "col", class: numbers.includes(name) && "number" }, name)),
+          ...columns.map((name) => h("th", { scope: "col", class: numericColumns.includes(name) && "number" }, name)),
         ),
       ),
-      h("tbody", {}, ...status.members.map(node)),
+      h("tbody", {}, ...status.members.map(nodeRow)),
     ),
   );
 }
 
-function node(m: Member): HTMLElement {
-  const wrong = m.apart || m.problem || (m.storage && m.storage !== "ok" && m.storage);
-  const running = m.exiting ? "shutting down" : "healthy";
-  const state = !m.reachable && !m.self ? "unreachable" : wrong || running;
+function nodeRow(member: Member): HTMLElement {
+  const storageFault = member.storage && member.storage !== "ok" && member.storage;
+  const fault = member.apart || member.problem || storageFault;
+  const running = member.exiting ? "shutting down" : "healthy";
+  const state = !member.reachable && !member.self ? "unreachable" : fault || running;
   return h(
     "tr",
     {},
-    h("th", { scope: "row" }, m.name || m.id, m.self && h("span", { class: "tag" }, "this node")),
-    h("td", {}, m.leader ? "leader" : m.role),
+    h("th", { scope: "row" }, member.name || member.id, member.self && h("span", { class: "tag" }, "this node")),
+    h("td", {}, member.leader ? "leader" : member.role),
     h("td", { class: state !== "healthy" && "bad" }, state === "healthy" ? badge("Healthy", "good") : state),
-    h("td", { class: "number" }, m.lag),
-    h("td", { class: "number" }, m.applied),
-    h("td", { class: "number" }, m.lastContact ? took(m.lastContact) : "–"),
-    h("td", {}, m.version),
-    h("td", {}, m.address || "–"),
+    h("td", { class: "number" }, member.lag),
+    h("td", { class: "number" }, member.applied),
+    h("td", { class: "number" }, member.lastContact ? took(member.lastContact) : "–"),
+    h("td", {}, member.version),
+    h("td", {}, member.address || "–"),
   );
 }

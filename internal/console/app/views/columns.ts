@@ -26,30 +26,39 @@ const maxFields = 5;
  */
 export function columnsOf(kind: Kind, all: Resource[], status: Column[]): Column[] {
   const name = kind.keys.at(-1)!;
-  const says = (f: Field) => all.some((r) => !["", "no", "0", f.default].includes(columnOf(f).text(r)));
-  const rank = (f: Field) => (f.required ? 0 : f.refers || f.name === "use" || f.default ? 1 : 2);
+  const isInformative = (field: Field) =>
+    all.some((resource) => !["", "no", "0", field.default].includes(columnOf(field).text(resource)));
+  const suitsTable = (field: Field) =>
+    field.name === "use" || !field.quiet || (field.required && field.type === "json");
+  const rank = (field: Field) => {
+    if (field.required) return 0;
+    return field.refers || field.name === "use" || field.default ? 1 : 2;
+  };
   const fields = kind.fields
-    .filter((f) => !kind.keys.includes(f.name) && f.name !== "hash")
-    .filter(
-      (f) => (f.name === "use" || !f.quiet || (f.required && f.type === "json")) && (f.required || says(f)),
-    )
+    .filter((field) => !kind.keys.includes(field.name) && field.name !== "hash")
+    .filter((field) => suitsTable(field) && (field.required || isInformative(field)))
     .sort((a, b) => rank(a) - rank(b))
     .slice(0, maxFields)
     .map(columnOf);
-  const several = all.some((r) => r.namespace !== all[0]!.namespace);
-  const others = [...fields, ...kind.fields.filter((f) => f.name === "namespace" && several).map(columnOf)];
-  if (all.some((r) => r.project)) others.push({ label: "Project", width: 1, text: (r) => r.project ?? "" });
-  if (1 + others.length + status.length < 5) others.push({ label: "Changed", width: 0.5, minWidth: 104, text: (r) => ago(r.updatedAt!) });
+  const severalNamespaces = all.some((resource) => resource.namespace !== all[0]!.namespace);
+  const namespaceFields = kind.fields.filter((field) => field.name === "namespace" && severalNamespaces);
+  const others = [...fields, ...namespaceFields.map(columnOf)];
+  if (all.some((resource) => resource.project)) {
+    others.push({ label: "Project", width: 1, text: (resource) => resource.project ?? "" });
+  }
+  if (1 + others.length + status.length < 5) {
+    others.push({ label: "Changed", width: 0.5, minWidth: 104, text: (resource) => ago(resource.updatedAt!) });
+  }
   others.forEach((column, i) => {
     if (status.length) column.from = i > 0 && fields.includes(column) ? "wide" : "medium";
     else if (i > 1) column.from = "medium";
   });
-  const lead = Math.min(1, fields.length);
+  const beforeStatus = Math.min(1, fields.length);
   return [
-    ...kind.fields.filter((f) => f.name === name).map((f) => ({ ...columnOf(f), width: 1.5 })),
-    ...others.slice(0, lead),
+    ...kind.fields.filter((field) => field.name === name).map((field) => ({ ...columnOf(field), width: 1.5 })),
+    ...others.slice(0, beforeStatus),
     ...status,
-    ...others.slice(lead),
+    ...others.slice(beforeStatus),
   ];
 }
 
@@ -59,13 +68,22 @@ function columnOf(field: Field): Column {
     return {
       label,
       width: 2,
-      text: (r) =>
-        stepsOf(r)
+      text: (resource) =>
+        stepsOf(resource)
           .map((step) => step.module ?? policyOf(step))
           .join(", "),
     };
   if (field.name === "service")
-    return { label, width: 1, text: (r) => sharesOf(r).map((share) => `${share.service ?? ""} ${share.percent}`.trim()).join(", ") };
-  const width = field.type === "json" ? 5 : field.type === "strings" && field.required ? 2 : 1;
-  return { label, width, text: (r) => cell(field, r[field.name]) };
+    return {
+      label,
+      width: 1,
+      text: (resource) =>
+        sharesOf(resource)
+          .map((share) => `${share.service ?? ""} ${share.percent}`.trim())
+          .join(", "),
+    };
+  let width = 1;
+  if (field.type === "json") width = 5;
+  else if (field.type === "strings" && field.required) width = 2;
+  return { label, width, text: (resource) => cell(field, resource[field.name]) };
 }

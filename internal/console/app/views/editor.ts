@@ -13,9 +13,9 @@ import { fail, tell } from "../shared/notice.ts";
 import { type Kind, keyOf, labelOf, nameOf, type Resource, title } from "../shared/registry.ts";
 
 /** How long nothing must be typed before the server validates the form, in milliseconds. */
-const pause = 250;
+const checkDelay = 250;
 /** How long to wait before validating again if the server could not. */
-const retryPause = 2000;
+const retryDelay = 2000;
 
 /** Unsaved edits that are carried over to a newer version of a resource. */
 export interface Draft {
@@ -33,52 +33,54 @@ export class Editor {
   readonly stored: Resource;
   readonly exists: boolean;
   private readonly kind: Kind;
-  private readonly allowed: boolean;
-  private readonly edit: Edit;
+  private readonly editable: boolean;
+  private readonly reopen: Edit;
   private readonly form: Form;
   private readonly preview: Preview;
   private readonly problems = h("div", { class: "problems bad", role: "alert" });
   private readonly save: HTMLButtonElement;
-  private readonly rehearse = button("Rehearse", () => void this.attempt("rehearse=60s").catch(fail));
-  private readonly canary = button("Canary", () => askForCanary((query) => this.attempt(query)));
+  private readonly rehearse = button("Rehearse", () => void this.startCandidate("rehearse=60s").catch(fail));
+  private readonly canary = button("Canary", () => askForCanary((query) => this.startCandidate(query)));
   private readonly discard = button("Discard", () => this.replace(this.stored), {
     class: "quiet discard",
     hidden: true,
   });
   /** What the form says without edits; undefined once it was submitted for good. */
-  private start: Resource | undefined;
+  private baseline: Resource | undefined;
   /** The last candidate that was made of the form, and what the form said then. */
   private tried: { id: string; mode: string; typed: Resource } | undefined;
   private timer = 0;
-  private asking = new AbortController();
+  private checking = new AbortController();
   private closed = false;
   private saving = false;
 
   /** `edit` replaces this editor with one for another version. */
   constructor(kind: Kind, stored: Resource, edit: Edit, draft?: Draft) {
-    [this.kind, this.stored, this.edit] = [kind, stored, edit];
+    this.kind = kind;
+    this.stored = stored;
+    this.reopen = edit;
     this.exists = stored.version !== undefined;
     const rounded = isRounded(stored);
-    this.allowed = !rounded && mayWrite(this.exists ? keyOf(kind, stored)[0] : undefined);
-    this.preview = new Preview(this.allowed);
-    this.save = button(this.exists ? "Save" : `Create ${kind.name}`, () => void this.store(), {
+    this.editable = !rounded && mayWrite(this.exists ? keyOf(kind, stored)[0] : undefined);
+    this.preview = new Preview(this.editable);
+    this.save = button(this.exists ? "Save" : `Create ${kind.name}`, () => void this.submit(), {
       class: "primary",
     });
     this.rehearse.title = "Test the change against live requests for a minute, without affecting them";
     this.canary.title = "Apply the change to a growing share of the traffic, and roll it back if more requests fail";
     const values = asChosen(kind, stored);
     this.form = new Form(kind, { ...values, ...draft?.edits }, this.exists, () => this.changed());
-    this.form.element.addEventListener("keydown", (e) => this.key(e));
-    this.start = this.form.value();
-    this.preview.show(kind, this.start, undefined, undefined);
-    this.start = {
-      ...this.start,
+    this.form.element.addEventListener("keydown", (event) => this.onKeyDown(event));
+    this.baseline = this.form.value();
+    this.preview.show(kind, this.baseline, undefined, undefined);
+    this.baseline = {
+      ...this.baseline,
       ...Object.fromEntries(Object.keys(draft?.edits ?? {}).map((name) => [name, values[name]])),
     };
-    this.ready(false);
-    if (!this.allowed) this.form.lock();
+    this.enableActions(false);
+    if (!this.editable) this.form.lock();
     if (rounded) fill(this.problems, "This browser rounds 64-bit integers. Update it to edit this resource.");
-    this.element = this.body(draft?.conflicts ?? []);
+    this.element = this.render(draft?.conflicts ?? []);
     if (this.unsaved() || (!this.exists && stored.name)) this.changed();
     if (!this.exists) requestAnimationFrame(() => this.form.focus());
   }
@@ -86,7 +88,7 @@ export class Editor {
   /** Whether something was typed that is not saved. */
   unsaved(): boolean {
     try {
-      return this.start !== undefined && Object.keys(this.editsSince(this.start)).length > 0;
+      return this.baseline !== undefined && Object.keys(this.editsSince(this.baseline)).length > 0;
     } catch {
       return true; // what was typed cannot be read yet
     }
@@ -103,7 +105,7 @@ export class Editor {
     this.changed();
   }
 
-  private body(conflicts: string[]): HTMLElement {
+  private render(conflicts: string[]): HTMLElement {
     const trials = this.kind.routed ? [this.rehearse, this.canary] : [];
     const change = h(
       "div",
@@ -116,26 +118,28 @@ export class Editor {
           `Someone else also changed ${conflicts.join(", ")}. Saving replaces their version: check the diff.`,
         ),
       this.problems,
-      this.allowed && h("div", { class: "filters" }, this.save, ...trials, this.discard),
+      this.editable && h("div", { class: "filters" }, this.save, ...trials, this.discard),
     );
-    const beside = h("div", { class: "beside" }, change, ...(this.allowed ? this.form.beside() : []));
+    const beside = h("div", { class: "beside" }, change, ...(this.editable ? this.form.beside() : []));
     return h("div", { class: "split" }, h("div", {}, this.form.element), beside);
   }
 
   /** Ctrl+S saves. */
-  private key(e: KeyboardEvent) {
-    if (e.key !== "s" || !(e.ctrlKey || e.metaKey)) return;
-    e.preventDefault();
-    if (this.allowed && this.unsaved()) void this.store();
+  private onKeyDown(event: KeyboardEvent) {
+    if (event.key !== "s" || !(event.ctrlKey || event.metaKey)) return;
+    event.preventDefault();
+    if (this.editable && this.unsaved()) void this.submit();
   }
 
-  private ready(yes: boolean) {
-    this.save.disabled = this.rehearse.disabled = this.canary.disabled = !yes;
+  private enableActions(enabled: boolean) {
+    this.canary.disabled = !enabled;
+    this.rehearse.disabled = !enabled;
+    this.save.disabled = !enabled;
   }
 
   private cancelCheck() {
     clearTimeout(this.timer);
-    this.asking.abort();
+    this.checking.abort();
   }
 
   private checkAfter(delay: number) {
@@ -144,17 +148,17 @@ export class Editor {
   }
 
   private changed() {
-    this.ready(false);
-    this.checkAfter(pause);
+    this.enableActions(false);
+    this.checkAfter(checkDelay);
   }
 
   /** The fields in which the form differs from a value. It throws if the form cannot be read. */
   private editsSince(base: Resource): Resource {
     const now = this.form.value();
-    const [was, is] = [written(this.kind, base), written(this.kind, now)];
-    return Object.fromEntries(
-      this.kind.fields.filter(({ name }) => !same(was[name], is[name])).map(({ name }) => [name, now[name]]),
-    );
+    const oldValues = written(this.kind, base);
+    const newValues = written(this.kind, now);
+    const edited = this.kind.fields.filter(({ name }) => !same(oldValues[name], newValues[name]));
+    return Object.fromEntries(edited.map(({ name }) => [name, now[name]]));
   }
 
   private operation(): Operation & { put: Resource } {
@@ -166,54 +170,56 @@ export class Editor {
   /** Has the server check what the form says, and tell what would change. */
   private async check() {
     this.discard.hidden = !this.unsaved();
-    const { signal } = (this.asking = new AbortController());
+    this.checking = new AbortController();
+    const { signal } = this.checking;
     try {
       const { results, warnings } = await apply([this.operation()], true, signal);
-      this.show([]);
+      this.showErrors([]);
       const before = this.exists ? this.stored : undefined;
       this.preview.show(this.kind, this.form.value(), before, results[0], warnings);
-      this.ready(this.allowed && results[0]!.action !== "unchanged");
-    } catch (e) {
-      if (e instanceof ApiError && e.status === 412 && (await this.settle())) return;
-      if (!signal.aborted) this.report(e);
+      this.enableActions(this.editable && results[0]!.action !== "unchanged");
+    } catch (error) {
+      if (error instanceof ApiError && error.status === 412 && (await this.settle())) return;
+      if (!signal.aborted) this.reportError(error);
     }
   }
 
   /** Shows errors at their fields, and the others below the change. */
-  private show(errors: FieldError[], ...text: Child[]) {
+  private showErrors(errors: FieldError[], ...text: Child[]) {
     fill(
       this.problems,
       ...text,
-      ...this.form.show(errors).map((m) => h("p", {}, `${m.field} ${m.problem}.`)),
+      ...this.form.show(errors).map((mistake) => h("p", {}, `${mistake.field} ${mistake.problem}.`)),
       !!this.form.element.querySelector("[aria-invalid=true]") &&
         button("Go to the error", () => this.form.focusError(), { class: "link" }),
     );
   }
 
-  private report(e: unknown) {
-    this.ready(false);
-    if (e instanceof ApiError && e.temporary) {
-      this.show(
+  private reportError(error: unknown) {
+    this.enableActions(false);
+    if (error instanceof ApiError && error.temporary) {
+      this.showErrors(
         [],
-        h("p", {}, e.message),
+        h("p", {}, error.message),
         h("p", {}, "Your changes are not saved yet, and stay in the form."),
       );
       this.preview.say("The change cannot be checked now.");
-      this.checkAfter(retryPause);
-    } else if (e instanceof ApiError && e.status === 412 && this.exists) {
-      const again = button("Reload and keep my changes", () => void this.reload(this.start!, true));
-      this.show([], h("p", {}, `This ${this.kind.name} has changed since you opened it.`), again);
+      this.checkAfter(retryDelay);
+    } else if (error instanceof ApiError && error.status === 412 && this.exists) {
+      const again = button("Reload and keep my changes", () => void this.reload(this.baseline!, true));
+      this.showErrors([], h("p", {}, `This ${this.kind.name} has changed since you opened it.`), again);
     } else {
-      const errors = this.fieldErrors(e);
-      this.show(errors, !errors.length && (e as Error).message);
+      const errors = this.fieldErrors(error);
+      this.showErrors(errors, !errors.length && (error as Error).message);
       this.preview.say("Fix the errors before saving.");
     }
   }
 
-  private fieldErrors(e: unknown): FieldError[] {
-    if (!(e instanceof ApiError)) return [mistakeOf(e) ?? []].flat();
-    if (e.status !== 412) return fieldsOf(e);
-    const [name, consumer] = ["name", "consumer"].map((field) => this.form.valueAt(field));
+  private fieldErrors(error: unknown): FieldError[] {
+    if (!(error instanceof ApiError)) return [mistakeOf(error) ?? []].flat();
+    if (error.status !== 412) return fieldsOf(error);
+    const name = this.form.valueAt("name");
+    const consumer = this.form.valueAt("consumer");
     const hint = consumer ? `. All consumers of a namespace share key names: try ${consumer}-${name}` : "";
     return [{ field: this.kind.keys.at(-1)!, problem: `is taken by another ${this.kind.name}${hint}` }];
   }
@@ -222,8 +228,8 @@ export class Editor {
   private async reload(base: Resource, findConflicts = false, stored = this.stored) {
     const { kind } = this;
     try {
-      const latest = await exactData<Resource>(api(kind.name, ...keyOf(kind, stored))).catch((e: ApiError) =>
-        e.status === 404 ? undefined : Promise.reject(e),
+      const latest = await exactData<Resource>(api(kind.name, ...keyOf(kind, stored))).catch((error: ApiError) =>
+        error.status === 404 ? undefined : Promise.reject(error),
       );
       if (!latest) {
         tell(`Someone has deleted this ${kind.name}. You can create it again.`);
@@ -235,24 +241,29 @@ export class Editor {
         ({ name }) => findConflicts && name in edits && !same(stored[name], latest[name]),
       );
       this.replace(latest, { edits, conflicts: conflicts.map(labelOf) });
-    } catch (e) {
-      this.report(e);
+    } catch (error) {
+      this.reportError(error);
     }
   }
 
   private replace(stored: Resource, draft?: Draft) {
-    this.start = undefined;
-    this.edit(stored, draft);
+    this.baseline = undefined;
+    this.reopen(stored, draft);
   }
 
   /** Tries the change on live requests, in place of this form's previous rehearsal. The form stays as a draft. */
-  private async attempt(query: string) {
-    const typed = this.form.value(),
-      address = location.hash,
-      body = { operations: [this.operation()] };
-    if (this.tried?.mode === "rehearsal")
-      await request(`candidate?id=${this.tried.id}`, { method: "DELETE" }).catch((e: ApiError) => e.status === 404 || Promise.reject(e));
-    const { id, mode, warnings } = await withWarnings<{ id: string; mode: string }>(`candidate?${query}`, { method: "PUT", body });
+  private async startCandidate(query: string) {
+    const typed = this.form.value();
+    const address = location.hash;
+    const body = { operations: [this.operation()] };
+    if (this.tried?.mode === "rehearsal") {
+      const ignoreNotFound = (error: ApiError) => error.status === 404 || Promise.reject(error);
+      await request(`candidate?id=${this.tried.id}`, { method: "DELETE" }).catch(ignoreNotFound);
+    }
+    const { id, mode, warnings } = await withWarnings<{ id: string; mode: string }>(`candidate?${query}`, {
+      method: "PUT",
+      body,
+    });
     if (warnings.length) tell("The candidate has started.", warnings);
     this.tried = { id, mode, typed };
     const name = `${this.kind.name} ${keyOf(this.kind, { namespace: "default", ...typed }).join("/")}`;
@@ -266,28 +277,28 @@ export class Editor {
     if (!typed) return false;
     const plan = await apply([{ kind: this.kind.name, put: typed }], true).catch(() => undefined); // the draft stays
     if (plan?.results[0]?.action !== "unchanged") return false;
-    if (this.start) await this.reload(typed, false, { namespace: "default", ...typed });
+    if (this.baseline) await this.reload(typed, false, { namespace: "default", ...typed });
     return true;
   }
 
-  private async store() {
+  private async submit() {
     if (this.saving) return;
     this.saving = true;
-    this.ready(false);
+    this.enableActions(false);
     this.cancelCheck();
     try {
-      const typed = this.form.value(),
-        operation = this.operation(),
-        { put } = operation;
+      const typed = this.form.value();
+      const operation = this.operation();
+      const { put } = operation;
       const { warnings } = await apply([operation]);
       if (put.value && !typed.value) showText(String(put.value));
       tell(`${title(this.kind.name)} ${nameOf(this.kind, put)} is saved. It is live.`, warnings);
-      this.start = this.exists ? typed : undefined;
+      this.baseline = this.exists ? typed : undefined;
       const address = href(this.kind.name, ...keyOf(this.kind, { namespace: "default", ...put }));
       if (this.exists || address === location.hash) await this.reload(typed);
       else if (!finishCreating(put)) location.hash = address;
-    } catch (e) {
-      this.report(e);
+    } catch (error) {
+      this.reportError(error);
     }
     this.saving = false;
   }

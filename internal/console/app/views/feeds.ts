@@ -24,40 +24,51 @@ export interface Feed {
 export function feedsOf(kind: Kind): Feed[] {
   switch (kind.name) {
     case "route":
-      return [access(), traffic("routes", "Requests")];
+      return [accessFeed(), trafficFeed("routes", "Requests")];
     case "service":
-      return [health(), traffic("services", "Attempts")];
+      return [healthFeed(), trafficFeed("services", "Attempts")];
     case "consumer":
-      return [usage()];
+      return [usageFeed()];
     case "key":
-      return [keyUse()];
+      return [keyUseFeed()];
     default:
       return [];
   }
 }
 
-const id = (r: { namespace?: unknown; name?: unknown } | Resource) => `${r.namespace}/${r.name}`;
+const id = (resource: { namespace?: unknown; name?: unknown } | Resource) =>
+  `${resource.namespace}/${resource.name}`;
 const muted = (text: string) => h("span", { class: "muted" }, text);
 
 /** A column that the filter does not search. */
-function figure(label: string, width: number, minWidth: number, render: Column["render"]): Column {
+function unsearchedColumn(label: string, width: number, minWidth: number, render: Column["render"]): Column {
   return { label, width, minWidth, render, text: () => "" };
 }
 
-function access(): Feed {
+function accessFeed(): Feed {
   let routes: Map<string, Endpoint[]> | undefined;
-  const level = (r: Resource) => (routes?.has(id(r)) ? levelOf(routes.get(id(r))!) : undefined);
+  const level = (resource: Resource) => (routes?.has(id(resource)) ? levelOf(routes.get(id(resource))!) : undefined);
   return {
-    columns: [{ label: "Access", width: 0, minWidth: 104, text: (r) => level(r) ?? "", render: (r) => level(r) && accessBadge(level(r)!) }],
-    reset: () => (routes = undefined),
+    columns: [
+      {
+        label: "Access",
+        width: 0,
+        minWidth: 104,
+        text: (resource) => level(resource) ?? "",
+        render: (resource) => level(resource) && accessBadge(level(resource)!),
+      },
+    ],
+    reset() {
+      routes = undefined;
+    },
     async load() {
       if (routes) return []; // it changes only with the resources
       const all = await endpoints(scope());
       routes = new Map();
-      for (const e of all) {
-        const route = `${e.namespace}/${e.route}`;
+      for (const endpoint of all) {
+        const route = `${endpoint.namespace}/${endpoint.route}`;
         if (!routes.has(route)) routes.set(route, []);
-        routes.get(route)!.push(e);
+        routes.get(route)!.push(endpoint);
       }
       return [];
     },
@@ -66,33 +77,37 @@ function access(): Feed {
 
 /** The most rows that a ranking of the API has. */
 const maxRanked = 1000;
-const short = (n: number) => (n < 100_000 ? amount(n) : n.toLocaleString("en", { notation: "compact" }));
+const compact = (n: number) => (n < 100_000 ? amount(n) : n.toLocaleString("en", { notation: "compact" }));
 
-function traffic(path: string, label: string): Feed {
-  let busiest = new Map<string, Counts>(),
-    others = "";
-  const requests = (r: Resource) => {
-    const counts = busiest.get(id(r));
-    return counts ? h("span", { title: amount(counts.requests) }, short(counts.requests)) : muted(others);
+function trafficFeed(path: string, label: string): Feed {
+  let busiest = new Map<string, Counts>();
+  let unrankedText = "";
+  const requests = (resource: Resource) => {
+    const counts = busiest.get(id(resource));
+    return counts ? h("span", { title: amount(counts.requests) }, compact(counts.requests)) : muted(unrankedText);
   };
-  const failed = (r: Resource) => {
-    const counts = busiest.get(id(r));
-    if (!counts) return muted(others && "–");
-    const { "4xx": client, "5xx": server } = counts.status;
+  const failed = (resource: Resource) => {
+    const counts = busiest.get(id(resource));
+    if (!counts) return muted(unrankedText && "–");
+    const { "4xx": clientErrors, "5xx": serverErrors } = counts.status;
+    let tone = "muted";
+    if (serverErrors) tone = "bad";
+    else if (clientErrors) tone = "warn";
     return h(
       "span",
-      { class: server ? "bad" : client ? "warn" : "muted", title: `5xx: ${amount(server)}, 4xx: ${amount(client)}` },
+      { class: tone, title: `5xx: ${amount(serverErrors)}, 4xx: ${amount(clientErrors)}` },
       percent(errors(counts), counts.requests),
     );
   };
+  const columns = [unsearchedColumn(label, 0, 64, requests), unsearchedColumn("Errors", 0, 56, failed)];
   return {
-    columns: [figure(label, 0, 64, requests), figure("Errors", 0, 56, failed)].map((c) => ({ ...c, numeric: true })),
+    columns: columns.map((column) => ({ ...column, numeric: true })),
     note: "Traffic is for the last hour.",
     async load(signal) {
       const query = { since: "1h", sort: "requests", limit: String(maxRanked) };
       const { rows, missing } = await stats<Ranking>(path, query, signal);
       busiest = new Map(rows.map((row) => [id(row), row]));
-      others = rows.length === maxRanked ? `≤ ${short(rows.at(-1)!.requests)}` : "0";
+      unrankedText = rows.length === maxRanked ? `≤ ${compact(rows.at(-1)!.requests)}` : "0";
       return missing;
     },
   };
@@ -103,39 +118,50 @@ interface Unhealthy extends Merged {
   more: number;
 }
 
-function health(): Feed {
-  let failing: Map<string, Unhealthy["upstreams"][number]> | undefined,
-    complete = false;
-  const state = (r: Resource): Parameters<typeof badge> => {
-    const found = failing?.get(id(r));
+function healthFeed(): Feed {
+  let failing: Map<string, Unhealthy["upstreams"][number]> | undefined;
+  let complete = false;
+  const state = (resource: Resource): Parameters<typeof badge> => {
+    const found = failing?.get(id(resource));
     if (found && !found.healthy) return ["Unhealthy", "bad"];
     if (found) return [found.healthy < found.total ? `${found.healthy} of ${found.total} healthy` : "Degraded", "warn"];
     if (!complete) return ["Unknown"];
-    const probe = (r.proxy as { health_checks?: { active?: Record<string, unknown> } } | undefined)?.health_checks?.active;
+    const proxy = resource.proxy as { health_checks?: { active?: Record<string, unknown> } } | undefined;
+    const probe = proxy?.health_checks?.active;
     return probe?.uri || probe?.path || probe?.port ? ["Healthy", "good"] : ["In rotation"];
   };
   return {
     columns: [
-      { label: "Health", width: 0, minWidth: 120, text: (r) => (failing ? state(r)[0] : ""), render: (r) => failing && badge(...state(r)) },
+      {
+        label: "Health",
+        width: 0,
+        minWidth: 120,
+        text: (resource) => (failing ? state(resource)[0] : ""),
+        render: (resource) => failing && badge(...state(resource)),
+      },
     ],
     async load(signal) {
       const { upstreams, more, missing } = await stats<Unhealthy>("upstreams", {}, signal);
-      failing = new Map(upstreams.map((u) => [`${u.namespace}/${u.service}`, u]));
+      failing = new Map(upstreams.map((upstream) => [`${upstream.namespace}/${upstream.service}`, upstream]));
       complete = !more && !missing.length;
       return missing;
     },
   };
 }
 
-function usage(): Feed {
+function usageFeed(): Feed {
   const known = new WeakMap<Resource, Usage>();
+  const summary = (resource: Resource) => (known.has(resource) ? usageSummary(known.get(resource)!) : undefined);
   return {
-    columns: [figure("Usage", 2, 160, (r) => (known.has(r) ? usageSummary(known.get(r)!) : undefined))],
+    columns: [unsearchedColumn("Usage", 2, 160, summary)],
     note: "Usage shows the fullest quota.",
     perRow: true,
     async load(signal, visible) {
       const results = await Promise.allSettled(
-        visible.map(async (r) => known.set(r, await usageOf(String(r.namespace), String(r.name), signal))),
+        visible.map(async (resource) => {
+          const loaded = await usageOf(String(resource.namespace), String(resource.name), signal);
+          known.set(resource, loaded);
+        }),
       );
       for (const result of results) if (result.status === "rejected") throw result.reason;
       return [];
@@ -143,17 +169,17 @@ function usage(): Feed {
   };
 }
 
-function keyUse(): Feed {
+function keyUseFeed(): Feed {
   let lastUse = (_: Resource) => "";
   return {
     columns: [
-      { label: "Last used", width: 0.3, minWidth: 112, text: (r) => lastUse(r) },
+      { label: "Last used", width: 0.3, minWidth: 112, text: (resource) => lastUse(resource) },
       {
         label: "Status",
         width: 0.3,
         minWidth: 80,
-        text: (r) => (isExpired(r) ? "Expired" : "Valid"),
-        render: (r) => (isExpired(r) ? badge("Expired", "bad") : badge("Valid", "good")),
+        text: (resource) => (isExpired(resource) ? "Expired" : "Valid"),
+        render: (resource) => (isExpired(resource) ? badge("Expired", "bad") : badge("Valid", "good")),
       },
     ],
     async load(signal) {

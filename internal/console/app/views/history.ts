@@ -22,26 +22,26 @@ export function history(path: string[]): View {
     ...(namespace && { namespace }),
   });
   let all: Transaction[] = [];
-  const state = h("p", { class: "live-state", role: "status" }, "Loading …"),
-    panel = h("aside", { class: "panel", hidden: true, "aria-label": "Change" });
-  let loading = false,
-    complete = false;
-  const more = async () => {
+  const state = h("p", { class: "live-state", role: "status" }, "Loading …");
+  const panel = h("aside", { class: "panel", hidden: true, "aria-label": "Change" });
+  let loading = false;
+  let complete = false;
+  const loadMore = async () => {
     if (loading || complete) return;
     loading = true;
-    const list = all;
+    const listAtStart = all;
     try {
       if (all.length) query.set("before", String(all.at(-1)!.index));
       const next = await data<Transaction[]>(`history?${query}`);
-      if (list !== all) return; // there is something new, and the list was begun again
+      if (listAtStart !== all) return; // there is something new, and the list was begun again
       all.push(...next);
       complete = next.length < pageSize;
       rows.setList(all);
       fill(state, all.length ? "" : "Nothing has been changed yet.");
-    } catch (e) {
-      if (list !== all) return;
+    } catch (error) {
+      if (listAtStart !== all) return;
       complete = true;
-      fill(state, (e as Error).message);
+      fill(state, (error as Error).message);
     }
     loading = false;
   };
@@ -49,24 +49,25 @@ export function history(path: string[]): View {
     label: "Changes",
     height: 36,
     row,
-    more: () => void more(),
-    open: (t) => open(t.index),
+    more: () => void loadMore(),
+    open: (transaction) => open(transaction.index),
   });
   const closePanel = () => {
     panel.hidden = true;
     rows.select(undefined);
   };
-  const open = (index: number) => void changePanel(index, panel, closePanel, again);
-  const again = () => {
+  const open = (index: number) => void changePanel(index, panel, closePanel, reload);
+  const reload = () => {
     all = [];
-    loading = complete = false;
+    loading = false;
+    complete = false;
     query.delete("before");
     rows.element.scrollTop = 0;
-    void more();
+    void loadMore();
   };
-  void more();
+  void loadMore();
   if (index) open(index);
-  const unsubscribe = onReconnect(again);
+  const unsubscribe = onReconnect(reload);
   const element = h(
     "div",
     { class: "view list" },
@@ -88,17 +89,21 @@ export function history(path: string[]): View {
       panel,
     ),
   );
-  return { title: "History", element, close: () => (unsubscribe(), rows.close()) };
+  const close = () => {
+    unsubscribe();
+    rows.close();
+  };
+  return { title: "History", element, close };
 }
 
-function row(t: Transaction): HTMLElement {
+function row(transaction: Transaction): HTMLElement {
   return h(
     "div",
     { class: "history-row" },
-    h("span", { class: "muted" }, String(t.index)),
-    h("time", { title: date(t.time) }, ago(t.time)),
-    h("span", {}, author(t)),
-    h("span", { class: "muted" }, t.source || "–"),
-    h("span", {}, what(t)),
+    h("span", { class: "muted" }, String(transaction.index)),
+    h("time", { title: date(transaction.time) }, ago(transaction.time)),
+    h("span", {}, author(transaction)),
+    h("span", { class: "muted" }, transaction.source || "–"),
+    h("span", {}, what(transaction)),
   );
 }

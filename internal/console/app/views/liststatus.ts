@@ -4,9 +4,9 @@ import type { Column } from "./columns.ts";
 import { type Feed, feedsOf } from "./feeds.ts";
 
 /** Milliseconds between polls. */
-const interval = 10_000;
+const pollInterval = 10_000;
 /** How long a list must rest before the data of new rows is loaded. */
-const rest = 150;
+const scrollDelay = 150;
 
 /** ListStatus keeps the columns of a list current that show health, traffic or usage. The list never waits for them. */
 export class ListStatus {
@@ -20,25 +20,27 @@ export class ListStatus {
   private timer = 0;
 
   constructor(kind: Kind, visible: () => Resource[], loaded: () => void) {
-    [this.feeds, this.visible, this.loaded] = [feedsOf(kind), visible, loaded];
+    this.feeds = feedsOf(kind);
+    this.visible = visible;
+    this.loaded = loaded;
     this.columns = this.feeds.flatMap((feed) => feed.columns);
   }
 
   /** Is called when the resources have been loaded. */
   reload() {
     for (const feed of this.feeds) feed.reset?.();
-    this.start(0);
+    this.schedule(0);
   }
 
   /** Loads the columns after a delay, and then polls. */
-  private start(delay: number) {
+  private schedule(delay: number) {
     clearTimeout(this.timer);
     if (this.feeds.length && !this.closed.signal.aborted) this.timer = setTimeout(() => void this.load(), delay);
   }
 
   /** Is called when another row becomes visible. */
   scrolled() {
-    if (this.feeds.some((feed) => feed.perRow)) this.start(rest);
+    if (this.feeds.some((feed) => feed.perRow)) this.schedule(scrollDelay);
   }
 
   close() {
@@ -54,13 +56,13 @@ export class ListStatus {
           .load(this.closed.signal, this.visible())
           .then(
             (missing) => missing.length > 0 && `No data from ${missing.join(", ")}.`,
-            (e: Error) => `Not up to date: ${e.message}`,
+            (error: Error) => `Not up to date: ${error.message}`,
           )
           .finally(this.loaded),
       ),
     );
     const warning = [...new Set(problems)].filter(Boolean).join(" ");
     fill(this.element, ...this.feeds.map((feed) => feed.note), " ", h("span", { class: "warn" }, warning));
-    if (this.timer === timer) this.start(interval);
+    if (this.timer === timer) this.schedule(pollInterval);
   }
 }

@@ -12,14 +12,14 @@ export function askForToken(refused: boolean): Promise<string> {
     });
     const dialog = h(
       "dialog",
-      { class: "login", "aria-label": "Log in", on: { cancel: (e) => e.preventDefault() } },
+      { class: "login", "aria-label": "Log in", on: { cancel: (event) => event.preventDefault() } },
       h(
         "form",
         {
           method: "dialog",
           on: {
-            submit: (e) => {
-              e.preventDefault();
+            submit: (event) => {
+              event.preventDefault();
               dialog.remove();
               resolve(input.value.trim());
             },

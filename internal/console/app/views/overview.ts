@@ -10,15 +10,22 @@ type Page = Pick<View, "element" | "close">;
 
 /** Overview is the first page: a dashboard, or first steps if there is no route. Its path is a time range and a filter term, or "start". */
 export function overview([range = "", term = ""]: string[]): View {
-  const closed = new AbortController(),
-    element = h("div", { class: "page" }, h("div", { class: "view", "aria-busy": "true" }, head("Overview")));
+  const closed = new AbortController();
+  const element = h("div", { class: "page" }, h("div", { class: "view", "aria-busy": "true" }, head("Overview")));
   let page: Page | undefined;
-  const show = (shown: Page) => element.replaceChildren((page = shown).element);
-  if (range) show(range === "start" ? firstSteps() : new Dashboard(range, term));
-  else
+  const show = (shown: Page) => {
+    page = shown;
+    element.replaceChildren(shown.element);
+  };
+  if (range) {
+    show(range === "start" ? firstSteps() : new Dashboard(range, term));
+  } else {
     void isUnused(closed.signal)
       .catch(() => false) // the dashboard reports the error and retries
-      .then((unused) => closed.signal.aborted || show(unused ? firstSteps() : new Dashboard("", "")));
+      .then((unused) => {
+        if (!closed.signal.aborted) show(unused ? firstSteps() : new Dashboard("", ""));
+      });
+  }
   const close = () => {
     closed.abort();
     page?.close?.();
@@ -29,5 +36,7 @@ export function overview([range = "", term = ""]: string[]): View {
 /** Reports whether there is no route, and none has had a request today. A busy gateway is spared the list of its routes. */
 async function isUnused(signal: AbortSignal): Promise<boolean> {
   const { rows } = await stats<Ranking>("routes", { since: "24h", sort: "requests" }, signal);
-  return !rows.some((row) => row.name) && !(await list("route")).some((route) => inScope(route.namespace));
+  if (rows.some((row) => row.name)) return false;
+  const routes = await list("route");
+  return !routes.some((route) => inScope(route.namespace));
 }

@@ -8,9 +8,9 @@ import { deleteCommand } from "../forms/command.ts";
 
 /** Asks whether to delete a resource, and with it what needs it. */
 export async function remove(kind: Kind, resource: Resource, deleted: () => void) {
-  const body = h("div", {}, h("p", { class: "muted" }, "Looking for dependent resources …")),
-    problem = h("p", { class: "bad", role: "alert" });
-  const yes = button("Delete", () => void run(), { class: "danger", disabled: true });
+  const body = h("div", {}, h("p", { class: "muted" }, "Looking for dependent resources …"));
+  const problem = h("p", { class: "bad", role: "alert" });
+  const deleteButton = button("Delete", () => void run(), { class: "danger", disabled: true });
   const dialog = h(
     "dialog",
     { class: "ask", "aria-label": `Delete ${kind.name}`, on: { close: () => dialog.remove() } },
@@ -21,26 +21,27 @@ export async function remove(kind: Kind, resource: Resource, deleted: () => void
       "div",
       { class: "actions" },
       button("Cancel", () => dialog.close()),
-      yes,
+      deleteButton,
     ),
   );
   document.body.append(dialog);
   dialog.showModal();
-  let all: Dependent[] = [];
+  let toDelete: Dependent[] = [];
   const run = async () => {
     try {
-      const { warnings } = await apply(all.map(operation));
+      const { warnings } = await apply(toDelete.map(deleteOperation));
       dialog.close();
       deleted();
       tell(`${title(kind.name)} ${nameOf(kind, resource)} is deleted.`, warnings);
-      location.hash = href(kind.name, ...keyOf(kind, resource).slice(0, kind.keys.length === 3 ? 2 : 0));
-    } catch (e) {
-      fill(problem, (e as Error).message);
+      const listPathLength = kind.keys.length === 3 ? 2 : 0;
+      location.hash = href(kind.name, ...keyOf(kind, resource).slice(0, listPathLength));
+    } catch (error) {
+      fill(problem, (error as Error).message);
     }
   };
   try {
     const others = kind.keys.length < 3 ? await dependents(kind, resource) : [];
-    all = [...others, { kind, resource }];
+    toDelete = [...others, { kind, resource }];
     fill(
       body,
       others.length > 0 && h("p", {}, `${count(others.length, "dependent resource")} will also be deleted:`),
@@ -48,26 +49,26 @@ export async function remove(kind: Kind, resource: Resource, deleted: () => void
         h(
           "ul",
           { class: "dependents", tabindex: 0, "aria-label": "Dependent resources" },
-          ...others.map((d) =>
-            h("li", {}, h("span", { class: "muted" }, d.kind.name), " ", keyOf(d.kind, d.resource).join("/")),
+          ...others.map(({ kind, resource }) =>
+            h("li", {}, h("span", { class: "muted" }, kind.name), " ", keyOf(kind, resource).join("/")),
           ),
         ),
       h("p", { class: "muted" }, "Equivalent command:"),
       h(
         "pre",
         { class: "commands", tabindex: 0 },
-        all.map((d) => deleteCommand(d.kind, d.resource)).join("\n"),
+        toDelete.map((dependent) => deleteCommand(dependent.kind, dependent.resource)).join("\n"),
       ),
     );
-    const { warnings } = await apply(all.map(operation), true);
+    const { warnings } = await apply(toDelete.map(deleteOperation), true);
     body.prepend(...warningLines(warnings));
-    yes.disabled = false;
-  } catch (e) {
-    fill(problem, (e as Error).message);
+    deleteButton.disabled = false;
+  } catch (error) {
+    fill(problem, (error as Error).message);
   }
 }
 
-function operation({ kind, resource }: Dependent): Operation {
+function deleteOperation({ kind, resource }: Dependent): Operation {
   return {
     kind: kind.name,
     delete: Object.fromEntries(kind.keys.map((key) => [key, String(resource[key])])),

@@ -53,7 +53,7 @@ export function requestPanel(seen: Seen, close: () => void): HTMLElement {
       ["User", seen.user],
       ["Client", seen.client],
       ["Host", seen.host],
-      ["Time", `${new Date(seen.time).toDateString() === new Date().toDateString() ? clock(seen.time) : date(seen.time)}, ${took(seen.took ?? 0)}`],
+      ["Time", `${timeText(seen.time)}, ${took(seen.took ?? 0)}`],
       ["Route", seen.route && link(["route", namespace, seen.route], qualified(namespace, seen.route))],
       ["Service", seen.service && link(["service", namespace, seen.service], seen.service)],
       ["Upstream", seen.upstream],
@@ -63,22 +63,27 @@ export function requestPanel(seen: Seen, close: () => void): HTMLElement {
       ["Canary", seen.canary],
       ["Node", seen.nodeName ?? seen.node],
     ]),
-    steps(seen),
-    written(seen),
+    stepsSection(seen),
+    logsSection(seen),
     why,
   );
 }
 
-function steps(seen: Seen): HTMLElement | undefined {
+function timeText(time: string): string {
+  const isToday = new Date(time).toDateString() === new Date().toDateString();
+  return isToday ? clock(time) : date(time);
+}
+
+function stepsSection(seen: Seen): HTMLElement | undefined {
   if (!seen.steps?.length) return undefined;
   return h("section", {}, h("h3", {}, "Steps"), stepList(seen.steps, seen.took));
 }
 
 /** What modules wrote while the request was answered. Lines do not say which request they are from. */
-function written(seen: Seen): HTMLElement | undefined {
-  const began = Date.parse(seen.time),
-    ended = began + (seen.took ?? 0) / 1e6 + 1;
-  const near = lines.filter(
+function logsSection(seen: Seen): HTMLElement | undefined {
+  const began = Date.parse(seen.time);
+  const ended = began + (seen.took ?? 0) / 1e6 + 1;
+  const logged = lines.filter(
     (line) =>
       line.node === seen.node &&
       line.namespace === seen.namespace &&
@@ -86,7 +91,7 @@ function written(seen: Seen): HTMLElement | undefined {
       Date.parse(line.time) >= began &&
       Date.parse(line.time) <= ended,
   );
-  if (!near.length || !seen.route) return undefined;
+  if (!logged.length || !seen.route) return undefined;
   return h(
     "section",
     {},
@@ -94,41 +99,40 @@ function written(seen: Seen): HTMLElement | undefined {
     h(
       "ul",
       { class: "console" },
-      ...near
-        .slice(-50)
-        .map((line) =>
-          h(
-            "li",
-            { class: line.level === "error" ? "bad" : line.level === "warn" ? "warn" : "" },
-            line.message,
-          ),
-        ),
+      ...logged.slice(-50).map((line) => h("li", { class: levelClass(line.level) }, line.message)),
     ),
   );
 }
 
-async function explain(seen: Seen, place: HTMLElement) {
+function levelClass(level: string | undefined): string {
+  if (level === "error") return "bad";
+  if (level === "warn") return "warn";
+  return "";
+}
+
+async function explain(seen: Seen, section: HTMLElement) {
   try {
     const answer = await data<Explained>(api("explain"), {
       method: "POST",
       body: { method: seen.method, url: `http://${seen.host}${encodeURI(seen.path!)}` },
     });
-    place.append(facts(words(answer)), ...near(answer));
-  } catch (e) {
-    fill(place, h("h3", {}, whyTitle), h("p", { class: "muted" }, (e as Error).message));
+    section.append(facts(explanationRows(answer)), ...nearMatches(answer));
+  } catch (error) {
+    fill(section, h("h3", {}, whyTitle), h("p", { class: "muted" }, (error as Error).message));
   }
-  place.removeAttribute("aria-busy");
+  section.removeAttribute("aria-busy");
 }
 
-function words(a: Explained): [string, Child][] {
+function explanationRows(answer: Explained): [string, Child][] {
+  const { error, status, domain, namespace, because, route } = answer;
   const rows: [string, Child][] = [
-    ["Response", a.error && `${a.status}: ${a.error}`],
-    ["Domain", a.domain && `${a.domain.name}: ${a.domain.patterns.join(", ")}`],
-    ["Namespace", `${a.namespace || "none"}${a.because ? `, ${a.because}` : ""}`],
-    ["Route", a.route && `${a.route.methods.join(", ")} ${a.route.host ?? ""}${a.route.path}`],
-    ["Condition", a.route?.when],
+    ["Response", error && `${status}: ${error}`],
+    ["Domain", domain && `${domain.name}: ${domain.patterns.join(", ")}`],
+    ["Namespace", `${namespace || "none"}${because ? `, ${because}` : ""}`],
+    ["Route", route && `${route.methods.join(", ")} ${route.host ?? ""}${route.path}`],
+    ["Condition", route?.when],
   ];
-  a.steps.forEach((step, i) => {
+  answer.steps.forEach((step, i) => {
     const state =
       { runs: "runs", skipped: "skipped", depends: `depends ${step.why ?? ""}` }[step.state] ?? step.state;
     rows.push([
@@ -141,13 +145,13 @@ function words(a: Explained): [string, Child][] {
       ].join(""),
     ]);
   });
-  rows.push(["Module", a.module && `${a.module}: ${(a.hooks ?? []).join(", ")}`]);
-  for (const url of a.upstreams) rows.push(["Upstream", url]);
-  for (const note of a.notes) rows.push(["Note", note]);
+  rows.push(["Module", answer.module && `${answer.module}: ${(answer.hooks ?? []).join(", ")}`]);
+  for (const url of answer.upstreams) rows.push(["Upstream", url]);
+  for (const note of answer.notes) rows.push(["Note", note]);
   return rows;
 }
 
-function near(a: Explained): HTMLElement[] {
-  if (!a.others.length) return [];
-  return [h("h3", {}, "Near matches"), facts(a.others.map((o) => [`${o.kind} ${o.name}`, o.why]))];
+function nearMatches(answer: Explained): HTMLElement[] {
+  if (!answer.others.length) return [];
+  return [h("h3", {}, "Near matches"), facts(answer.others.map((other) => [`${other.kind} ${other.name}`, other.why]))];
 }

@@ -25,46 +25,46 @@ export class RequestList {
   readonly element: HTMLElement;
   readonly filters: HTMLElement;
   /** Shows what has come since the last time. */
-  readonly draw = eachFrame(() => this.show());
+  readonly draw = eachFrame(() => this.render());
   private readonly panel = h("aside", { class: "panel", hidden: true, "aria-label": "Request" });
   private readonly state = h("p", { class: "live-state", role: "status" });
   private readonly search: HTMLInputElement;
-  private readonly pause = button("Pause", () => this.flow({ paused: !this.paused }), { class: "pause" });
+  private readonly pause = button("Pause", () => this.setPauseState({ paused: !this.paused }), { class: "pause" });
   private readonly rows = new Rows<Seen>({
     label: "Requests",
     height: 28,
     row,
     open: (seen) => this.open(seen),
   });
-  private readonly stop = listen((added) => this.add(added));
+  private readonly unsubscribe = listen((added) => this.add(added));
   private readonly note = h("p", { class: "live-note muted", role: "status" });
-  private readonly stored = new StoredFailures(() => this.paused || this.choose()); // also under the mouse
+  private readonly stored = new StoredFailures(() => this.paused || this.refilter()); // even if hovered
   private readonly period: Period | undefined;
   private filter = new Filter("");
   private connected = !problem;
   private shown: Seen[] = [];
-  private fresh = 0;
+  private addedSinceDraw = 0;
   private status = "";
   private paused = false;
-  private held = false;
+  private hovered = false;
 
   constructor(text: string, period?: Period) {
     this.period = period;
-    const again = () => this.choose();
     this.search = h("input", {
       type: "search",
       class: "filter",
       "aria-label": "Filter",
       value: text,
-      on: { input: again },
+      on: { input: () => this.refilter() },
     });
     this.search.placeholder = "Path, route, consumer, reason …";
     this.filters = h(
       "div",
       { class: "filters" },
-      period && h("a", { class: "button", href: href("live", text), title: "Show all times" }, `${periodText(period)} ✕`),
+      period &&
+        h("a", { class: "button", href: href("live", text), title: "Show all times" }, `${periodText(period)} ✕`),
       this.search,
-      choice("Status", statuses, "", (s) => this.choose(s)),
+      choice("Status", statuses, "", (status) => this.refilter(status)),
       this.pause,
     );
     const head = h(
@@ -73,27 +73,31 @@ export class RequestList {
       ...columns.map((name) => h("span", {}, name)),
     );
     this.element = h("div", { class: "live-list" }, head, this.rows.element, this.note, this.state, this.panel);
-    this.element.addEventListener("keydown", (e) => e.key === "Escape" && this.shut());
-    this.rows.element.addEventListener("pointerenter", (e) => this.flow({ held: e.pointerType === "mouse" }));
-    this.rows.element.addEventListener("pointerleave", () => this.flow({ held: false }));
-    this.choose();
+    this.element.addEventListener("keydown", (event) => event.key === "Escape" && this.closePanel());
+    this.rows.element.addEventListener("pointerenter", (event) =>
+      this.setPauseState({ hovered: event.pointerType === "mouse" }),
+    );
+    this.rows.element.addEventListener("pointerleave", () => this.setPauseState({ hovered: false }));
+    this.refilter();
   }
 
   close() {
-    this.stop();
+    this.unsubscribe();
     this.stored.close();
     this.rows.close();
   }
 
   /** The list stands still while it is paused, and while the mouse is on it, so that one can hit a row. */
-  private flow({ paused = this.paused, held = this.held }) {
-    [this.paused, this.held] = [paused, held];
-    fill(this.pause, paused ? "Continue" : held ? "Paused" : "Pause");
-    if (!paused && !held) this.choose();
+  private setPauseState({ paused = this.paused, hovered = this.hovered }) {
+    this.paused = paused;
+    this.hovered = hovered;
+    const unpausedLabel = hovered ? "Paused" : "Pause";
+    fill(this.pause, paused ? "Continue" : unpausedLabel);
+    if (!paused && !hovered) this.refilter();
   }
 
   /** Begins anew with what is kept. */
-  private choose(status = this.status) {
+  private refilter(status = this.status) {
     this.status = status;
     this.filter = new Filter(this.search.value);
     this.stored.select({
@@ -101,34 +105,34 @@ export class RequestList {
       ...(this.period ? periodQuery(this.period) : { since: "24h" }),
       status: status >= "4" ? `${status}xx` : undefined,
     });
-    this.shown = this.stored.merge(requests.filter(() => true)).filter((seen) => this.fits(seen));
+    this.shown = this.stored.merge(requests.filter(() => true)).filter((seen) => this.matches(seen));
     this.draw();
   }
 
   private add(added: Seen[]) {
     if (!problem && !this.connected) void this.stored.reload(); // for what failed while the stream was down
     this.connected = !problem;
-    if (this.paused || this.held) return;
+    if (this.paused || this.hovered) return;
     for (const seen of added) {
-      if (!this.fits(seen) || this.stored.has(seen)) continue;
+      if (!this.matches(seen) || this.stored.has(seen)) continue;
       this.shown.push(seen);
-      this.fresh++;
+      this.addedSinceDraw++;
     }
     if (this.shown.length > 6000) this.shown = this.shown.slice(-5000);
     this.draw();
   }
 
-  private fits(seen: Seen): boolean {
+  private matches(seen: Seen): boolean {
     if (!String(seen.status).startsWith(this.status)) return false;
     if (this.period && (ended(seen) < this.period.from || ended(seen) >= this.period.to)) return false;
     return this.filter.matches(seen);
   }
 
-  private show() {
+  private render() {
     const { shown } = this;
     if (shown.at(-1)?.nodeName) this.element.classList.add("clustered");
-    this.rows.set(shown.length, (i) => shown[shown.length - 1 - i]!, this.fresh);
-    this.fresh = 0;
+    this.rows.set(shown.length, (i) => shown[shown.length - 1 - i]!, this.addedSinceDraw);
+    this.addedSinceDraw = 0;
     const filtered = this.period || this.status || this.search.value;
     const nothing = filtered ? "No recent request matches." : "Waiting for requests …";
     fill(this.state, shown.length ? "" : problem || nothing);
@@ -139,21 +143,23 @@ export class RequestList {
   private open(seen: Seen) {
     fill(
       this.panel,
-      requestPanel(seen, () => this.shut()),
+      requestPanel(seen, () => this.closePanel()),
     );
     this.panel.hidden = false;
   }
 
-  private shut() {
+  private closePanel() {
     this.panel.hidden = true;
     this.rows.select(undefined);
   }
 }
 
+function handledBy(seen: Seen): string {
+  if (seen.policy) return `policy ${seen.policy}`;
+  return seen.service ?? (seen.module ? `module ${seen.module}` : "");
+}
+
 function row(seen: Seen): HTMLElement {
-  const by = seen.policy
-    ? `policy ${seen.policy}`
-    : (seen.service ?? (seen.module ? `module ${seen.module}` : ""));
   return h(
     "div",
     { class: "live-row" },
@@ -164,7 +170,7 @@ function row(seen: Seen): HTMLElement {
     h("span", { class: "path" }, h("span", { class: "host" }, seen.host), seen.path),
     h("span", {}, seen.route ? qualified(seen.namespace, seen.route) : "–"),
     h("span", {}, caller(seen)),
-    h("span", {}, by, seen.failedUpstream && seen.status! < 400 && ", retried"),
+    h("span", {}, handledBy(seen), seen.failedUpstream && seen.status! < 400 && ", retried"),
     h("span", {}, seen.nodeName),
   );
 }

@@ -17,34 +17,37 @@ export function resource(kind: Kind, path: string[]): View {
   const isNew = path[0] === "+";
   const heading = isNew ? `New ${kind.name}` : path.at(-1)!;
   const element = h("div", { class: "view" }, head(heading));
-  const cardPlace = h("div", { class: "cards" });
-  let editor: Editor | undefined,
-    cards: Card[] = [],
-    closed = false;
+  const cardContainer = h("div", { class: "cards" });
+  let editor: Editor | undefined;
+  let cards: Card[] = [];
+  let closed = false;
   const showCards = () => {
     for (const card of cards) card.close();
     cards = !closed && editor?.exists ? relations(kind, editor.stored) : [];
-    fill(cardPlace, ...cards.map((card) => card.element));
+    fill(cardContainer, ...cards.map((card) => card.element));
   };
   const edit = (stored: Resource, draft?: Draft) => {
     editor?.close();
     editor = new Editor(kind, stored, edit, draft);
     if (closed) editor.close();
-    const deleted = () => (editor = void editor?.close());
+    const deleted = () => {
+      editor?.close();
+      editor = undefined;
+    };
     showCards();
     fill(
       element,
       breadcrumbs(kind, stored),
       editor.exists ? header(kind, stored, deleted) : headOf(kind.name, `New ${kind.name}`),
       kubernetesNote(stored),
-      cardPlace,
+      cardContainer,
       editor.element,
     );
   };
   const load = () =>
     exactData<Resource>(api(kind.name, ...path)).then(
       (stored) => editor ?? edit(stored),
-      (e: Error) => editor ?? fill(element, head(heading), empty(e.message)),
+      (error: Error) => editor ?? fill(element, head(heading), empty(error.message)),
     );
   if (isNew) edit(prefilled(kind, path.slice(1)));
   else void load();
@@ -72,24 +75,22 @@ function prefilled(kind: Kind, [namespace = home(), ...pairs]: string[]): Resour
   const values: Resource = { ...presets[kind.name], ...(kind.keys.length > 1 && { namespace }) };
   for (const pair of pairs) {
     const [, name = "collection", value] = /^(?:(\w+)=)?(.*)/.exec(pair)!;
-    if (
-      kind.fields.some(
-        (f) => f.name === name && f.type === "string" && (f.refers || kind.keys.includes(name)),
-      )
-    )
-      values[name] = value;
+    const settable = kind.fields.some(
+      (field) => field.name === name && field.type === "string" && (field.refers || kind.keys.includes(name)),
+    );
+    if (settable) values[name] = value;
   }
   return values;
 }
 
 function breadcrumbs(kind: Kind, stored: Resource): HTMLElement {
-  const outer = keyOf(kind, stored).slice(0, -1);
-  const [namespace, collection] = outer;
+  const parentKeys = keyOf(kind, stored).slice(0, -1);
+  const [namespace, collection] = parentKeys;
   const trail: Child[] = collection
     ? [
         link(["collection"], "Collections"),
-        link(["collection", ...outer], collection),
-        link([kind.name, ...outer], title(kind.plural)),
+        link(["collection", ...parentKeys], collection),
+        link([kind.name, ...parentKeys], title(kind.plural)),
       ]
     : [link([kind.name], title(kind.plural))];
   if (namespace && stored.version !== undefined) trail.unshift(link(["namespace", namespace], namespace));

@@ -12,38 +12,41 @@ import { ListStatus } from "./liststatus.ts";
 
 /** Resources lists those of a kind; documents are those of the collection that the path names. */
 export function resources(kind: Kind, path: string[]): View {
-  let all: Resource[] = [],
-    columns: Column[] = [];
-  const state = h("p", { class: "live-state", role: "status" }, "Loading …"),
-    top = h("div", { "aria-hidden": "true" }),
-    total = h("span", { class: "muted" });
-  const row = (r: Resource) => grid(columns, (c) => c.render?.(r) ?? c.text(r));
+  let all: Resource[] = [];
+  let columns: Column[] = [];
+  const state = h("p", { class: "live-state", role: "status" }, "Loading …");
+  const headerRow = h("div", { "aria-hidden": "true" });
+  const total = h("span", { class: "muted" });
+  const row = (resource: Resource) => grid(columns, (column) => column.render?.(resource) ?? column.text(resource));
   const rows: Rows<Resource> = new Rows<Resource>({
     label: title(kind.plural),
     height: 36,
-    row: (r) => (status.scrolled(), row(r)),
-    open: (r) => {
-      location.hash = href(kind.name, ...keyOf(kind, r));
+    row: (resource) => {
+      status.scrolled();
+      return row(resource);
+    },
+    open: (resource) => {
+      location.hash = href(kind.name, ...keyOf(kind, resource));
     },
   });
   const status = new ListStatus(
     kind,
     () => [...rows.visible.keys()],
     () => {
-      for (const [r, element] of rows.visible) update(element, row(r));
-      if (search.value) again();
+      for (const [resource, element] of rows.visible) update(element, row(resource));
+      if (search.value) applyFilter();
     },
   );
-  const again = () => {
+  const applyFilter = () => {
     const words = search.value.toLowerCase().split(/\s+/);
-    const fitting = all.filter((r) =>
-      words.every((w) => columns.some((c) => c.text(r).toLowerCase().includes(w))),
+    const matching = all.filter((resource) =>
+      words.every((word) => columns.some((column) => column.text(resource).toLowerCase().includes(word))),
     );
-    rows.setList(fitting);
-    const whole = count(all.length, kind.name, kind.plural);
-    fill(total, fitting.length === all.length ? whole : `${fitting.length.toLocaleString("en")} of ${whole}`);
+    rows.setList(matching);
+    const allText = count(all.length, kind.name, kind.plural);
+    fill(total, matching.length === all.length ? allText : `${matching.length.toLocaleString("en")} of ${allText}`);
     const where = scope() && kind.keys.length === 2 ? ` in ${scope()}` : "";
-    fill(state, all.length ? !fitting.length && "No matches." : `There are no ${kind.plural}${where} yet.`);
+    fill(state, all.length ? !matching.length && "No matches." : `There are no ${kind.plural}${where} yet.`);
     if (!all.length && kind.name === "route" && mayWrite())
       state.append(h("br"), link(["overview", "start"], "Add an upstream or import a file"));
   };
@@ -52,16 +55,16 @@ export function resources(kind: Kind, path: string[]): View {
     class: "filter",
     placeholder: "Filter",
     "aria-label": "Filter",
-    on: { input: again },
+    on: { input: applyFilter },
   });
   const load = async () => {
     all = path.length > 1 ? await everyDocument(path) : await list(kind);
     columns = columnsOf(kind, all, status.columns);
-    fill(top, all.length > 0 && grid(columns, (c) => c.label, "list-head"));
-    again();
+    fill(headerRow, all.length > 0 && grid(columns, (column) => column.label, "list-head"));
+    applyFilter();
     status.reload();
   };
-  const refresh = () => void load().catch((e: Error) => fill(state, e.message));
+  const refresh = () => void load().catch((error: Error) => fill(state, error.message));
   const unsubscribe = onReconnect(refresh);
   refresh();
   const create = link([kind.name, "+", ...(kind.keys.length === 3 ? path : [])], `New ${kind.name}`);
@@ -72,18 +75,23 @@ export function resources(kind: Kind, path: string[]): View {
     head(path.length > 1 ? `Documents of ${path[1]}` : title(kind.plural), total, mayWrite() && create),
     h("p", { class: "help" }, kind.help),
     h("div", { class: "filters" }, search, status.element),
-    h("div", { class: "live-list" }, top, rows.element, state),
+    h("div", { class: "live-list" }, headerRow, rows.element, state),
   );
-  return { title: title(kind.plural), element, close: () => (unsubscribe(), rows.close(), status.close()) };
+  const close = () => {
+    unsubscribe();
+    rows.close();
+    status.close();
+  };
+  return { title: title(kind.plural), element, close };
 }
 
 /** All documents of a collection, as far as a page can show them. */
 async function everyDocument(path: string[]): Promise<Resource[]> {
   const all: Resource[] = [];
-  for (let page = pageSize; page === pageSize && all.length < 10_000;) {
-    const more = await documents(path, all.length);
-    all.push(...more);
-    page = more.length;
+  for (let lastPageLength = pageSize; lastPageLength === pageSize && all.length < 10_000;) {
+    const page = await documents(path, all.length);
+    all.push(...page);
+    lastPageLength = page.length;
   }
   return all;
 }
@@ -95,12 +103,13 @@ function update(row: HTMLElement, fresh: HTMLElement) {
   });
 }
 
-function grid(columns: Column[], content: (column: Column) => Child, more = ""): HTMLElement {
+function grid(columns: Column[], content: (column: Column) => Child, extraClass = ""): HTMLElement {
   const cells = columns.map((column) => {
     const child = content(column);
-    const cell = h("span", { class: column.numeric && "number", "data-from": column.from, title: typeof child === "string" && child }, child);
+    const tooltip = typeof child === "string" && child;
+    const cell = h("span", { class: column.numeric && "number", "data-from": column.from, title: tooltip }, child);
     cell.style.flex = `${column.width} 0 ${column.minWidth ?? 0}px`;
     return cell;
   });
-  return h("div", { class: `resource-row ${more}` }, ...cells);
+  return h("div", { class: `resource-row ${extraClass}` }, ...cells);
 }

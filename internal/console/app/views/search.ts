@@ -1,11 +1,11 @@
 import { listed } from "../shared/access.ts";
 import { h, href } from "../shared/dom.ts";
 import { fail } from "../shared/notice.ts";
-import { type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
+import { type Field, type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
 import { Rows } from "../shared/rows.ts";
 import { everything } from "../shared/store.ts";
 
-interface Found {
+interface SearchEntry {
   path: string[];
   name: string;
   what: string;
@@ -15,22 +15,22 @@ interface Found {
 /** Search finds views and resources by all that they say, but for what is secret or large. */
 export function search() {
   if (document.querySelector("dialog[open]")) return;
-  let all = places(),
-    found: Found[] = [];
-  const rows = new Rows<Found>({
+  let all = pages();
+  let found: SearchEntry[] = [];
+  const rows = new Rows<SearchEntry>({
     label: "Results",
     height: 32,
-    row: (f) =>
+    row: (entry) =>
       h(
         "div",
         { class: "found" },
-        h("span", {}, f.name),
-        h("span", { class: "muted" }, f.what),
-        h("span", { class: "muted path" }, f.text),
+        h("span", {}, entry.name),
+        h("span", { class: "muted" }, entry.what),
+        h("span", { class: "muted path" }, entry.text),
       ),
-    open: (f) => {
+    open: (entry) => {
       dialog.close();
-      location.hash = href(...f.path);
+      location.hash = href(...entry.path);
     },
   });
   const input = h("input", {
@@ -39,11 +39,11 @@ export function search() {
     placeholder: "Name, path, host, upstream …",
     autofocus: true,
     on: {
-      input: () => again(),
-      keydown: (e) => {
-        if (["ArrowDown", "ArrowUp", "Enter"].includes(e.key)) {
-          e.preventDefault();
-          rows.press(e.key);
+      input: () => applyFilter(),
+      keydown: (event) => {
+        if (["ArrowDown", "ArrowUp", "Enter"].includes(event.key)) {
+          event.preventDefault();
+          rows.press(event.key);
         }
       },
     },
@@ -58,58 +58,53 @@ export function search() {
           rows.close();
           dialog.remove();
         },
-        click: (e) => {
-          if (e.target === dialog) dialog.close();
+        click: (event) => {
+          if (event.target === dialog) dialog.close();
         },
       },
     },
     input,
     rows.element,
   );
-  const again = () => {
+  const applyFilter = () => {
     const words = input.value.toLowerCase().split(/\s+/);
-    found = all.filter((f) =>
-      words.every(
-        (w) => f.name.toLowerCase().includes(w) || f.what.includes(w) || f.text.toLowerCase().includes(w),
-      ),
-    );
-    found.sort(
-      (a, b) =>
-        Number(b.name.toLowerCase().startsWith(words[0]!)) -
-        Number(a.name.toLowerCase().startsWith(words[0]!)),
-    );
+    const contains = ({ name, what, text }: SearchEntry, word: string) =>
+      name.toLowerCase().includes(word) || what.includes(word) || text.toLowerCase().includes(word);
+    const isPrefixMatch = (entry: SearchEntry) => entry.name.toLowerCase().startsWith(words[0]!);
+    found = all.filter((entry) => words.every((word) => contains(entry, word)));
+    found.sort((a, b) => Number(isPrefixMatch(b)) - Number(isPrefixMatch(a)));
     rows.setList(found);
     rows.select(found[0]);
   };
   document.body.append(dialog);
   dialog.showModal();
-  again();
+  applyFilter();
   for (const { kind, resources } of everything()) {
-    resources.then((found) => {
-      all = all.concat(found.map((r) => describe(kind, r)));
-      again();
+    resources.then((loaded) => {
+      all = all.concat(loaded.map((resource) => describe(kind, resource)));
+      applyFilter();
     }, fail);
   }
 }
 
-function places(): Found[] {
+function pages(): SearchEntry[] {
   return [
     ["overview", "Overview"],
     ["live", "Live"],
     ["history", "History"],
     ["candidate", "Candidate"],
     ["cluster", "Cluster"],
-    ...listed().map((k) => [k.name, title(k.plural)]),
+    ...listed().map((kind) => [kind.name, title(kind.plural)]),
   ].map(([path, name]) => ({ path: [path!], name: name!, what: "page", text: "" }));
 }
 
-function describe(kind: Kind, resource: Resource): Found {
-  const said = kind.fields.filter(
-    (f) =>
-      !f.quiet && !kind.keys.includes(f.name) && (f.type === "strings" || f.type === "string") && !f.default,
+function describe(kind: Kind, resource: Resource): SearchEntry {
+  const isText = (field: Field) => field.type === "strings" || field.type === "string";
+  const searchable = kind.fields.filter(
+    (field) => !field.quiet && !kind.keys.includes(field.name) && isText(field) && !field.default,
   );
-  const text = said
-    .map((f) => [resource[f.name]].flat().filter(Boolean).join(" "))
+  const text = searchable
+    .map((field) => [resource[field.name]].flat().filter(Boolean).join(" "))
     .filter(Boolean)
     .join(" · ");
   return {

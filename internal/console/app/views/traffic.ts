@@ -7,13 +7,13 @@ import { eachSecond, type Series, span } from "../shared/stats.ts";
 import { begun, now, routes, services } from "../shared/stream.ts";
 
 /** Over how many seconds the figures of a row are. */
-const recent = 30;
+const recentSeconds = 30;
 
 /** The traffic of each route or service, the busiest first. */
 export function traffic(kind: "route" | "service"): { element: HTMLElement; draw(): void } {
   const all = kind === "route" ? routes : services;
-  const body = h("tbody"),
-    rows = new Map<string, Row>();
+  const body = h("tbody");
+  const rows = new Map<string, Row>();
   const none = h("p", { class: "live-state" }, `No request to a ${kind} in the last 3 minutes.`);
   const element = h(
     "div",
@@ -44,21 +44,22 @@ export function traffic(kind: "route" | "service"): { element: HTMLElement; draw
   );
   const draw = () => {
     const second = now();
-    const busy = all.entries().filter(([name, s]) => {
-      s.advance(second);
-      return inScope(name.split("/")[0]) && s.requests(second, span - 1) > 0;
+    const busy = all.entries().filter(([name, series]) => {
+      series.advance(second);
+      return inScope(name.split("/")[0]) && series.requests(second, span - 1) > 0;
     });
-    busy.sort(
-      (a, b) => b[1].requests(second, span - 1) - a[1].requests(second, span - 1) || a[0].localeCompare(b[0]),
-    );
+    const total = (series: Series) => series.requests(second, span - 1);
+    busy.sort(([nameA, a], [nameB, b]) => total(b) - total(a) || nameA.localeCompare(nameB));
     const shown = busy.slice(0, 100).map(([name, series]) => {
       if (!rows.has(name)) rows.set(name, new Row(kind, name));
       rows.get(name)!.draw(series, second);
       return rows.get(name)!.element;
     });
-    if (shown.length !== body.children.length || shown.some((row, i) => row !== body.children[i]))
-      fill(body, ...shown);
-    for (const name of rows.keys()) if (!busy.some(([n]) => n === name)) rows.delete(name);
+    const reordered = shown.length !== body.children.length || shown.some((row, i) => row !== body.children[i]);
+    if (reordered) fill(body, ...shown);
+    for (const name of rows.keys()) {
+      if (!busy.some(([busyName]) => busyName === name)) rows.delete(name);
+    }
     none.hidden = shown.length > 0;
   };
   return { element, draw };
@@ -95,15 +96,15 @@ class Row {
       [eachSecond(second, (s) => series.high(s)), eachSecond(second, (s) => series.half(s))],
       1e6,
     );
-    const count = series.requests(second, recent),
-      seconds = Math.max(1, Math.min(recent, second - begun));
+    const count = series.requests(second, recentSeconds);
+    const seconds = Math.max(1, Math.min(recentSeconds, second - begun));
     const texts = [
       amount(count / seconds),
-      took(series.quantile(0.5, second, recent)),
-      took(series.quantile(0.95, second, recent)),
-      percent(series.failed(second, recent), count),
+      took(series.quantile(0.5, second, recentSeconds)),
+      took(series.quantile(0.95, second, recentSeconds)),
+      percent(series.failed(second, recentSeconds), count),
     ];
     texts.forEach((text, i) => fill(this.cells[i]!, count || i === 0 ? text : "–"));
-    this.cells[3]!.className = series.failed(second, recent) ? "bad" : "";
+    this.cells[3]!.className = series.failed(second, recentSeconds) ? "bad" : "";
   }
 }

@@ -26,32 +26,34 @@ export interface Transaction {
 const maxShown = 200;
 
 /** Who made a change, as far as that is known. */
-export function author(t: Transaction): string {
-  return t.person || t.author.replace(/^token\//, "") || "–";
+export function author(transaction: Transaction): string {
+  return transaction.person || transaction.author.replace(/^token\//, "") || "–";
 }
 
 /** Summarizes a transaction in one line. */
-export function what(t: Transaction): string {
-  if (t.canary && !changesOf(t).length) return canaryEvent(t);
-  const text = t.changes
+export function what(transaction: Transaction): string {
+  if (transaction.canary && !changesOf(transaction).length) return canaryEvent(transaction);
+  const text = transaction.changes
     .slice(0, 4)
-    .map((c) => `${c.action} ${c.kind} ${pathOf(c.kind, c.key).join("/")}`)
+    .map((change) => `${change.action} ${change.kind} ${pathOf(change.kind, change.key).join("/")}`)
     .join(", ");
-  const rest =
-    t.changes.length > 4 ? ` and ${count(t.changes.length - 4 + (t.more ?? 0), "more", "more")}` : "";
-  const cause = t.reverts ? `reverted ${t.reverts}: ` : t.canary ? "canary promoted: " : "";
+  const omitted = transaction.changes.length - 4 + (transaction.more ?? 0);
+  const rest = transaction.changes.length > 4 ? ` and ${count(omitted, "more", "more")}` : "";
+  let cause = "";
+  if (transaction.reverts) cause = `reverted ${transaction.reverts}: `;
+  else if (transaction.canary) cause = "canary promoted: ";
   return cause + (text ? text + rest : "restored a backup");
 }
 
 /** The changes of resources. A transaction that only records a canary has none. */
-function changesOf(t: Transaction): Change[] {
-  return t.changes.filter((c) => c.kind !== "canary");
+function changesOf(transaction: Transaction): Change[] {
+  return transaction.changes.filter((change) => change.kind !== "canary");
 }
 
 function canaryEvent({ canary }: Transaction): string {
-  return canary
-    ? `canary ${canary.action}${canary.namespace ? ` in ${canary.namespace}` : ""}: ${canary.detail}`
-    : "";
+  if (!canary) return "";
+  const where = canary.namespace ? ` in ${canary.namespace}` : "";
+  return `canary ${canary.action}${where}: ${canary.detail}`;
 }
 
 /** Fills a panel with the diff of a transaction and a button that reverts it, and shows the panel. */
@@ -62,9 +64,13 @@ export async function changePanel(
   reverted: () => void,
 ) {
   panel.dataset.shows = String(index);
+  const closeAndReport = () => {
+    close();
+    reverted();
+  };
   const content = await exactData<Transaction>(`history/${index}`).then(
-    (t) => details(t, () => (close(), reverted())),
-    (e: Error) => [h("p", { class: "bad" }, e.message)],
+    (transaction) => details(transaction, closeAndReport),
+    (error: Error) => [h("p", { class: "bad" }, error.message)],
   );
   if (panel.dataset.shows !== String(index)) return; // another one was selected meanwhile
   fill(
@@ -75,34 +81,39 @@ export async function changePanel(
   panel.hidden = false;
 }
 
-function details(t: Transaction, reverted: () => void): Child[] {
-  const changes = changesOf(t);
+function details(transaction: Transaction, reverted: () => void): Child[] {
+  const changes = changesOf(transaction);
   const revert = h("section", { class: "revert" });
-  revert.append(button("Revert …", () => void plan(t.index, revert, reverted)));
+  revert.append(button("Revert …", () => void previewRevert(transaction.index, revert, reverted)));
   return [
     h(
       "p",
       { class: "muted" },
-      [date(t.time), t.author && `by ${author(t)}`, t.person && `subject ${t.author}`, t.source && `via ${t.source}`]
+      [
+        date(transaction.time),
+        transaction.author && `by ${author(transaction)}`,
+        transaction.person && `subject ${transaction.author}`,
+        transaction.source && `via ${transaction.source}`,
+      ]
         .filter(Boolean)
         .join(", "),
     ),
-    t.canary && h("p", {}, title(canaryEvent(t))),
-    t.canary && h("p", { class: "links" }, link(["candidate"], "Open Candidate")),
-    changes.length > 0 && changes.every((c) => mayWrite(c.key.namespace ?? c.key.name)) && revert,
+    transaction.canary && h("p", {}, title(canaryEvent(transaction))),
+    transaction.canary && h("p", { class: "links" }, link(["candidate"], "Open Candidate")),
+    changes.length > 0 && changes.every((change) => mayWrite(change.key.namespace ?? change.key.name)) && revert,
     ...changeList(changes),
   ];
 }
 
 function changeList(changes: Change[]): Child[] {
   return [
-    ...changes.slice(0, maxShown).map(changed),
+    ...changes.slice(0, maxShown).map(changeSection),
     changes.length > maxShown &&
       h("p", { class: "muted" }, `… and ${count(changes.length - maxShown, "more change")}`),
   ];
 }
 
-function changed(change: Change): HTMLElement {
+function changeSection(change: Change): HTMLElement {
   const path = pathOf(change.kind, change.key);
   const exists = change.action !== "deleted" && kindOf(change.kind);
   return h(
@@ -123,26 +134,31 @@ function changed(change: Change): HTMLElement {
 }
 
 /** Shows what reverting would do, and asks for confirmation. */
-async function plan(index: number, place: HTMLElement, reverted: () => void, credentials = "") {
+async function previewRevert(index: number, section: HTMLElement, reverted: () => void, credentials = "") {
   const revert = (query: string) =>
-    withWarnings<{ results: Result[]; drops?: string[] }>(`history/${index}/revert?credentials=${credentials}${query}`, {
-      method: "POST",
-      body: {},
-    });
-  const failed = (e: Error) =>
-    fill(
-      place,
-      h("p", { class: "bad", role: "alert" }, e.message),
-      button("Try again", () => void plan(index, place, reverted)),
+    withWarnings<{ results: Result[]; drops?: string[] }>(
+      `history/${index}/revert?credentials=${credentials}${query}`,
+      { method: "POST", body: {} },
     );
-  const refused = (e: Error) => {
-    const question = e instanceof ApiError && e.fields.find((f) => f.field === "credentials");
-    if (!question) return failed(e);
-    const choice = (label: string, value: string) => button(label, () => void plan(index, place, reverted, value));
+  const failed = (error: Error) =>
     fill(
-      place,
+      section,
+      h("p", { class: "bad", role: "alert" }, error.message),
+      button("Try again", () => void previewRevert(index, section, reverted)),
+    );
+  const refused = (error: Error) => {
+    const question = error instanceof ApiError && error.fields.find((field) => field.field === "credentials");
+    if (!question) return failed(error);
+    const choice = (label: string, value: string) =>
+      button(label, () => void previewRevert(index, section, reverted, value));
+    fill(
+      section,
       h("p", { role: "alert" }, `These credentials ${question.problem}.`),
-      h("p", { class: "muted" }, "Restoring makes revoked values valid again. Keeping gives the new values to the old resources."),
+      h(
+        "p",
+        { class: "muted" },
+        "Restoring makes revoked values valid again. Keeping gives the new values to the old resources.",
+      ),
       h("div", { class: "filters" }, choice("Restore credentials …", "restore"), choice("Keep credentials …", "keep")),
     );
   };
@@ -154,7 +170,7 @@ async function plan(index: number, place: HTMLElement, reverted: () => void, cre
   await revert("&dryRun=true").then(
     ({ results, drops = [], warnings }) =>
       fill(
-        place,
+        section,
         h(
           "div",
           { class: "card" },
