@@ -3,12 +3,12 @@ import type { Code } from "./code.ts";
 import { insertText } from "./keys.ts";
 import { type Suggestion, suggestions } from "./suggestions.ts";
 
-/** How many suggestions are shown. */
+/** At most this many suggestions are shown. */
 const maxSuggestions = 50;
 
 /**
- * Completion lists what can stand at the cursor. Typing goes on as if it were not there: Tab takes the first
- * suggestion, and Enter only one that was chosen with the arrows.
+ * Completion lists suggestions for the code at the cursor. It does not interfere with typing: Tab accepts the first
+ * suggestion, and Enter only one that was chosen with the arrow keys.
  */
 export class Completion {
   readonly element = h("div", { class: "completion", hidden: true });
@@ -22,11 +22,12 @@ export class Completion {
   private typed = ""; // the part of the name that is already typed
   private chosen = -1; // the index of the suggestion that was chosen with the arrow keys
 
-  /** `edition` is what the form says now. */
+  /** `edition` returns the edition that the form has now. */
   constructor(code: Code, edition: () => number) {
     this.code = code;
     this.edition = edition;
     this.element.append(this.list, this.help);
+
     const { area } = code;
     area.setAttribute("aria-autocomplete", "list");
     area.setAttribute("aria-controls", this.list.id);
@@ -45,6 +46,7 @@ export class Completion {
     const { area } = this.code;
     const before = area.value.slice(0, area.selectionStart);
     if (before === this.before && !this.element.hidden) return;
+
     this.before = before;
     const { typed, all } =
       area.selectionStart === area.selectionEnd
@@ -65,6 +67,7 @@ export class Completion {
       ),
     );
     this.element.hidden = false;
+
     const point = this.code.cursorPoint(typed.length);
     const maxLeft = this.code.element.clientWidth - this.element.offsetWidth;
     this.element.style.left = `${Math.max(0, Math.min(point.x, maxLeft))}px`;
@@ -72,7 +75,7 @@ export class Completion {
     this.choose(-1);
   }
 
-  /** Tells whether there is a list, which is of what is typed by now. */
+  /** Updates an open list to what has been typed by now, and reports whether it is still open. */
   private refreshIfOpen(): boolean {
     if (!this.element.hidden) this.show();
     return !this.element.hidden;
@@ -87,6 +90,7 @@ export class Completion {
     this.list.children[this.chosen]?.removeAttribute("aria-selected");
     this.chosen = index;
     fill(this.help, this.all[Math.max(0, index)]?.help ?? "");
+
     const option = this.list.children[index];
     if (!option) return;
     option.setAttribute("aria-selected", "true");
@@ -102,16 +106,21 @@ export class Completion {
 
   private onKeyDown(e: KeyboardEvent) {
     if (!this.handleKey(e)) return;
+
     e.preventDefault();
     e.stopImmediatePropagation();
   }
+
+  /** Acts on a key, and reports whether the key is consumed and must not reach the text area. */
   private handleKey(e: KeyboardEvent): boolean {
     if (e.key === " " && e.ctrlKey) {
       this.scheduleShow();
       return true;
     }
+
     if (!this.refreshIfOpen()) return false;
     if (e.ctrlKey || e.metaKey || e.altKey || e.isComposing) return false;
+
     if (e.key === "ArrowDown") {
       this.choose((this.chosen + 1) % this.all.length);
     } else if (e.key === "ArrowUp") {

@@ -1,6 +1,6 @@
 import declarations from "declarations.json";
 
-/** Something that can stand where the cursor is. */
+/** A name that can be inserted at the cursor. */
 export interface Suggestion {
   name: string;
   text: string;
@@ -9,19 +9,26 @@ export interface Suggestion {
 
 const { types, modules, globals, hooks } = declarations;
 
-/** What can follow some code, and how much of it is typed already. */
+/** Returns the suggestions for the code before the cursor, and the part of the name that is already typed. */
 export function suggestions(before: string, edition: number): { typed: string; all: Suggestion[] } {
   const line = before.slice(before.lastIndexOf("\n") + 1);
   const filtered = (typed: string, all: Suggestion[]) => ({ typed, all: matching(typed, all) });
+
+  // The name of a module in an import.
   const from = /\bfrom\s*["']([^"']*)$|\bimport\s*\(?["']([^"']*)$/.exec(line);
   if (from) {
     const names = Object.keys(modules).map((name) => ({ name, text: "" }));
     return filtered(from[1] ?? from[2] ?? "", names);
   }
+
+  // The name of an exported hook.
   const exported = /^export\s+(?:const|(?:async\s+)?function)\s+([\w$]*)$/.exec(line);
   if (exported) return filtered(exported[1]!, hooks);
+
+  // A member at the end of a chain, such as `ctx.request().he`.
   const chain = /((?:[\w$]+(?:\([^()]*\))?\??\.)+)([\w$]*)$/.exec(line);
   if (!chain) return { typed: "", all: [] };
+
   const [root, ...rest] = chain[1]!.split(/\??\.(?![^(]*\))/).slice(0, -1);
   let candidates = inEdition(membersOf(root!, before), edition);
   for (const part of rest) candidates = inEdition(follow(candidates, part), edition);
@@ -42,13 +49,18 @@ function matching(typed: string, all: Suggestion[]): Suggestion[] {
   return all.filter((s) => s.name.toLowerCase().startsWith(prefix) && s.name !== typed);
 }
 
-/** The members of a variable: of ctx, of what was imported whole, of a global, or of what is declared with a type. */
+/**
+ * The members of a variable: of a module that is imported as a whole, of a variable with a declared type, of `ctx`, or
+ * of a global.
+ */
 function membersOf(name: string, before: string): Suggestion[] {
   const importPattern = new RegExp(`import\\s+(?:\\*\\s+as\\s+)?${escapeRegExp(name)}\\s+from\\s*["']([^"']+)["']`);
   const imported = importPattern.exec(before);
   if (imported) return modules[imported[1]!] ?? [];
+
   const typeName = new RegExp(`[\\s(,]${escapeRegExp(name)}\\??\\s*:\\s*(?:DGate\\.)?(\\w+)`).exec(before)?.[1];
   if (typeName && types[typeName]) return membersOfType(typeName);
+
   if (name === "ctx") return membersOfType("Context");
   return follow(globals, name);
 }
@@ -57,10 +69,14 @@ function escapeRegExp(name: string): string {
   return name.replace(/[^\w]/g, "\\$&");
 }
 
-/** The members of a member: `request()` of those of ctx has those of a request. */
+/**
+ * Follows one part of a chain. For the members of `ctx` and the part `request()`, it returns the members of a request.
+ */
 function follow(list: Suggestion[], part: string): Suggestion[] {
   const [name, callArguments] = part.split("(", 2);
   const text = list.find((s) => s.name === name)?.text ?? "";
+
+  // Reduce the declaration to the type of the property, or to the type that the call returns.
   const result =
     callArguments === undefined
       ? text.replace(/\(\(\) => \w+\)/, "")

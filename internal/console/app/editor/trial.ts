@@ -9,7 +9,7 @@ import { stepModules } from "../shared/use.ts";
 import type { Code } from "./code.ts";
 import { problemElement } from "./mistakes.ts";
 
-/** What became of a request: see `POST /dgate/api/v1/module-test`. */
+/** The result of a test request: see `POST /dgate/api/v1/module-test`. */
 interface Answer {
   status: number;
   headers: string[];
@@ -29,7 +29,7 @@ interface Answer {
 /** The fields of the last test request of each module, by its address. Saving a module creates a new Trial. */
 const lastRequests = new Map<string, { values: string[]; skipGuards: boolean }>();
 
-/** Trial sends a request through the module as it is typed. Nothing is saved, and nobody else gets a request. */
+/** Trial sends a test request through the unsaved code of a module. Nothing is saved, and no request is sent out. */
 export class Trial {
   readonly element: HTMLElement;
   private readonly code: Code;
@@ -55,10 +55,11 @@ export class Trial {
   private readonly answer = h("div", { class: "answer", role: "status" });
   private pendingRequest = new AbortController();
 
-  /** `module` is what the form says now. */
+  /** `module` returns the module as the form has it now. */
   constructor(code: Code, module: () => Resource) {
     this.code = code;
     this.module = module;
+
     const run = button("Run", () => void this.run(), { title: "Ctrl+Enter" });
     this.element = h(
       "section",
@@ -80,6 +81,7 @@ export class Trial {
       ),
       this.answer,
     );
+
     for (const element of [this.element, code.area]) element.addEventListener("keydown", (e) => this.onKeyDown(e));
     if (!this.restoreAndRemember()) void this.suggest();
   }
@@ -92,6 +94,7 @@ export class Trial {
     this.element.addEventListener("input", () =>
       lastRequests.set(page, { values: fields.map((f) => f.value), skipGuards: this.skipGuards.checked }),
     );
+
     if (!last) return false;
     fields.forEach((field, i) => {
       field.value = last.values[i]!;
@@ -103,14 +106,16 @@ export class Trial {
   private onKeyDown(e: KeyboardEvent) {
     const submits = e.key === "Enter" && (e.ctrlKey || e.metaKey || e.target === this.url);
     if (!submits) return;
+
     e.preventDefault();
     void this.run();
   }
 
-  /** Fills in a request that a route of the module takes. */
+  /** Fills in a request that matches a route of the module, unless the URL has been edited meanwhile. */
   private async suggest() {
     const { name, namespace } = this.module();
     if (!name) return;
+
     const routes = await list("route", String(namespace ?? "default")).catch(() => []);
     const route = routes.find(
       (r) =>
@@ -119,6 +124,7 @@ export class Trial {
           stepModules(r).includes(String(name))),
     );
     if (!route || this.url.value !== "/") return;
+
     const host = (route.hosts as string[] | undefined)?.[0]?.replace("*", "www") ?? "";
     this.url.value = host + (route.paths as string[])[0]!.replaceAll(/\{[^/]*\}/g, "1").replaceAll("*", "");
     const method = (route.methods as string[])[0]!;
@@ -130,6 +136,7 @@ export class Trial {
     this.pendingRequest = new AbortController();
     const { signal } = this.pendingRequest;
     this.answer.setAttribute("aria-busy", "true");
+
     try {
       const request = {
         method: this.method.value,
@@ -154,6 +161,7 @@ export class Trial {
   }
 
   private show(answer: Answer) {
+    // The reason is left out if a console line already includes it.
     const showReason = answer.reason && !answer.lines.some((line) => line.text.includes(answer.reason!));
     fill(
       this.answer,
@@ -201,7 +209,7 @@ export class Trial {
     return h("li", { class: level === "warn" ? "warn" : "" }, text);
   }
 
-  /** What went wrong; if it says where in the code, that is a way there. */
+  /** Shows a problem. If it names a position in the code, it leads there. */
   private problemLine(problem: string): HTMLElement {
     return problemElement(
       this.code,
