@@ -104,8 +104,8 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 
 	if matched.Err != nil {
 		err := rp.serveCORS(matched.Match, recorder, r, matched.Err)
-		result.status = recorder.Status
 		result.response = responseParts(recorder, matched.Match, err)
+		result.status = recorder.Status // responseParts has set it, if nothing was written
 		if err != nil {
 			result.status = request.StatusOf(err)
 			result.reason = request.Reason(err)
