@@ -100,7 +100,7 @@ func (p *patterns) addRoutes(t tree, routes caddyhttp.RouteList, stripped string
 	}
 }
 
-// addMatchers adds the hosts and paths that matchers name, also within a "not". The paths get the prefix stripped.
+// addMatchers adds the hosts and paths that matchers name, also within a "not". It puts stripped before each path.
 func (p *patterns) addMatchers(sets caddyhttp.MatcherSets, stripped string) {
 	for _, matcher := range slices.Concat(sets...) {
 		switch m := matcher.(type) {
