@@ -45,9 +45,9 @@ func (c *call) readOnly(e endpoint) bool {
 // plan reports the effects of changes without applying them.
 func (c *call) plan(changes []change.Change) (change.Plan, error) {
 	if c.readerDryRun {
-		return c.app.Writer().Preview(c.r.Context(), changes...)
+		return c.writer().Preview(c.r.Context(), changes...)
 	}
-	return c.app.Writer().Plan(c.r.Context(), changes...)
+	return c.writer().Plan(c.r.Context(), changes...)
 }
 
 // authorizeChange returns an error if the caller is not allowed to make a change.
@@ -136,4 +136,12 @@ func (r *rights) checkTokenExpiry(obj resource.Object) error {
 		)
 	}
 	return nil
+}
+
+// writer returns a writer that refuses every change unless its context has the caller's authorizer. So an endpoint that
+// loses the context of its request fails, instead of bypassing the caller's role.
+func (c *call) writer() *change.Writer {
+	writer := *c.app.Writer()
+	writer.Trusted = false
+	return &writer
 }

@@ -58,7 +58,7 @@ func (c *call) applyOrPlan(
 		return c.planChanges(changes)
 	}
 
-	results, err := c.app.Writer().Apply(c.r.Context(), changes...)
+	results, err := c.writer().Apply(c.r.Context(), changes...)
 	c.index = max(c.index, results.Index)
 	c.logWarnings(results.Warnings)
 	return applyBodyOf(changes, results), results.Warnings, err

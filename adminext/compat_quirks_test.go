@@ -22,7 +22,7 @@ func TestDeleteByPath(t *testing.T) {
 	quirks["service"] = quirk{deletesByPath: true}
 
 	store := changetest.New(t)
-	writer := &change.Writer{Store: store}
+	writer := &change.Writer{Trusted: true, Store: store}
 	svc := &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a"}}
 	if _, err := writer.Put(t.Context(), svc, state.Condition{}); err != nil {
 		t.Fatal(err)

@@ -235,7 +235,7 @@ func (c *call) openStore() error {
 // table skips entries that change nothing, so the wait is for the latest change and not for index itself. A resource
 // that fails to compile is not an error here, because clients could then not repair it.
 func (c *call) awaitTable(ctx context.Context, index uint64) error {
-	code := c.app.Writer().Code
+	code := c.writer().Code
 	latest := c.db.Changelog().LatestIndex
 	if code == nil || latest == 0 {
 		return nil

@@ -142,7 +142,7 @@ func (c *call) put(obj resource.Object) (change.Result, error) {
 		return change.Result{}, err
 	}
 
-	result, err := c.app.Writer().Put(c.r.Context(), obj, cond)
+	result, err := c.writer().Put(c.r.Context(), obj, cond)
 	c.written = result.Index
 	c.logWarnings(result.Warnings)
 	return result, err
@@ -155,7 +155,7 @@ func (c *call) remove(key resource.Key) error {
 		return err
 	}
 
-	result, err := c.app.Writer().Delete(c.r.Context(), key, cond)
+	result, err := c.writer().Delete(c.r.Context(), key, cond)
 	c.index = max(c.index, result.Index)
 	c.warnInHeader(result.Warnings)
 	return err

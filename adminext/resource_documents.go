@@ -247,7 +247,7 @@ func (c *call) removeAll(key resource.Key) error {
 			return err
 		}
 
-		result, err := c.app.Writer().Apply(c.r.Context(), changes...)
+		result, err := c.writer().Apply(c.r.Context(), changes...)
 		c.written = max(c.written, result.Index)
 		c.warnInHeader(result.Warnings)
 		// NotFound means that another client deleted one of these documents first. The next pass lists the rest again.

@@ -69,8 +69,8 @@ func listInstances(c *call) (*reply, error) {
 			}
 			if key := rec.Key; c.rights.coversNamespace(key.Namespace) {
 				lists = append(lists, adminapi.InstanceList{
-Namespace: key.Namespace, Name: key.Name, Addresses: addresses,
-})
+					Namespace: key.Namespace, Name: key.Name, Addresses: addresses,
+				})
 			}
 		}
 		return nil
@@ -137,7 +137,7 @@ func (c *call) updateInstances(u change.InstanceUpdate) (*reply, error) {
 	ctx, cancel := context.WithTimeout(c.r.Context(), instancesTimeout)
 	defer cancel()
 
-	result, err := c.app.Writer().UpdateInstances(ctx, u)
+	result, err := c.writer().UpdateInstances(ctx, u)
 	if err != nil {
 		return nil, err
 	}

@@ -110,7 +110,7 @@ func (a *App) Index() uint64 { return a.Store.DB().Applied() }
 
 // Writer implements [adminext.App].
 func (a *App) Writer() *change.Writer {
-	return &change.Writer{Store: a.Store, Code: a.Code, Sealer: a.keys}
+	return &change.Writer{Store: a.Store, Code: a.Code, Sealer: a.keys, Trusted: true}
 }
 
 // Barrier implements [adminext.App].

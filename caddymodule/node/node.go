@@ -199,14 +199,15 @@ func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 	return gateway.New(o, gateway.Options{Logger: zap.NewNop()})
 }
 
-// Writer returns a writer for changing resources.
+// Writer returns a trusted writer, for the changes of the node itself, of its resource files and of its modules.
 func (n *Node) Writer() *change.Writer {
 	return &change.Writer{
-		Store:  n.measured(),
-		Code:   check.Changes{Gateway: n.Gateway},
-		Sealer: n.Keys,
-		Needs:  handlers.SecretNeeds,
-		Files:  n.settings.Load().Files,
+		Trusted: true,
+		Store:   n.measured(),
+		Code:    check.Changes{Gateway: n.Gateway},
+		Sealer:  n.Keys,
+		Needs:   handlers.SecretNeeds,
+		Files:   n.settings.Load().Files,
 	}
 }
 

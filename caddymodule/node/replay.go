@@ -19,7 +19,7 @@ import (
 // data, but their writes are not stored and their outgoing requests fail.
 func (n *Node) replayDeps(cache *storage.Cache) host.Deps {
 	data := moduledata.New(func(context.Context) (*change.Writer, error) {
-		return &change.Writer{Store: dryStore{n.Store}, Sealer: n.Keys}, nil
+		return &change.Writer{Store: dryStore{n.Store}, Sealer: n.Keys, Trusted: true}, nil
 	}, n.Keys)
 
 	client := fetch.New(fetch.Options{})

@@ -13,7 +13,7 @@ import (
 )
 
 func TestWarnsOfWhatIsOver(t *testing.T) {
-	w := change.Writer{Store: changetest.New(t)}
+	w := change.Writer{Trusted: true, Store: changetest.New(t)}
 	if _, err := w.Put(
 		t.Context(), &resource.Consumer{Name: "ada", Namespace: "default"}, state.Condition{},
 	); err != nil {

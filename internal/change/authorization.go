@@ -1,6 +1,12 @@
 package change
 
-import "context"
+import (
+	"context"
+	"errors"
+)
+
+// errNoAuthorizer is a mistake of the program, and not of its user.
+var errNoAuthorizer = errors.New("a change has no authorizer, and its writer is not trusted")
 
 // authorizerKey is the context key of the function that [Guarded] sets. Only requests to the admin API have one.
 type authorizerKey struct{}
@@ -12,16 +18,24 @@ func Guarded(ctx context.Context, allow func(*Change) error) context.Context {
 }
 
 // Isolated returns a context for changes to a temporary store. It drops the authorization and the strict mode of ctx,
-// which are meant for the real store.
+// which are meant for the real store. The writer of the temporary store must be trusted.
 func Isolated(ctx context.Context) context.Context {
 	return context.WithValue(context.WithValue(ctx, authorizerKey{}, nil), strictKey{}, nil)
 }
 
-// checkAllowed passes each change to the function that [Guarded] has put into the context, if there is one.
-func checkAllowed(ctx context.Context, changes []Change) error {
-	allow, ok := ctx.Value(authorizerKey{}).(func(*Change) error)
-	if !ok {
-		return nil
+// isAdminRequest reports whether a user makes the changes through the admin API. All other callers are trusted: resource
+// files, modules, the canary's controller, and checks in a temporary store.
+func isAdminRequest(ctx context.Context) bool { return ctx.Value(authorizerKey{}) != nil }
+
+// checkAllowed passes each change to the function that [Guarded] has put into the context. Without one, it allows them
+// only if the writer is trusted.
+func (w *Writer) checkAllowed(ctx context.Context, changes []Change) error {
+	allow, hasAuthorizer := ctx.Value(authorizerKey{}).(func(*Change) error)
+	if !hasAuthorizer {
+		if w.Trusted {
+			return nil
+		}
+		return errNoAuthorizer
 	}
 
 	for i := range changes {

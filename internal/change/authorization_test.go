@@ -3,6 +3,7 @@ package change_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
@@ -14,7 +15,7 @@ import (
 
 // Whoever guards a context judges all that is done with it, whichever way, and before anything else is said.
 func TestGuarded(t *testing.T) {
-	w := change.Writer{Store: changetest.New(t)}
+	w := change.Writer{Trusted: true, Store: changetest.New(t)}
 	if _, err := w.Apply(t.Context(), aService("a", "http://a")); err != nil {
 		t.Fatal(err)
 	}
@@ -62,5 +63,74 @@ func TestGuarded(t *testing.T) {
 	}
 	if !isStored(t, w.Store, resource.Key{Kind: "service", Namespace: "default", Name: "a"}) {
 		t.Error("it was deleted")
+	}
+}
+
+func TestChangeWithoutAuthorizerIsRefused(t *testing.T) {
+	w := change.Writer{Store: changetest.New(t)}
+	c := aService("a", "http://a")
+
+	for name, do := range map[string]func(context.Context) error{
+		"apply":   func(ctx context.Context) error { _, err := w.Apply(ctx, c); return err },
+		"plan":    func(ctx context.Context) error { _, err := w.Plan(ctx, c); return err },
+		"preview": func(ctx context.Context) error { _, err := w.Preview(ctx, c); return err },
+		"compare": func(ctx context.Context) error { _, err := w.Compare(ctx, false, c); return err },
+		"try":     func(ctx context.Context) error { _, err := w.Try(ctx, new(candidate.Record), c); return err },
+		"delete": func(ctx context.Context) error {
+			_, err := w.Delete(ctx, c.Target(), state.Condition{})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if err := do(t.Context()); err == nil || !strings.Contains(err.Error(), "no authorizer") {
+				t.Errorf("got %v", err)
+			}
+		})
+	}
+
+	if isStored(t, w.Store, c.Target()) {
+		t.Error("the service was stored")
+	}
+	if _, err := w.Apply(asAdmin(t.Context()), c); err != nil {
+		t.Errorf("with an authorizer: %v", err)
+	}
+}
+
+func asAdmin(ctx context.Context) context.Context {
+	return change.Guarded(ctx, func(*change.Change) error { return nil })
+}
+
+// An administrator's document stays in its project, with a warning. What a module writes leaves the project in silence.
+func TestCallersOfProjectDocument(t *testing.T) {
+	for name, tt := range map[string]struct {
+		ctx         context.Context
+		wantProject string
+		wantWarning bool
+	}{
+		"administrator":   {ctx: asAdmin(t.Context()), wantProject: "shop", wantWarning: true},
+		"module":          {ctx: t.Context()},
+		"temporary store": {ctx: change.Isolated(asAdmin(t.Context()))},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store := changetest.New(t)
+			w := change.Writer{Store: store, Trusted: true}
+			member := resource.InProject(document("c", "d", `{"n": 1}`), "shop")
+			if _, err := w.Apply(t.Context(), put(collection("c", `{}`)), put(member)); err != nil {
+				t.Fatal(err)
+			}
+
+			results, err := w.Apply(tt.ctx, put(document("c", "d", `{"n": 2}`)))
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			stored, _ := get(t, store, member.Key())
+			if got := resource.ProjectOf(stored.Data); got != tt.wantProject {
+				t.Errorf("the project is %q, want %q", got, tt.wantProject)
+			}
+			if got := len(results.Warnings) > 0; got != tt.wantWarning {
+				t.Errorf("the warnings are %v", results.Warnings)
+			}
+		})
 	}
 }

@@ -13,7 +13,7 @@ import (
 // BenchmarkPut compares what a writer adds to a proposal with the proposal alone, without a log.
 func BenchmarkPut(b *testing.B) {
 	store := changetest.New(b)
-	w := change.Writer{Store: store, Sealer: &sealer{}}
+	w := change.Writer{Trusted: true, Store: store, Sealer: &sealer{}}
 	free := collection("free", "")
 	strict := collection(
 		"strict",
@@ -58,7 +58,7 @@ func BenchmarkPut(b *testing.B) {
 
 // BenchmarkPutSecret stores a secret beside many routes whose policies do not need it.
 func BenchmarkPutSecret(b *testing.B) {
-	w := change.Writer{Store: changetest.New(b), Sealer: &sealer{}}
+	w := change.Writer{Trusted: true, Store: changetest.New(b), Sealer: &sealer{}}
 	if _, err := w.Put(b.Context(), service("s", "http://a"), state.Condition{}); err != nil {
 		b.Fatal(err)
 	}

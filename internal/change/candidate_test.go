@@ -42,7 +42,7 @@ func TestPromote(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			store, seal := changetest.New(t), &sealer{}
-			w := change.Writer{Store: &spy{t, store}, Sealer: seal}
+			w := change.Writer{Trusted: true, Store: &spy{t, store}, Sealer: seal}
 			if _, err := w.Apply(t.Context(), aService("a", "http://a"), aService("b", "http://b")); err != nil {
 				t.Fatal(err)
 			}
@@ -90,7 +90,7 @@ func TestPromote(t *testing.T) {
 
 // TestOneCandidate: there is one at a time, and whoever wants another is told whose it is.
 func TestOneCandidate(t *testing.T) {
-	w := change.Writer{Store: changetest.New(t)}
+	w := change.Writer{Trusted: true, Store: changetest.New(t)}
 	var rec candidate.Record // the last one that has started
 	try := func(next candidate.Record, name string) error {
 		_, err := w.Try(t.Context(), &next, aService(name, "http://a"))

@@ -121,7 +121,7 @@ func TestDocuments(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			store := changetest.New(t)
-			w := change.Writer{Store: store}
+			w := change.Writer{Trusted: true, Store: store}
 			if _, err := w.Apply(
 				t.Context(), change.Change{Object: collection("c", objects)},
 				change.Change{Object: collection("e", "")}, change.Change{Object: document("c", "d", `{}`)},
@@ -164,7 +164,7 @@ func TestDocuments(t *testing.T) {
 
 // A document needs no code, and nobody waits for a routing table because of it.
 func TestDocumentsAreNotRouted(t *testing.T) {
-	w := change.Writer{Store: changetest.New(t), Code: code{
+	w := change.Writer{Trusted: true, Store: changetest.New(t), Code: code{
 		check: func([]change.Change) (lint.Findings, error) { t.Error("something is compiled"); return nil, nil },
 	}}
 	if _, err := w.Put(t.Context(), collection("c", ""), state.Condition{}); err != nil {
@@ -203,12 +203,12 @@ func (m *meanwhile) Propose(ctx context.Context, ops ...state.Op) (state.Outcome
 func TestSchemaChangesMeanwhile(t *testing.T) {
 	for data, want := range map[string]string{`{}`: "data must be a string", `"x"`: "<nil>"} {
 		store := changetest.New(t)
-		direct := change.Writer{Store: store}
+		direct := change.Writer{Trusted: true, Store: store}
 		if _, err := direct.Put(t.Context(), collection("c", "true"), state.Condition{}); err != nil {
 			t.Fatal(err)
 		}
 
-		w := change.Writer{Store: &meanwhile{store, func() {
+		w := change.Writer{Trusted: true, Store: &meanwhile{store, func() {
 			if _, err := direct.Put(t.Context(), collection("c", texts), state.Condition{}); err != nil {
 				t.Error(err)
 			}
@@ -223,7 +223,7 @@ func TestSchemaChangesMeanwhile(t *testing.T) {
 // document matches the schema of its collection.
 func TestRacingSchemas(t *testing.T) {
 	store := changetest.New(t)
-	w := change.Writer{Store: store}
+	w := change.Writer{Trusted: true, Store: store}
 	if _, err := w.Put(t.Context(), collection("c", objects), state.Condition{}); err != nil {
 		t.Fatal(err)
 	}
@@ -292,7 +292,7 @@ func allValid(db *state.DB) error {
 // What earlier versions stored in another spelling is as it should be, and stays as it is.
 func TestOtherSpelling(t *testing.T) {
 	store := changetest.New(t)
-	w := change.Writer{Store: store}
+	w := change.Writer{Trusted: true, Store: store}
 	if _, err := w.Put(t.Context(), collection("c", ""), state.Condition{}); err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,7 @@ func newFleet(t *testing.T, level int) *fleet {
 	t.Helper()
 	store, kek := changetest.New(t), keyring.NewKEK()
 	keys := keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }})
-	f := &fleet{t, &change.Writer{Store: store, Sealer: keys}, store}
+	f := &fleet{t, &change.Writer{Trusted: true, Store: store, Sealer: keys}, store}
 	f.setLevel(level)
 	return f
 }

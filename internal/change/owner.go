@@ -12,7 +12,7 @@ import (
 // it a member. Files may change only the members of their own project, and adopt resources that have none.
 func (a *attempt) assignOwners(ctx context.Context) error {
 	fromFile := state.OriginOf(ctx).Source == "file"
-	fromModule := !fromFile && ctx.Value(authorizerKey{}) == nil
+	fromModule := !fromFile && !isAdminRequest(ctx)
 	a.changes = slices.Clone(a.changes) // a retry must start from the caller's changes
 
 	for i, c := range a.changes {

@@ -168,7 +168,7 @@ func TestSchemaChangeNeedsNoPause(t *testing.T) {
 	store := &busy{Store: f.store, happens: func(n int) {
 		f.must(f.Apply(t.Context(), put(document("c", fmt.Sprint(n), `{"n":2}`)), increment("d", 1)))
 	}}
-	f.must((&change.Writer{Store: store}).Apply(t.Context(), put(collection("c", smallCounts))))
+	f.must((&change.Writer{Trusted: true, Store: store}).Apply(t.Context(), put(collection("c", smallCounts))))
 	if store.proposals != 2 {
 		t.Errorf("the change took %d commands, want 2", store.proposals)
 	}
@@ -180,7 +180,7 @@ func TestSchemaChangeYieldsToWriter(t *testing.T) {
 	for _, write := range []change.Change{put(document("c", "d", `{"n":10}`)), increment("d", 9)} {
 		for step := 1; step <= 2; step++ {
 			f := newCounts(t)
-			w := change.Writer{Store: &busy{Store: f.store, happens: func(n int) {
+			w := change.Writer{Trusted: true, Store: &busy{Store: f.store, happens: func(n int) {
 				if n == step {
 					f.must(f.Apply(t.Context(), write))
 				}
@@ -201,7 +201,7 @@ func TestSchemaChangeWithWriteInFlight(t *testing.T) {
 	f.must(nil, err)
 
 	late.Against = map[resource.Key]string{rec.Key: rec.Fingerprint}
-	w := change.Writer{Store: &busy{Store: f.store, happens: func(n int) {
+	w := change.Writer{Trusted: true, Store: &busy{Store: f.store, happens: func(n int) {
 		if n == 2 {
 			wantError(t, f.store.Apply(state.Command{Ops: []state.Op{late}}).Err, resource.Conflict, "try again")
 		}
@@ -228,7 +228,7 @@ func (l *lagging) Barrier(context.Context) error {
 func TestWriteOnNodeThatLacksTheNewSchema(t *testing.T) {
 	leader, follower := newCounts(t), newCounts(t)
 	leader.must(leader.Apply(t.Context(), put(collection("c", smallCounts))))
-	w := change.Writer{Store: &lagging{leader.store, follower.store.DB()}}
+	w := change.Writer{Trusted: true, Store: &lagging{leader.store, follower.store.DB()}}
 	leader.must(w.Apply(t.Context(), put(document("c", "d", `{"n":2}`))))
 }
 
@@ -254,7 +254,7 @@ func TestAbandonedSchemaChange(t *testing.T) {
 func TestCompetingSchemaChanges(t *testing.T) {
 	for _, other := range []string{smallCounts, objects} {
 		f := newCounts(t)
-		w := change.Writer{Store: &busy{Store: f.store, happens: func(n int) {
+		w := change.Writer{Trusted: true, Store: &busy{Store: f.store, happens: func(n int) {
 			if n == 2 {
 				f.must(f.Apply(t.Context(), put(collection("c", other))))
 			}

@@ -109,7 +109,7 @@ func TestSecrets(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			store := changetest.New(t)
 			seal := &sealer{}
-			w := change.Writer{Store: &spy{t, store}, Sealer: seal}
+			w := change.Writer{Trusted: true, Store: &spy{t, store}, Sealer: seal}
 			if tt.before != nil {
 				if _, err := w.Put(t.Context(), tt.before, state.Condition{}); err != nil {
 					t.Fatal(err)
@@ -180,7 +180,7 @@ func (u *unreadable) Seal(context.Context, resource.Key, string, string) (string
 // Only what was outdated is tried again: keys do not come back meanwhile.
 func TestUnreadableSecrets(t *testing.T) {
 	u := &unreadable{}
-	w := change.Writer{Store: changetest.New(t), Sealer: u}
+	w := change.Writer{Trusted: true, Store: changetest.New(t), Sealer: u}
 	if _, err := w.Put(t.Context(), secret("hunter2"), state.Condition{}); !errors.Is(err, errUnreadable) {
 		t.Errorf("error %v, want %v", err, errUnreadable)
 	}
@@ -207,12 +207,12 @@ func (s *spy) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, erro
 // TestSecretChangesMeanwhile: what is kept is what is there when the change is applied.
 func TestSecretChangesMeanwhile(t *testing.T) {
 	store, seal := changetest.New(t), &sealer{}
-	direct := change.Writer{Store: store, Sealer: seal}
+	direct := change.Writer{Trusted: true, Store: store, Sealer: seal}
 	if _, err := direct.Put(t.Context(), secret("hunter1"), state.Condition{}); err != nil {
 		t.Fatal(err)
 	}
 
-	w := change.Writer{Sealer: seal, Store: &meanwhile{store, func() {
+	w := change.Writer{Trusted: true, Sealer: seal, Store: &meanwhile{store, func() {
 		if _, err := direct.Put(t.Context(), secret("hunter2"), state.Condition{}); err != nil {
 			t.Error(err)
 		}
@@ -229,7 +229,7 @@ func TestSecretChangesMeanwhile(t *testing.T) {
 }
 
 func TestNoSealer(t *testing.T) {
-	w := change.Writer{Store: changetest.New(t)}
+	w := change.Writer{Trusted: true, Store: changetest.New(t)}
 	_, err := w.Put(t.Context(), secret("hunter2"), state.Condition{})
 	if resource.CodeOf(err) != resource.Internal ||
 		err.Error() != "secrets cannot be stored here: no encryption key is available" {
@@ -278,7 +278,7 @@ func TestDomainKeys(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			seal := &sealer{}
-			w := change.Writer{Store: &spy{t, changetest.New(t)}, Sealer: seal}
+			w := change.Writer{Trusted: true, Store: &spy{t, changetest.New(t)}, Sealer: seal}
 			if _, err := w.Apply(t.Context(), put(cert, key)); err != nil {
 				t.Fatal(err)
 			}

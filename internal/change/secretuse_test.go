@@ -67,7 +67,8 @@ func TestSecretWarnings(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			w := change.Writer{
-				Store: changetest.New(t), Sealer: &sealer{}, Needs: func(_ resource.Step, secret string) string {
+				Trusted: true,
+				Store:   changetest.New(t), Sealer: &sealer{}, Needs: func(_ resource.Step, secret string) string {
 					if len(secret) < 5 {
 						return "5 letters"
 					}
@@ -83,7 +84,7 @@ func TestSecretWarnings(t *testing.T) {
 				t.Errorf("got %q, %v", plan.Warnings.Messages(), err)
 			}
 
-			bare := change.Writer{Store: w.Store}
+			bare := change.Writer{Trusted: true, Store: w.Store}
 			plan, err = bare.Plan(t.Context(), tt.changes...)
 			tt.want = slices.DeleteFunc(slices.Clone(tt.want), func(w string) bool {
 				return strings.Contains(w, "must have")

@@ -45,7 +45,7 @@ func service(name string, urls ...string) *resource.Service {
 func TestPut(t *testing.T) {
 	store := changetest.New(t)
 	var waited []uint64
-	w := change.Writer{Store: store, Code: code{live: func(_ context.Context, index uint64) error {
+	w := change.Writer{Trusted: true, Store: store, Code: code{live: func(_ context.Context, index uint64) error {
 		waited = append(waited, index)
 		return nil
 	}}}
@@ -150,7 +150,7 @@ func TestRefusals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			store := changetest.New(t)
 			before := store.DB().Applied()
-			w := change.Writer{Store: store, Code: tt.code}
+			w := change.Writer{Trusted: true, Store: store, Code: tt.code}
 			_, err := w.Apply(t.Context(), tt.changes...)
 			if err == nil {
 				t.Fatal("it was accepted")
@@ -180,7 +180,7 @@ func TestRefusals(t *testing.T) {
 func TestApplyIsAllOrNothing(t *testing.T) {
 	store := changetest.New(t)
 	var seen []string
-	w := change.Writer{Store: store, Code: code{check: func(changes []change.Change) (lint.Findings, error) {
+	w := change.Writer{Trusted: true, Store: store, Code: code{check: func(changes []change.Change) (lint.Findings, error) {
 		for _, c := range changes {
 			seen = append(seen, c.Target().String())
 		}
@@ -226,7 +226,8 @@ func get(t *testing.T, store *changetest.Store, key resource.Key) (record state.
 func TestStoredButNotLive(t *testing.T) {
 	store := changetest.New(t)
 	w := change.Writer{
-		Store: store, Code: code{live: func(ctx context.Context, _ uint64) error { return context.DeadlineExceeded }},
+		Trusted: true,
+		Store:   store, Code: code{live: func(ctx context.Context, _ uint64) error { return context.DeadlineExceeded }},
 	}
 
 	result, err := w.Put(t.Context(), service("a", "http://a"), state.Condition{})
@@ -309,7 +310,7 @@ func TestBehind(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			b := &behind{Store: changetest.New(t), leads: tt.leads, pending: []state.Op{op}, err: tt.err}
-			w := change.Writer{Store: b}
+			w := change.Writer{Trusted: true, Store: b}
 			_, err := w.Put(t.Context(), tt.obj, tt.cond)
 			if (err == nil) != (tt.want == "") || (err != nil && resource.CodeOf(err) != tt.want) {
 				t.Errorf("got %v", err)

@@ -28,7 +28,7 @@ func put(t *testing.T, store change.Store, objs ...resource.Object) {
 	for i, obj := range objs {
 		changes[i].Object = obj
 	}
-	if _, err := (&change.Writer{Store: store}).Apply(t.Context(), changes...); err != nil {
+	if _, err := (&change.Writer{Trusted: true, Store: store}).Apply(t.Context(), changes...); err != nil {
 		t.Error(err)
 	}
 }

@@ -78,7 +78,9 @@ func TestStrictAllWithServerWithoutRules(t *testing.T) {
 // combinationApp warns about a change that includes both the resource "guarded" and the resource "wide".
 type combinationApp struct{ *admintest.App }
 
-func (a combinationApp) Writer() *change.Writer { return &change.Writer{Store: a.Store, Code: a} }
+func (a combinationApp) Writer() *change.Writer {
+	return &change.Writer{Trusted: true, Store: a.Store, Code: a}
+}
 
 func (combinationApp) Live(context.Context, uint64) error { return nil }
 

@@ -31,7 +31,7 @@ func follow(tb testing.TB, store *changetest.Store) (*Gateway, *change.Writer) {
 	tb.Helper()
 	g := newGateway()
 	gatewaytest.Follow(tb, g.Load, store)
-	return g, &change.Writer{Store: store, Code: unchecked{g}}
+	return g, &change.Writer{Trusted: true, Store: store, Code: unchecked{g}}
 }
 
 // unchecked is a [change.Code] that accepts everything.
@@ -169,7 +169,7 @@ func TestWriteWhileClosing(t *testing.T) {
 
 		written := make(chan error, 1)
 		go func() {
-			w := &change.Writer{Store: store, Code: unchecked{g}}
+			w := &change.Writer{Trusted: true, Store: store, Code: unchecked{g}}
 			_, err := w.Put(t.Context(), &resource.Namespace{Name: "late"}, state.Condition{})
 			written <- err
 		}()

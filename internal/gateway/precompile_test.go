@@ -19,7 +19,7 @@ import (
 func TestPrecompile(t *testing.T) {
 	store, gate := changetest.New(t), make(chan struct{})
 	defer close(gate)
-	w := &change.Writer{Store: store}
+	w := &change.Writer{Trusted: true, Store: store}
 	put := func(name, code string) {
 		t.Helper()
 		module := &resource.Module{Name: name, Namespace: "default", Type: resource.JavaScript, Payload: []byte(code)}

@@ -208,7 +208,7 @@ func Store(tb testing.TB, routes int) *changetest.Store {
 	for i := range routes {
 		changes = append(changes, ParseChanges(fmt.Sprintf("route r%d GET /r%[1]d >s", i))...)
 	}
-	Apply(tb, &change.Writer{Store: store}, changes...)
+	Apply(tb, &change.Writer{Trusted: true, Store: store}, changes...)
 	return store
 }
 

@@ -33,8 +33,9 @@ func newWorld(t *testing.T) *world {
 	return &world{
 		t,
 		&change.Writer{
-			Store:  store,
-			Sealer: keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }}),
+			Trusted: true,
+			Store:   store,
+			Sealer:  keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }}),
 		},
 	}
 }

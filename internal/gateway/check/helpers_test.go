@@ -16,7 +16,7 @@ func following(tb testing.TB, routes int) (*gateway.Gateway, *change.Writer) {
 	tb.Helper()
 	g, store := newGateway(), gatewaytest.Store(tb, routes)
 	gatewaytest.Follow(tb, g.Load, store)
-	return g, &change.Writer{Store: store, Code: Changes{g}}
+	return g, &change.Writer{Trusted: true, Store: store, Code: Changes{g}}
 }
 
 func newGateway() *gateway.Gateway {

@@ -27,7 +27,7 @@ func consumerOf(namespace, plan string) (*resource.Consumer, *resource.APIKey) {
 // TestConsumer: what is stored holds for the next request, and each namespace has its own keys.
 func TestConsumer(t *testing.T) {
 	store := changetest.New(t)
-	w := &change.Writer{Store: store}
+	w := &change.Writer{Trusted: true, Store: store}
 	data := moduledata.New(open(w), nil)
 	expect := func(namespace, want string) {
 		t.Helper()
@@ -81,7 +81,7 @@ func TestConsumer(t *testing.T) {
 // TestRevoked: whatever others read at the same time, a key that was deleted is refused from then on.
 func TestRevoked(t *testing.T) {
 	store := changetest.New(t)
-	w := &change.Writer{Store: store}
+	w := &change.Writer{Trusted: true, Store: store}
 	data := moduledata.New(open(w), nil)
 	ada, key := consumerOf("default", "")
 	if _, err := w.Put(t.Context(), ada, state.Condition{}); err != nil {
@@ -136,7 +136,7 @@ func BenchmarkConsumer(b *testing.B) {
 	for _, count := range []int{1, 1_000_000} {
 		b.Run(fmt.Sprint(count), func(b *testing.B) {
 			store := changetest.New(b)
-			w := &change.Writer{Store: store}
+			w := &change.Writer{Trusted: true, Store: store}
 			ada, _ := consumerOf("default", "gold")
 			if _, err := w.Put(b.Context(), ada, state.Condition{}); err != nil {
 				b.Fatal(err)

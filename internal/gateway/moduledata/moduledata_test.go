@@ -55,7 +55,7 @@ func TestSecret(t *testing.T) {
 		}
 	}
 
-	data := moduledata.New(open(&change.Writer{Store: store}), ring)
+	data := moduledata.New(open(&change.Writer{Trusted: true, Store: store}), ring)
 	expect := func(namespace, name, want string) {
 		t.Helper()
 		if got, ok, err := data.Secret(t.Context(), namespace, name); got != want || ok != (want != "") || err != nil {
@@ -73,7 +73,7 @@ func TestSecret(t *testing.T) {
 	put("a", "hunter3")
 	expect("a", "key", "hunter3")
 
-	locked := moduledata.New(open(&change.Writer{Store: store}), keys(store))
+	locked := moduledata.New(open(&change.Writer{Trusted: true, Store: store}), keys(store))
 	_, ok, err := locked.Secret(t.Context(), "a", "key")
 	if ok || resource.CodeOf(err) != resource.Conflict ||
 		!strings.HasPrefix(err.Error(), "secret a/key cannot be read: ") || strings.Contains(err.Error(), "hunter") {
@@ -93,7 +93,7 @@ func TestNotOpen(t *testing.T) {
 		writer func(context.Context) (*change.Writer, error)
 		want   string
 	}{
-		"not open yet":     {open(&change.Writer{Store: closed{}}), "the store is not open yet"},
+		"not open yet":     {open(&change.Writer{Trusted: true, Store: closed{}}), "the store is not open yet"},
 		"cannot be opened": {func(context.Context) (*change.Writer, error) { return nil, failed }, failed.Error()},
 		"the time has ended": {
 			func(ctx context.Context) (*change.Writer, error) { return nil, context.Cause(ctx) }, "context canceled",

@@ -20,7 +20,7 @@ import (
 type world struct{ writer *change.Writer }
 
 func newWorld(tb testing.TB) world {
-	w := world{&change.Writer{Store: changetest.New(tb)}}
+	w := world{&change.Writer{Trusted: true, Store: changetest.New(tb)}}
 	schema := []byte(`{"type":"object","required":["name"],"properties":{"name":{"type":"string"}}}`)
 	for _, ns := range []string{"a", "b"} {
 		w.put(tb, &resource.Namespace{Name: ns})
