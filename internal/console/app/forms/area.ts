@@ -1,6 +1,6 @@
 import { h } from "../shared/dom.ts";
 
-/** A text of several lines. */
+/** A textarea. `at` is the path of its value in the resource, by which errors find it. */
 export function area(at: string, value: string, changed: () => void, rows: number): HTMLTextAreaElement {
   const element = h("textarea", {
     "data-at": at,
@@ -9,6 +9,7 @@ export function area(at: string, value: string, changed: () => void, rows: numbe
     rows,
     on: { input: changed },
   });
+
   element.value = value;
   return element;
 }

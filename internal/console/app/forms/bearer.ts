@@ -1,21 +1,21 @@
 import { button, h } from "../shared/dom.ts";
 import type { Kind, Resource } from "../shared/registry.ts";
 
-/** Whether resources of a kind are known by a text of which only the hash is stored: keys and tokens. */
+/** Whether a kind is a credential of which only the hash is stored: a key or a token. */
 function isBearer(kind: Kind): boolean {
   return ["hash", "value"].every((name) => kind.fields.some((field) => field.name === name));
 }
 
-/** Gives a new key or token a text that nobody can guess, if people have given none; other resources stay as they are. */
+/** Generates a random value for a new key or token, unless the user has given one. Other resources are unchanged. */
 export function withText(kind: Kind, resource: Resource): Resource {
   if (!isBearer(kind) || resource.hash || resource.value) return resource;
-  const alphabet = "abcdefghijklmnopqrstuvwxyz234567"; // 52 of them have 260 bits
+  const alphabet = "abcdefghijklmnopqrstuvwxyz234567"; // 52 characters of 5 bits each give 260 bits
   const bytes = crypto.getRandomValues(new Uint8Array(52));
   const random = Array.from(bytes, (byte) => alphabet[byte % 32]).join("");
   return { ...resource, value: `dgate_${resource.name}_${random}` };
 }
 
-/** Shows the text of a new key or token, this once. */
+/** Shows the value of a new key or token in a dialog, because it cannot be read later. */
 export function showText(text: string) {
   const dialog = h(
     "dialog",
@@ -30,11 +30,12 @@ export function showText(text: string) {
       button("Done", () => dialog.close(), { class: "primary" }),
     ),
   );
+
   document.body.append(dialog);
   dialog.showModal();
 }
 
-/** A button that copies a text. Browsers allow that over HTTPS and on localhost. */
+/** A button that copies a text. Browsers allow that only over HTTPS and on localhost. */
 export function copyButton(text: () => string): HTMLButtonElement {
   return button("Copy", () => void navigator.clipboard.writeText(text()), {
     class: "quiet",

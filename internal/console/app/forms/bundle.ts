@@ -12,18 +12,23 @@ export interface Bundle {
 
 const mapComment = "//# sourceMappingURL=data:application/json;base64,";
 
-/** Reads the source map in the last line of a module's code. Code without one is no bundle. */
+/** Reads the source map in the last line of a module's code. Code without one is not a bundle. */
 export function readBundle(code: string): Bundle | undefined {
   const lastLineStart = code.trimEnd().lastIndexOf("\n") + 1;
   if (!code.startsWith(mapComment, lastLineStart)) return undefined;
+
   try {
     const map: { sources: string[]; sourcesContent?: (string | null)[] } = JSON.parse(
       decodeText(code.slice(lastLineStart + mapComment.length)),
     );
+
     const embedded = map.sources.flatMap((name, i) =>
       map.sourcesContent?.[i] ? [{ name, text: map.sourcesContent[i] }] : [],
     );
+
     const source = embedded.length === 1 ? embedded[0] : undefined;
+
+    // A file below node_modules is listed as its package.
     const imports = map.sources
       .filter((name) => name !== source?.name)
       .map((name) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(name)?.[1] ?? name);

@@ -23,7 +23,7 @@ interface Applied {
   warnings: Finding[];
 }
 
-/** Makes changes, all or none; a dry run only tells what they would do. */
+/** Applies operations atomically. A dry run only reports what they would do. */
 export function apply(operations: Operation[], dryRun = false, signal?: AbortSignal): Promise<Applied> {
   return withWarnings<Applied>(api("apply") + (dryRun ? "?dryRun=true" : ""), {
     method: "POST",
@@ -32,7 +32,7 @@ export function apply(operations: Operation[], dryRun = false, signal?: AbortSig
   });
 }
 
-/** The fields of an error of the first operation, as they are called in its form. */
+/** The field errors of a failed change, with their paths made relative to the resource of its first operation. */
 export function fieldsOf(error: ApiError): FieldError[] {
   return (error.fields ?? []).map((fieldError) => ({
     ...fieldError,
@@ -46,7 +46,7 @@ const formats = [
   ["command", "Command"],
 ] as const;
 
-/** Shows a change before it is made: what differs, as a resource file, and as the command that does the same. */
+/** Preview shows a change before it is made: as a diff, as a resource file, or as the equivalent command. */
 export class Preview {
   readonly element: HTMLElement;
   private readonly body = h("div", {
@@ -61,10 +61,11 @@ export class Preview {
   private texts: Record<"file" | "command", string> = { file: "", command: "" };
   private difference: HTMLElement = h("p", { class: "muted" }, "Nothing has changed yet.");
 
-  /** `changing` tells that there can be a difference. */
+  /** Only an editable resource is offered a diff. */
   constructor(editable: boolean) {
     this.format = editable ? "difference" : "file";
     this.copy.hidden = true;
+
     this.element = h(
       "section",
       { class: "preview", "aria-label": "Change" },
@@ -94,14 +95,17 @@ export class Preview {
       file: resourceFile(kind.plural, payload ? { ...fields, payloadFile: codeFile(after) } : fields),
       command: saveCommand(kind, after, result?.action === "changed" ? before : undefined),
     };
+
     if (result) {
       const detailed = before ? withDetails(result, before, after) : result;
       this.difference = h("div", {}, differences(detailed));
     }
+
     fill(this.warnings, ...warningLines(warnings));
     this.draw();
   }
 
+  /** Shows a message in place of the diff. */
   say(text: string, bad = false) {
     fill(this.warnings);
     this.difference = h("p", { class: bad ? "bad" : "muted" }, text);

@@ -10,6 +10,7 @@ export function credentialForm(at: string, value: unknown, changed: () => void):
   const header = line(`${at}.header`, stored?.header ?? "", changed, { placeholder: "such as X-Api-Key" });
   const typed = () => ({ secret: secret.value(), header: header.value() });
   const initial = typed();
+
   return {
     element: h(
       "div",

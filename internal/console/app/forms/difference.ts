@@ -23,9 +23,11 @@ export interface Result {
 /** The differences of a change, field by field. */
 export function differences(result: Result): HTMLElement {
   if (result.action === "unchanged") return h("p", { class: "muted" }, "Nothing has changed yet.");
+
   if (!result.fields?.length)
     return h("p", {}, `${result.kind} ${pathOf(result.kind, result.key).join("/")} is ${result.action}.`);
   const placeholder = { created: "added", changed: "changed", deleted: "removed" }[result.action];
+
   return h(
     "dl",
     { class: "difference" },
@@ -35,9 +37,11 @@ export function differences(result: Result): HTMLElement {
       const shown = difference.lines
         ? renderDiff(difference.lines)
         : renderValues(field, difference.old, difference.new);
+
       const fallbackLabel = name === "project" ? "Project" : name;
       const label = field ? labelOf(field) : fallbackLabel;
       const innerPath = difference.field.slice(name.length).replace(/^\./, "");
+
       return [
         h("dt", {}, label, " ", h("code", {}, innerPath)),
         shown.length ? h("dd", {}, ...shown) : h("dd", { class: "muted" }, placeholder),
@@ -54,9 +58,11 @@ export function withDetails(result: Result, before: Resource, after: Resource): 
     const found = omitted ? memberDifferences(difference.field, before[difference.field], after[difference.field]) : [];
     return found.length ? found : [difference];
   });
+
   return { ...result, fields };
 }
 
+/** Compares two JSON values, and descends into objects so that only the members that differ are listed. */
 function memberDifferences(path: string, before: unknown, after: unknown): Difference[] {
   if (same(before, after)) return [];
   const old = before === undefined ? {} : before;
@@ -86,16 +92,19 @@ function renderDiff(lines: string): Child[] {
 function renderValues(field: Field | undefined, before: unknown, after: unknown): Child[] {
   let old = texts(readable(field, before));
   let now = texts(readable(field, after));
+
   if (Array.isArray(before) && Array.isArray(after)) {
     const oldSet = new Set(old);
     const newSet = new Set(now);
     const removed = old.filter((text) => !newSet.has(text));
     const added = now.filter((text) => !oldSet.has(text));
+
     if (removed.length || added.length) {
       old = removed;
       now = added;
     }
   }
+
   return [...old.map((text) => h("del", {}, text)), ...now.map((text) => h("ins", {}, text))];
 }
 

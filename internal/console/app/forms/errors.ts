@@ -10,14 +10,17 @@ export function placeOf(element: Element): string {
 /** Finds the input that an error of the API is about, and words the error for that input. */
 export function locate(form: Element, reported: FieldError): { place: Element; text: string } | undefined {
   const places = [...form.querySelectorAll("[data-at]")].map((element) => ({ element, at: placeOf(element) }));
+
   const error = narrow(places, { ...reported, field: dotted(reported.field) });
   const place = findPlace(places, error.field)?.element;
   if (!place) return undefined;
-  // An error of a list or a step often begins with the rejected value.
+
+  // An error of a list or a step often begins with the rejected value, which identifies the input.
   const text = detail(error.problem);
   const inputWithValue = [...(place.closest(".field, .policies > li")?.querySelectorAll("input") ?? [])].find(
     (input) => input.value && text?.startsWith(`${JSON.stringify(input.value.trim())} `),
   );
+
   if (inputWithValue) return { place: inputWithValue, text: text! };
   return { place, text: sentence(error, place) };
 }
@@ -27,12 +30,16 @@ interface Place {
   at: string;
 }
 
+/** Rewrites `a["b"]` as `a.b`, which is how the form spells paths. */
 const dotted = (path: string) => path.replaceAll(/\["([^"]*)"\]/g, ".$1");
 
 /** What follows the colon in a problem such as "is invalid: limit is required". */
 const detail = (problem: string) => /^(?:is invalid)?: ([^]*)/.exec(problem)?.[1];
 
-/** Moves an error of a policy to the option that it begins with. A name in a map can have spaces. */
+/**
+ * Narrows an error of a policy to the option that its text begins with. It tries each word boundary, because a name in
+ * a map can have spaces.
+ */
 function narrow(places: Place[], error: FieldError): FieldError {
   const text = detail(error.problem) ?? "";
   for (const { index } of text.matchAll(/[\s:,]/g)) {
@@ -40,6 +47,7 @@ function narrow(places: Place[], error: FieldError): FieldError {
     if (findPlace(places, field)?.at.startsWith(`${error.field}.`))
       return narrow(places, { field, problem: text.slice(index).trimStart() });
   }
+
   return error;
 }
 
@@ -52,6 +60,7 @@ function findPlace(places: Place[], path: string): Place | undefined {
     const containsPath = path.startsWith(at) && /^$|^[.[]/.test(path.slice(at.length));
     if (containsPath && at.length > (best?.at.length ?? 0)) best = place;
   }
+
   return best;
 }
 

@@ -6,7 +6,7 @@ import { area } from "./area.ts";
 import { syntaxError } from "./jsonsyntax.ts";
 import { readable, redacted, scalar } from "./values.ts";
 
-/** The control of a field. What it has marks with `data-at` where in the resource it is, for mistakes. */
+/** The control of a field. Its inputs have their path in the resource in `data-at`, so that errors can find them. */
 export interface Control {
   element: HTMLElement;
   /** The element holds several inputs, each with its own label. */
@@ -15,15 +15,15 @@ export interface Control {
   labelled?: boolean;
   /** The syntax of what is typed, shown in a corner of the input. */
   format?: string;
-  /** The value for the API, `undefined` if nothing is there. It throws an `Unreadable`. */
+  /** Returns the value for the API, or `undefined` if the control is empty. It throws an `Unreadable` for bad input. */
   value(): unknown;
-  /** Shows its mistakes itself; none if there are none any more. */
+  /** Shows the field's errors, in place of the form doing so. An empty list clears them. */
   show?(mistakes: FieldError[]): void;
-  /** Makes what is shown beside the form because of the field, for those who may change it. */
+  /** Creates a panel for this field beside the form. Only users who may edit the resource get it. */
   beside?(): HTMLElement;
 }
 
-/** What was typed is no value at all. */
+/** The error for an input whose text cannot be parsed. */
 export class Unreadable extends Error {
   readonly input: Element;
 
@@ -46,7 +46,7 @@ export function readJSON(text: string, input: Element): unknown {
   }
 }
 
-/** Makes the control that fits the type of a field. */
+/** Creates the control for the type of a field. */
 export function plainControl(field: Field, at: string, value: unknown, changed: () => void): Control {
   switch (field.type) {
     case "strings":
@@ -71,17 +71,19 @@ export function plainControl(field: Field, at: string, value: unknown, changed: 
     case "time":
       return line(at, (value as string) ?? "", changed, { placeholder: "such as 2030-12-31T18:00:00Z" });
   }
+
   const text = (value as string | undefined) ?? "";
   if (field.secret) return secret(at, text, changed);
   if (field.choices) return select(field, at, text, changed);
   if (field.quiet || text.includes("\n")) return multiline(at, text, changed); // an input would drop the line breaks
+
   return line(at, text, changed, {
     list: field.refers && `names-${field.refers}`,
     placeholder: field.default,
   });
 }
 
-/** Yes, no or no value, which a checkbox cannot show. */
+/** A select for yes, no or no value, because a checkbox has only two states. */
 function toggle(field: Field, at: string, value: unknown, changed: () => void): Control {
   const yesOrNo = value ? "yes" : "no";
   const chosen = value === undefined ? "" : yesOrNo;
@@ -98,6 +100,7 @@ function select(field: Field, at: string, value: string, changed: () => void): C
       h("option", { value: option, selected: option === value }, option || "–"),
     ),
   );
+
   return { element, value: () => element.value || undefined };
 }
 
@@ -107,7 +110,7 @@ function multiline(at: string, value: string, changed: () => void): Control {
   return { element, value: () => (element.value === initial ? value : element.value) || undefined };
 }
 
-/** A text on one line; none is no value. */
+/** A single-line input. Its value is undefined while it is blank. */
 export function line(
   at: string,
   value: string,
@@ -122,6 +125,7 @@ export function line(
     on: { input: changed },
     ...attributes,
   });
+
   return { element, value: () => element.value.trim() || undefined };
 }
 
@@ -157,7 +161,7 @@ export function check(at: string, value: boolean, changed: () => void, byDefault
   return { element, value: () => (element.checked === byDefault ? undefined : element.checked) };
 }
 
-/** A line for each text. There is always an empty one for the next; what is emptied goes. */
+/** An input for each string. The last is always empty, for the next one, and an emptied input is removed on blur. */
 export function textList(
   at: string,
   values: string[],
@@ -166,6 +170,7 @@ export function textList(
 ): Control {
   const element = h("div", { class: "text-list" });
   const inputs = () => [...element.children] as HTMLInputElement[];
+
   const add = (value: string) => {
     const input = h("input", {
       value,
@@ -185,6 +190,7 @@ export function textList(
           let next: Element | null = null;
           if (event.key === "Enter") next = input.nextElementSibling;
           else if (event.key === "Backspace" && !input.value) next = input.previousElementSibling;
+
           if (next) {
             event.preventDefault();
             (next as HTMLElement).focus();
@@ -192,14 +198,17 @@ export function textList(
         },
       },
     });
+
     element.append(input);
     renumber();
   };
+
   const renumber = () =>
     inputs().forEach((input, i) => {
       input.setAttribute("data-at", `${at}[${i}]`);
       input.setAttribute("aria-label", `${label} ${i + 1}`);
     });
+
   for (const value of [...values, ""]) add(value);
   return {
     element,
@@ -212,11 +221,12 @@ export function textList(
   };
 }
 
-/** Any JSON, as text. */
+/** A textarea for any JSON value. */
 export function json(at: string, value: unknown, changed: () => void): Control {
   const text = value === undefined || value === null ? "" : JSON.stringify(value, null, 2);
   const element = area(at, text, changed, 3);
   element.className = "json";
+
   return {
     element,
     format: "JSON",
@@ -224,7 +234,7 @@ export function json(at: string, value: unknown, changed: () => void): Control {
   };
 }
 
-/** A text that the server never shows. */
+/** The input for a secret, which the server never returns. Left empty, it keeps the stored value. */
 function secret(at: string, value: string, changed: () => void): Control {
   const stored = value === redacted;
   const element = area(at, stored ? "" : value, changed, 1);

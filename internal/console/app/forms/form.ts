@@ -27,35 +27,43 @@ const prominent: Record<string, string[]> = {
   token: ["namespaces", "expiresAt"],
 };
 
-/** A form for a resource of any kind, made of what the registry says of its fields. */
+/** A form for a resource of any kind, built from the registry's description of its fields. */
 export class Form {
   readonly element: HTMLFormElement;
   private readonly controls: [Field, Control][];
+  /** The original content of each help text that an error has replaced. */
   private readonly replacedHelp = new Map<Element, Node[]>();
 
-  /** `stored` tells that the resource exists, so that what names it is fixed. */
+  /** `stored` is set if the resource exists. Its key fields cannot change then, and are not shown. */
   constructor(kind: Kind, resource: Resource, stored: boolean, changed: () => void) {
     const given = written(kind, resource);
     this.controls = kind.fields.map((field) => [
       field,
       controlOf(field, (field.toggle ? given : resource)[field.name], changed, () => this.value()),
     ]);
+
     const namespace = () => String(this.valueAt("namespace") ?? resource.name ?? "default");
     const isKey = (field: Field) => kind.keys.includes(field.name);
+
+    // Key fields come first, and `proxy` last.
     const rank = (field: Field) => {
       if (isKey(field)) return 0;
       return field.name === "proxy" ? 2 : 1;
     };
+
     const shown = this.controls.filter(([field]) => !(stored && isKey(field))).sort(([a], [b]) => rank(a) - rank(b));
+
     // A route's field `modules` is the older way to run a module. New routes list theirs in `use`.
     const isUsual = (field: Field) =>
       (field.refers && field.name !== "modules") || prominent[kind.name]?.includes(field.name);
+
     const isProminent = (field: Field) => field.required || field.name in given || isUsual(field);
     const fieldRow = ([field, control]: [Field, Control]) => {
       const input = () => (control.element.lastElementChild ?? control.element) as HTMLInputElement;
       const action = field.refers && !isKey(field) && createButton(field.refers, input, namespace);
       return row(field, control, action);
     };
+
     const rest = shown.filter(([field]) => !isProminent(field));
     this.element = h(
       "form",
@@ -69,6 +77,7 @@ export class Form {
           ...rest.map(fieldRow),
         ),
     );
+
     suggestNames(this.element, kind, namespace);
   }
 
@@ -80,7 +89,7 @@ export class Form {
       ?.focus();
   }
 
-  /** What the form says, for the API. What cannot be read is marked, and thrown. */
+  /** Returns the resource for the API. It throws an `Unreadable` if an input cannot be parsed. */
   value(): Resource {
     const resource: Resource = {};
     for (const [field, control] of this.controls) {
@@ -95,30 +104,32 @@ export class Form {
     return this.controls.find(([field]) => field.name === name)?.[1].value();
   }
 
-  /** Makes what fields show beside the form. */
+  /** Creates the panels that fields show beside the form. */
   beside(): HTMLElement[] {
     return this.controls.flatMap(([, control]) => control.beside?.() ?? []);
   }
 
-  /** Lets people only read. */
+  /** Makes the form read-only. */
   lock() {
     this.element.classList.add("locked");
     for (const control of this.element.elements)
       control.setAttribute(control.matches("textarea, input:not([type])") ? "readonly" : "disabled", "");
   }
 
-  /** Shows mistakes at their fields, in place of the help, and returns those that have no field here. */
+  /** Shows errors at their fields, in place of the help, and returns those that match no field. */
   show(mistakes: FieldError[]): FieldError[] {
     for (const [help, before] of this.replacedHelp) help.replaceChildren(...before);
     this.replacedHelp.clear();
     for (const marked of this.element.querySelectorAll("[aria-invalid]"))
       marked.removeAttribute("aria-invalid");
+
     let rest = mistakes;
     for (const [field, control] of this.controls) {
       if (!control.show) continue;
       control.show(rest.filter((mistake) => mistake.field === field.name));
       rest = rest.filter((mistake) => mistake.field !== field.name);
     }
+
     return rest.filter((mistake) => !this.mark(mistake));
   }
 
@@ -135,27 +146,30 @@ export class Form {
     const { place, text } = locate(this.element, error) ?? {};
     const help = place?.closest(".field, .policies > li")?.querySelector(":scope > :is(.below, details) > .help");
     if (!place || !help) return false;
+
     place.setAttribute("aria-invalid", "true");
     if (!this.replacedHelp.has(help)) {
       this.replacedHelp.set(help, [...help.childNodes]);
       fill(help);
     }
+
     help.append(h("span", { class: "bad" }, text), " ");
     reveal(help);
     return true;
   }
 }
 
-/** Whether an error says where in a form something cannot be read. */
+/** Converts an `Unreadable` into an error of its field. Other errors give undefined. */
 export function mistakeOf(error: unknown): FieldError | undefined {
   return error instanceof Unreadable ? { field: placeOf(error.input), problem: error.message } : undefined;
 }
 
-/** `resource` is what the form says now. */
+/** Creates the control of a field. `resource` returns the form's current value. */
 function controlOf(field: Field, value: unknown, changed: () => void, resource: () => Resource): Control {
   if (field.name === "use") return policyList(field.name, value, changed);
   if (field.name === "methods") return methodPicker(field.name, (value ?? []) as string[], changed);
   if (field.name === "credential") return credentialForm(field.name, value, changed);
+
   if (field.name === "identityHeaders")
     return optionControl({ ...field, type: "object of JSON" }, field.name, value, changed);
   if (field.name === "limits") return limitsForm(field.name, value, changed);

@@ -25,6 +25,7 @@ export function limitsForm(at: string, value: unknown, changed: () => void): Con
       placeholder: "such as 2s",
     }),
   }));
+
   const rows = inputs.map(({ name, label, help, input }) => row({ name: `${at}.${name}`, label, help }, input));
   return {
     element: h("div", {}, ...rows),

@@ -48,6 +48,7 @@ export function mapRows(at: string, stored: object, changed: () => void, { label
   const [nameHint, valueHint] = hints ?? ["Name", codec.hint];
   const element = h("div", { class: "map" });
   const rows: ReturnType<typeof entryRow>[] = [];
+
   const renumber = () =>
     rows.forEach(({ name, value, remove }, i) => {
       name.dataset.at = `${at}[${i}]`;
@@ -57,11 +58,13 @@ export function mapRows(at: string, stored: object, changed: () => void, { label
       value.ariaLabel = `${label}: value ${i + 1}`;
       remove.ariaLabel = `${label}: remove row ${i + 1}`;
     });
+
   const edited = () => {
     if (rows.at(-1)!.name.value || rows.at(-1)!.value.value) add();
     renumber();
     changed();
   };
+
   const add = (entry?: [string, unknown]) => {
     const row = entryRow(entry, codec, edited, () => {
       const i = rows.indexOf(row);
@@ -70,13 +73,16 @@ export function mapRows(at: string, stored: object, changed: () => void, { label
       rows[i]!.name.focus();
       edited();
     });
+
     row.name.placeholder = nameHint;
     row.value.placeholder = valueHint;
     rows.push(row);
     element.append(row.element);
   };
+
   for (const entry of [...Object.entries(stored), undefined]) add(entry);
   renumber();
+
   return {
     element,
     group: true,
@@ -88,6 +94,7 @@ export function mapRows(at: string, stored: object, changed: () => void, { label
         if (entries.has(entry[0])) throw new Unreadable(row.name, `cannot have ${entry[0]} twice`);
         entries.set(...entry);
       }
+
       return entries.size ? Object.fromEntries(entries) : undefined;
     },
   };
@@ -101,11 +108,13 @@ function entryRow(stored: [string, unknown] | undefined, codec: Codec, edited: (
   const value = codec === codecs.JSON ? area("", text, edited, 1) : input(text);
   const remove = button("×", removed, { class: "quiet", title: "Remove" });
   const initial = { name: name.value, value: value.value };
-  // What is untouched keeps its type and its spaces.
+
+  // An unedited name or value keeps its type and its whitespace.
   const read = (): [string, unknown] | undefined => {
     const keptName = stored && name.value === initial.name;
     const keptValue = stored && value.value === initial.value;
     if (keptName && keptValue) return stored;
+
     const key = keptName ? stored[0] : name.value.trim();
     const typed = value.value.trim();
     if (!key && !typed) return undefined;
@@ -114,5 +123,6 @@ function entryRow(stored: [string, unknown] | undefined, codec: Codec, edited: (
     if (!typed) throw new Unreadable(value, "needs a value");
     return [key, codec.read(typed, value)];
   };
+
   return { element: h("div", {}, name, value, remove), name, value, remove, read };
 }

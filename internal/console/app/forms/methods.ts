@@ -17,6 +17,7 @@ export function methodPicker(at: string, stored: string[], changed: () => void):
       }),
     ]),
   );
+
   const others = h("input", {
     "aria-label": "Other methods",
     placeholder: "Others",
@@ -25,6 +26,7 @@ export function methodPicker(at: string, stored: string[], changed: () => void):
     autocomplete: "off",
     on: { input: () => update() },
   });
+
   const selected = () => [
     ...commonMethods.filter((method) => boxes.get(method)!.checked),
     ...others.value
@@ -32,6 +34,7 @@ export function methodPicker(at: string, stored: string[], changed: () => void):
       .split(/[\s,]+/)
       .filter(Boolean),
   ];
+
   const update = (toggled?: string) => {
     if (toggled === anyMethod) {
       for (const box of boxes.values()) box.checked = false;
@@ -40,10 +43,12 @@ export function methodPicker(at: string, stored: string[], changed: () => void):
     boxes.get(anyMethod)!.checked = !selected().length;
     changed();
   };
+
   boxes.get(anyMethod)!.checked = !selected().length;
   const toggles = [...boxes].map(([method, box]) =>
     h("label", {}, box, h("span", {}, method === anyMethod ? "Any" : method)),
   );
+
   return {
     element: h("div", { class: "methods", "data-at": at }, ...toggles, others),
     group: true,

@@ -14,27 +14,31 @@ export interface Entry {
 /** The event that makes a hidden row visible. */
 const revealEvent = "reveal";
 
-/** The rows of the entries that are shown, followed by a button for each of the others. */
+/** Returns a row for each entry, followed by a button for each hidden row that reveals it. */
 export function onDemand(entries: Entry[]): HTMLElement[] {
   const offers = h("div", { class: "offers add", role: "group", "aria-label": "More options" });
   const rows = entries.map(({ option, control, shown }) => {
     const element = row(option, control);
     if (shown) return element;
+
     const choose = () => {
       reveal(element);
       element.querySelector<HTMLElement>("input, textarea, select")?.focus();
     };
+
     const offer = button(labelOf(option), choose, { title: option.help.replaceAll("`", "") });
     const show = () => {
       element.hidden = false;
       offers.before(element);
       offer.remove();
     };
+
     element.hidden = true;
     element.addEventListener(revealEvent, show, { once: true });
     offers.append(offer);
     return element;
   });
+
   return [...rows, offers];
 }
 

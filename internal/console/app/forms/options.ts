@@ -3,7 +3,7 @@ import { labelOf, type Option } from "../shared/registry.ts";
 import { check, type Control, int, json, plainControl, textList } from "./fields.ts";
 import { mapRows } from "./map.ts";
 
-/** What the names and values of maps are. */
+/** The placeholders for the names and values of maps, by the path of the option. */
 const hints: Record<string, [string, string]> = {
   "authenticate.claims": ["Claim", "Text or JSON"],
   "authenticate.headers": ["Header", "Claim"],
@@ -27,15 +27,21 @@ export function helpOf(option: Option, at: string): string {
   return help + (option.default ? ` Default: ${option.default}.` : "");
 }
 
-/** The control that fits the type of an option, which is given in words. */
+/**
+ * Creates the control for an option, whose type is given in words such as "list of string". A value that does not fit
+ * its type is edited as JSON.
+ */
 export function optionControl(option: Option, at: string, value: unknown, changed: () => void): Control {
   const onByDefault = option.default === "true";
   if (option.type === "bool" && (value === undefined || typeof value === "boolean"))
     return check(at, value ?? onByDefault, changed, onByDefault);
+
   const type = /^object of (.+)/.exec(option.type)?.[1];
   if (type && (value === undefined || isObject(value)))
     return mapRows(at, value ?? {}, changed, { label: labelOf(option), type, hints: hints[at] });
+
   if (option.type === "integer" && (value === undefined || isNumber(value))) return int(at, value, changed);
+
   const items = [value ?? []].flat();
   if (option.type.includes("list of string") && items.every((item) => typeof item === "string")) {
     const list = textList(at, items, changed, { label: labelOf(option) });
@@ -48,6 +54,7 @@ export function optionControl(option: Option, at: string, value: unknown, change
       },
     };
   }
+
   const isText = ["string", "duration", "size"].includes(option.type);
   if (isText && (value === undefined || typeof value === "string"))
     return plainControl(

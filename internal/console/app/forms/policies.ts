@@ -21,20 +21,21 @@ const commonOptions = [
 /** The policies that `auth` can list. */
 const authMethods = ["key-auth", "jwt", "authenticate"];
 
-/** The options of a step, and the members that they give it. */
+/** The controls for the options of a step, and the step that results from them. */
 interface StepForm {
   entries: Entry[];
   value(): Step;
 }
 
 /**
- * The policies of a resource in their order, each with a form for its options. A list within another policy offers
- * `only` some policies, and no conditions.
+ * The steps of a resource in their order, each with a form for its options. `only` is given for a list within another
+ * policy, which offers just those policies, and no conditions.
  */
 export function policyList(at: string, value: unknown, changed: () => void, only?: string[]): Control {
   const rows: { element: HTMLElement; value(): Step }[] = [];
   const list = h("ol", { class: "policies" });
   const renumber = () => rows.forEach((row, i) => row.element.setAttribute("data-at", `${at}[${i}]`));
+
   const add = (step: Step, open: boolean) => {
     const row = policyRow(step, { open, nested: !!only }, changed, () => {
       rows.splice(rows.indexOf(row), 1);
@@ -42,20 +43,24 @@ export function policyList(at: string, value: unknown, changed: () => void, only
       renumber();
       changed();
     });
+
     rows.push(row);
     list.append(row.element);
     renumber();
   };
+
   for (const step of (value ?? []) as Step[]) add(step, false);
   sortable(list, (from, to) => {
     rows.splice(to, 0, ...rows.splice(from, 1));
     renumber();
     changed();
   });
+
   const menu = policyMenu(at, only ?? [...policies.map((policy) => policy.name), "module"], (name) => {
     add({ [name]: name === "module" || takesText(name) ? "" : {} }, true);
     changed();
   });
+
   return {
     element: h("div", {}, list, menu),
     group: true,
@@ -75,29 +80,36 @@ function policyMenu(at: string, names: string[], add: (name: string) => void): H
     browsing = false;
     if (name) add(name);
   };
+
   const keydown = (event: KeyboardEvent) => {
     const opensList = event.key === " " || event.key === "Enter" || event.altKey;
     browsing = !opensList;
     if (event.key === "Escape") select.value = "";
+
     if (event.key === "Enter" && select.value) {
       event.preventDefault();
       addChosen();
     }
   };
+
   const pointerdown = () => {
     browsing = false;
   };
+
   const change = () => {
     if (!browsing) addChosen();
   };
+
   const on = { keydown, pointerdown, change, blur: addChosen };
   const label = names.includes("module") ? "Add a policy or module" : "Add a policy";
+
   const select: HTMLSelectElement = h(
     "select",
     { class: "add", "data-at": at, "aria-label": label, on },
     h("option", { value: "" }, `${label} …`),
     ...names.map((name) => h("option", { value: name }, name)),
   );
+
   return select;
 }
 
@@ -114,24 +126,30 @@ function policyRow(
   const name = policyOf(step);
   const policy = policies.find((policy) => policy.name === name);
   const summary = h("span", { class: "muted path" });
+
   const update = () => {
     try {
       fill(summary, summarize(name, value()));
     } catch {
-      /* it says so at its field */
+      // The summary stays as it is. The editor reports unreadable input at its field.
     }
     changed();
   };
+
   const options = name === "module" ? moduleForm(step, update) : policyForm(name, policy, step[name], update);
   const when = line("when", step.when ?? "", update, {
     placeholder: "always; or an expression such as method('POST')",
   });
+
+  // These flags are offered for steps that run custom code, and for others only if they are already set.
   const runsCustomCode = name === "module" || name === "caddy";
   const guard = (runsCustomCode || typeof step.guard === "boolean") && check("guard", step.guard === true, update);
   const isPublic =
     (runsCustomCode || typeof step.public === "boolean") && check("public", step.public === true, update);
+
   const origin = name === "module" && check("origin", step.origin === true, update);
   const servesRefused = name === "module" && check("servesRefused", step.servesRefused === true, update);
+
   const typed = (): Step => {
     const condition = when.value() as string | undefined;
     return {
@@ -144,33 +162,40 @@ function policyRow(
       ...(servesRefused && servesRefused.value() === true && { servesRefused: true }),
     };
   };
+
   const initial = typed();
   const value = () => (same(typed(), initial) ? step : typed()); // untouched, it keeps its order and spelling
+
   const entries = [...options.entries];
   if (!nested) {
     const option = { name: "when", label: "Condition", help: "When the policy runs." };
     entries.push({ option, control: when, shown: !!step.when });
   }
+
   if (guard) {
     const help =
       "It admits only the clients that may use the route, so it counts for denyByDefault. " +
       "For a login, use the policy authenticate instead.";
     entries.push({ option: { name: "guard", help }, control: guard, shown: step.guard === true });
   }
+
   if (isPublic) {
     const help = "Anyone may get its responses, without passing the guards that follow it.";
     entries.push({ option: { name: "public", help }, control: isPublic, shown: step.public === true });
   }
+
   if (origin) {
     const help =
       "The module is a Worker in front of the route's service, which its fetch reaches. It must be the last step.";
     entries.push({ option: { name: "origin", help }, control: origin, shown: step.origin === true });
   }
+
   if (servesRefused) {
     const help = "Its hooks may fetch, and respond with any status, after a later step has refused the request.";
     const shown = step.servesRefused === true;
     entries.push({ option: { name: "servesRefused", help }, control: servesRefused, shown });
   }
+
   const element = h(
     "li",
     {},
@@ -193,15 +218,17 @@ function policyRow(
     ),
     button("Remove", remove, { class: "quiet", "aria-label": `Remove ${name}` }),
   );
+
   fill(summary, summarize(name, step));
   return { element, value };
 }
 
-/** The options of a step on one line. */
+/** Summarizes the options of a step in one line. */
 function summarize(name: string, step: Step): string {
   const declared = ["guard", "public", "origin", "servesRefused"].filter((flag) => step[flag] === true);
   const flags = [...declared, step.guard === "never" && "no guard", step.when && `when ${step.when}`];
   if (name === "module") return [step.module, ...flags].filter(Boolean).join(" ");
+
   const options = step[name];
   const texts = isObject(options)
     ? Object.entries(options).map(([key, value]) => `${key}: ${typeof value === "string" ? value : flow(value)}`)
@@ -213,6 +240,7 @@ function moduleForm(step: Step, changed: () => void): StepForm {
   const option = { name: "options", type: "object of JSON", help: "The module reads them in `ctx.options`." };
   const module = line("module", step.module ?? "", changed, { list: "names-module" });
   const options = optionControl(option, "options", step.options, changed);
+
   return {
     entries: [
       { option: { name: "module", required: true, help: "Name of the module." }, control: module, shown: true },
@@ -233,13 +261,17 @@ function policyForm(name: string, policy: Policy | undefined, value: unknown, ch
     const option = { name, help: policy ? `Example: ${policy.example}` : "The options of the policy." };
     return { entries: [{ option, control, shown: true }], value: () => ({ [name]: control.value() }) };
   }
+
   const given = (value ?? {}) as Record<string, unknown>;
+  // Options that the registry does not list are passed through unchanged.
   const unknownOptions = Object.entries(given).filter(
     ([name]) => !policy.options.some((option) => option.name === name),
   );
+
   const entries = policy.options.map((option): Entry => {
     const at = `${name}.${option.name}`;
     const optionValue = given[option.name];
+
     return {
       option: { ...option, help: helpOf(option, at) },
       control:
@@ -249,6 +281,7 @@ function policyForm(name: string, policy: Policy | undefined, value: unknown, ch
       shown: option.required || optionValue !== undefined || (commonOptions.includes(at) && !Object.keys(given).length),
     };
   });
+
   return {
     entries,
     value: (): Step => ({

@@ -13,7 +13,7 @@ export const requestHandler: DGate.RequestHandler = (ctx) => {
 };
 `;
 
-/** What new resources start with, by kind. The API's own defaults are off and unlimited, for compatibility. */
+/** The initial values of new resources, by kind. The API's own defaults are off and unlimited, for compatibility. */
 export const presets: Record<string, Resource> = {
   namespace: registry.safeNamespace,
   service: { requestTimeout: "15m", retries: 1 }, // the timeout outlasts a ten-minute poll

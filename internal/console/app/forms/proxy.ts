@@ -80,22 +80,27 @@ const checks: Record<string, { title: string; help: string; fields: Field[] }> =
 export function proxyForm(field: Field, stored: unknown, changed: () => void): Control {
   const options: { path: string[]; value(): unknown }[] = [];
   let rest = stored;
+
   const sections = Object.entries(checks).map(([check, { title, help, fields }]) => {
     const rows = fields.map((option) => {
       const path = ["health_checks", check, option.name];
       const control = plainControl(option, [field.name, ...path].join("."), getPath(stored, path), changed);
       const initial = control.value();
-      // Untouched, an option keeps its spelling.
+
+      // An unedited option keeps its stored spelling.
       options.push({
         path,
         value: () => (same(control.value(), initial) ? getPath(stored, path) : control.value()),
       });
+
       rest = withPath(rest, path, undefined);
       return row(option, control);
     });
+
     const used = getPath(stored, ["health_checks", check]) !== undefined;
     return section(title, used, h("p", { class: "help" }, help), ...rows);
   });
+
   const other = json(field.name, rest, changed);
   const typed = () => {
     const base = other.value();
@@ -105,6 +110,7 @@ export function proxyForm(field: Field, stored: unknown, changed: () => void): C
       base,
     );
   };
+
   const initial = typed();
   return {
     element: h(
@@ -114,7 +120,7 @@ export function proxyForm(field: Field, stored: unknown, changed: () => void): C
       section("Other proxy settings", rest !== undefined, row({ ...field, label: "Settings" }, other)),
     ),
     labelled: true,
-    value: () => (same(typed(), initial) ? stored : typed()), // untouched, it keeps its order
+    value: () => (same(typed(), initial) ? stored : typed()), // if unedited, its members keep their order
   };
 }
 
@@ -126,7 +132,7 @@ function getPath(value: unknown, path: string[]): unknown {
   return path.reduce((outer, name) => (isObject(outer) ? outer[name] : undefined), value);
 }
 
-/** Returns a copy with another value at a path. Undefined removes the member, and the objects that this leaves empty. */
+/** Returns a copy with another value at a path. Undefined removes the member, and any objects left empty. */
 function withPath(outer: unknown, [name, ...inner]: string[], value: unknown): Members | undefined {
   const copy: Members = isObject(outer) ? { ...outer } : {};
   copy[name!] = inner.length ? withPath(copy[name!], inner, value) : value;

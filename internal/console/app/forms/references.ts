@@ -2,7 +2,7 @@ import { button, fill, h, href } from "../shared/dom.ts";
 import type { Field, Kind, Resource } from "../shared/registry.ts";
 import { list } from "../shared/store.ts";
 
-/** The field that waits for a resource to be created, with the addresses of its page and of the new resource's. */
+/** The input that waits for a new resource. `from` is the address of its page, and `to` that of the new one's form. */
 let waiting: { input: HTMLInputElement; from: string; to: string } | undefined;
 
 /** A button that opens the form for a new resource. Creating it leads back here, with its name in `input()`. */
@@ -16,11 +16,13 @@ export function createButton(
     const name = field.value.trim();
     const existing = await list(kind, namespace()).catch(() => []);
     const taken = existing.some((resource) => resource.name === name);
+
     waiting = {
       input: field,
       from: location.hash,
       to: href(kind, "+", namespace(), ...(name && !taken ? [`name=${name}`] : [])),
     };
+
     location.hash = waiting.to;
   };
   return button(`New ${kind}`, () => void open(), { class: "link add" });
@@ -46,9 +48,11 @@ export function suggestNames(form: HTMLFormElement, kind: Kind, namespace: () =>
   const kindsReferredBy = (field: Field) =>
     field.name === "use" ? ["module", "secret", "service"] : (field.refers ?? []);
   const referred = new Set(kind.fields.flatMap(kindsReferredBy));
+
   for (const other of referred) {
     const names = h("datalist", { id: `names-${other}` });
     form.append(names);
+
     form.addEventListener("focusin", async (event) => {
       if ((event.target as HTMLInputElement).list !== names) return;
       const all = await list(other, namespace()).catch(() => []); // only suggestions are lost

@@ -16,8 +16,10 @@ export function row(
   action?: Child,
 ): HTMLElement {
   if (control.labelled) return control.element;
+
   const label = labelOf(field);
   const name = h("span", { class: field.required ? "name required" : "name", title: field.name }, label);
+
   return h(
     "div",
     control.group ? { class: "field", role: "group", "aria-label": label } : { class: "field" },
@@ -27,7 +29,7 @@ export function row(
   );
 }
 
-/** A help text; what is between backticks is code. */
+/** Renders a help text, in which backticks enclose code. */
 export function prose(text: string): Child[] {
   return text.split("`").map((part, i) => (i % 2 ? h("code", {}, part) : part));
 }

@@ -8,7 +8,7 @@ import { type Bundle, readBundle } from "./bundle.ts";
 import type { Control } from "./fields.ts";
 import { decodeText, encodeText } from "./values.ts";
 
-/** The source code of a module. `module` is what the form says now. */
+/** The editor for a module's source code. `module` returns the form's current value. */
 export function sourceEditor(
   at: string,
   base64: string | undefined,
@@ -19,21 +19,25 @@ export function sourceEditor(
   const bundle = readBundle(text);
   const code = new Code(at, bundle?.source?.text ?? bundle?.script ?? text, changed);
   code.area.readOnly = bundle?.source !== undefined;
+
   const mistakes = new Mistakes(code);
   const shortcuts = h(
     "p",
     { class: "keys help", id: "keys" },
     "Ctrl+S saves, Ctrl+Enter runs the test request. Tab indents; Esc, then Tab leaves the editor.",
   );
+
   code.area.setAttribute("aria-describedby", shortcuts.id);
   const completion = new Completion(code, () => Number(module().edition));
-  let initial = code.area.value; // which has other line ends, if the source is from Windows
+
+  let initial = code.area.value; // differs from the source if that has Windows line endings
   const editBundle = () => {
     code.load(bundle!.script);
     initial = code.area.value;
     code.area.readOnly = false;
     code.area.focus();
   };
+
   return {
     element: h(
       "div",
@@ -57,11 +61,14 @@ function bundleNote({ source, imports }: Bundle, editBundle: () => void): HTMLEl
     imports.slice(0, 5).join(", ") + (imports.length > 5 ? ` and ${imports.length - 5} more` : "");
   const aboutBundle =
     `This is a generated bundle${names && ` of ${names}`}. The next deployment replaces edits made here.`;
+
   if (!source) return h("p", { class: "callout" }, aboutBundle, " Deploy it again to see its source.");
+
   const edit = () => {
     note.replaceChildren(aboutBundle);
     editBundle();
   };
+
   const note = h(
     "p",
     { class: "callout" },
@@ -73,5 +80,6 @@ function bundleNote({ source, imports }: Bundle, editBundle: () => void): HTMLEl
     ),
     button("Edit the bundle", edit, { class: "add" }),
   );
+
   return note;
 }

@@ -2,10 +2,10 @@ import { date, duration } from "../shared/format.ts";
 import { isExact } from "../shared/json.ts";
 import type { Field, Kind, Resource } from "../shared/registry.ts";
 
-/** What the server answers in place of a secret; sent back, it keeps the stored value. */
+/** What the server returns in place of a secret. Sending it back keeps the stored value. */
 export const redacted = "**redacted**";
 
-/** A value in a table. */
+/** Formats a value for a table cell. */
 export function cell(field: Field, value: unknown): string {
   if (value === undefined || value === null || (field.type === "duration" && value === 0)) return "";
   if (field.type === "json") return JSON.stringify(value);
@@ -14,7 +14,7 @@ export function cell(field: Field, value: unknown): string {
   return Array.isArray(value) ? value.join(", ") : scalar(readable(field, value));
 }
 
-/** A string as it is, and a number with all its digits. */
+/** Formats a value as text: a string unchanged, and a number with all its digits. */
 export function scalar(value: unknown): string {
   return typeof value === "string" ? value : (JSON.stringify(value) ?? "");
 }
@@ -27,10 +27,11 @@ export function readable(field: Pick<Field, "type"> | undefined, value: unknown)
   return Number.isSafeInteger(value) || value % 1e9 === 0 ? duration(value) : `${value}ns`;
 }
 
-/** A resource as people write it: durations as texts, and nothing that is as it would be anyway. */
+/** A resource as a person would write it: with durations as strings, and without fields that have their default. */
 export function written(kind: Kind, resource: Resource): Resource {
   const out: Resource = {};
   const chosen = asChosen(kind, resource);
+
   for (const field of kind.fields) {
     const value = readable(field, chosen[field.name]);
     if (!isDefault(field, value)) out[field.name] = value;
@@ -38,7 +39,10 @@ export function written(kind: Kind, resource: Resource): Resource {
   return out;
 }
 
-/** Removes the false that the server sends for a route that inherits preserveHost. Afterwards, any value counts. */
+/**
+ * The server sends `preserveHost: false` also for a route that inherits the setting. This removes that false, and marks
+ * the result so that any later value counts as chosen.
+ */
 export function asChosen(kind: Kind, resource: Resource): Resource {
   const unmarked = kind.name === "route" && "version" in resource && !resource.preserveHostSet;
   return unmarked ? { ...resource, preserveHost: resource.preserveHost || undefined, preserveHostSet: true } : resource;
@@ -58,7 +62,7 @@ export function codeFile(module: Resource): string {
   return `${module.name ?? "module"}.${module.moduleType === "javascript" ? "js" : "ts"}`;
 }
 
-/** The text that base64 of UTF-8 stands for. */
+/** Decodes base64 as UTF-8 text. */
 export function decodeText(base64: string): string {
   return new TextDecoder().decode(Uint8Array.from(atob(base64), (char) => char.charCodeAt(0)));
 }

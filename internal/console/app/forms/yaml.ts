@@ -1,14 +1,14 @@
 import { isExact, isObject } from "../shared/json.ts";
 
-/** Words that YAML takes for something else than a text, and what looks like a number or a date. */
+/** Strings that YAML would not read as strings without quotes: booleans, null, and what looks like a number or date. */
 const ambiguous = /^(true|false|yes|no|on|off|y|n|null|~|[-+.]?\d[\d_.:a-fox+-]*(t.*)?|[-+]?\.(inf|nan))$/i;
 const plain = /^[\w/.$]([\w/.$@%+ -]*[\w/.$@%+-])?$/;
 const url = /^[a-z][a-z0-9+.-]*:\/\/[\w/.@%+-]+(:\d+)?[\w/.@%+-]*$/;
 
-/** How wide a line may be. */
+/** A list or object is written on one line only if it fits this width, with its indentation. */
 const maxWidth = 54;
 
-/** Writes what follows a key or a dash: a value on the same line if it is short, or lines that are indented. */
+/** Writes what follows a key or a dash: the value on the same line if it is short, and otherwise indented lines. */
 function yaml(value: unknown, indent: string): string {
   const inline = flow(value);
   if (typeof value !== "object" || value === null || isExact(value)) return " " + inline;
@@ -18,6 +18,7 @@ function yaml(value: unknown, indent: string): string {
   return value.map((item) => `\n${indent}-${listItem(item, indent + "  ")}`).join("");
 }
 
+/** Writes what follows a dash. The first member of an object shares the line of the dash. */
 function listItem(item: unknown, indent: string): string {
   if (isObject(item) && Object.keys(item).length) return members(item, indent).replace(/^\n */, " ");
   return yaml(item, indent);
@@ -35,7 +36,7 @@ export function resourceFile(list: string, resource: object): string {
   return `${list}:${yaml([resource], "  ")}\n`;
 }
 
-/** A value on one line. */
+/** Writes a value on one line, in YAML's flow style. */
 export function flow(value: unknown): string {
   if (typeof value === "string") return stringScalar(value);
   if (typeof value !== "object" || value === null || isExact(value)) return JSON.stringify(value);
