@@ -19,7 +19,10 @@ import { resource } from "./views/resource.ts";
 import { resources } from "./views/resources.ts";
 import { search } from "./views/search.ts";
 
-/** The views that are not about the resources of a kind. Each gets the rest of the path. Some are for those who may see all namespaces. */
+/**
+ * The views other than those of resources. Each gets the rest of the path. Those marked `everywhere` are listed only
+ * for users who may see all namespaces.
+ */
 const views: Record<string, { title: string; everywhere?: boolean; open: (path: string[]) => View }> = {
   overview: { title: "Overview", open: overview },
   live: { title: "Live", open: live },
@@ -43,14 +46,17 @@ let address = "";
 export function shell(access: Access) {
   const item = (page: string, text: string) => h("li", {}, link([page], icon(page), text));
   const pages = Object.entries(views).filter(([, view]) => !view.everywhere || isEverywhere());
+
   nav.append(
     h("ul", {}, ...pages.map(([name, view]) => item(name, view.title))),
     h("p", { class: "group" }, "Resources"),
     h("ul", { "aria-label": "Resources" }, ...listed().map((kind) => item(kind.name, title(kind.plural)))),
     draftList,
   );
+
   const searchButton = button("Search", search, { class: "find" });
   searchButton.append(h("kbd", {}, "/"));
+
   const side = h(
     "header",
     { class: "side" },
@@ -61,6 +67,7 @@ export function shell(access: Access) {
     nav,
     userInfo(access),
   );
+
   document.body.append(h("div", { class: "shell" }, connectionBanner(), side, main));
   addEventListener("hashchange", () => location.hash !== address && show());
   addEventListener(draftsSettled, listDrafts);
@@ -68,6 +75,7 @@ export function shell(access: Access) {
   addEventListener("beforeunload", (event) => {
     if ([shown, ...drafts.values()].some((view) => view?.unsaved?.())) event.preventDefault();
   });
+
   show();
 }
 
@@ -89,10 +97,11 @@ function connectionBanner(): HTMLElement {
       );
     }
   });
+
   return banner;
 }
 
-/** Shows the same page for another namespace. From a resource of a different one, it goes to the list. */
+/** Shows the same page for the new namespace. From a resource of another namespace, it goes to the list. */
 function onNamespaceSwitch() {
   const [name = "", namespace] = pathOf(address);
   const elsewhere =
@@ -134,30 +143,36 @@ function userInfo(access: Access): HTMLElement {
   );
 }
 
-/** `/` searches, wherever nothing is typed. */
+/** Opens the search on Ctrl+K, and on `/` outside an input. */
 function onKeyDown(event: KeyboardEvent) {
   const typing = (event.target as Element).matches?.("input, textarea, select, [contenteditable]");
   const isSlash = event.key === "/" && !typing && !event.ctrlKey && !event.metaKey && !event.altKey;
   const isCtrlK = event.key === "k" && (event.ctrlKey || event.metaKey);
+
   if (isSlash || isCtrlK) {
     event.preventDefault();
     search();
   }
 }
 
+/** Replaces the current view with the one that the address names. */
 function show() {
+  // A view that can resume is kept as a draft. Any other asks before its changes are lost.
   if (shown?.resume) {
     if (shown.unsaved?.() || isWaiting(address)) drafts.set(address, shown);
   } else if (shown?.unsaved?.() && !confirm("Discard unsaved changes?")) {
     history.replaceState(null, "", address);
     return;
   }
+
   shown?.close?.();
+
   address = location.hash;
   const path = pathOf(address);
   const draft = drafts.get(address);
   drafts.delete(address);
   shown = draft ?? open(path);
+
   fill(main, shown.element);
   draft?.resume?.();
   main.scrollTop = 0;
@@ -165,11 +180,13 @@ function show() {
   document.title = `${shown.title} · DGate`;
   namespaces.refresh();
   listDrafts();
+
   const current = path[0] === "document" ? "collection" : path[0] || "overview";
   for (const anchor of nav.querySelectorAll("a")) {
     if (anchor.hash === href(current)) anchor.setAttribute("aria-current", "page");
     else anchor.removeAttribute("aria-current");
   }
+
   nav.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest" });
 }
 
@@ -177,9 +194,11 @@ function listDrafts() {
   for (const [hash, view] of drafts) {
     if (!view.unsaved?.() && !isWaiting(hash)) drafts.delete(hash);
   }
+
   const links = [...drafts].map(([hash, view]) =>
     h("li", {}, h("a", { href: hash, title: "Unsaved draft" }, view.title)),
   );
+
   fill(
     draftList,
     ...(links.length
@@ -191,12 +210,14 @@ function listDrafts() {
 function open([name = "overview", ...rest]: string[]): View {
   const view = Object.hasOwn(views, name || "overview") && views[name || "overview"];
   if (view) return view.open(rest);
+
   const kind = kindOf(name);
   if (!kind)
     return {
       title: "Not found",
       element: h("div", { class: "view" }, head("Not found"), empty("There is no such page.")),
     };
+
   const isList = rest.length < kind.keys.length && rest[0] !== "+";
   return isList ? resources(kind, rest) : resource(kind, rest);
 }

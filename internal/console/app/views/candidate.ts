@@ -14,6 +14,7 @@ export function candidate(): View {
   const message = h("div");
   const boards = new Map<string, Board>();
   let timer = 0;
+  // Numbers the polls, so that the response to an older one is ignored. It is -1 once the view is closed.
   let latestPoll = 0;
   let promoted = false;
 
@@ -21,9 +22,11 @@ export function candidate(): View {
     boards.get(id)?.close();
     boards.get(id)?.element.remove();
     boards.delete(id);
-    const end = await data<{ state: string }>(`candidate?id=${id}`).catch(() => undefined); // only canaries have one
+    // Only a canary has a final state to look up.
+    const end = await data<{ state: string }>(`candidate?id=${id}`).catch(() => undefined);
     promoted = end?.state === "promoted";
   };
+
   const draw = (report: Report) => {
     if (!boards.has(report.id)) {
       boards.set(report.id, new Board(report, () => void poll()));
@@ -31,15 +34,19 @@ export function candidate(): View {
     }
     boards.get(report.id)!.draw(report);
   };
+
   const poll = async () => {
     if (latestPoll < 0) return;
+
     clearTimeout(timer);
     latestPoll++;
     const thisPoll = latestPoll;
+
     try {
       const all = await data<Report[]>("candidates");
       const reports = all.filter((report) => !report.namespace || inScope(report.namespace));
       if (thisPoll !== latestPoll) return;
+
       reports.forEach(draw);
       const gone = [...boards.keys()].filter((id) => !reports.some((report) => report.id === id));
       if (gone.length || thisPoll === 1) await Promise.all([...gone.map(remove), settleDrafts()]);
@@ -47,8 +54,10 @@ export function candidate(): View {
     } catch (error) {
       update(message, empty((error as Error).message));
     }
+
     if (thisPoll === latestPoll) timer = setTimeout(poll, pollInterval);
   };
+
   void poll();
   return {
     title: "Candidate",
@@ -65,6 +74,7 @@ function noCandidates(promoted: boolean): HTMLElement {
   const drafts = openDrafts().map((draft) =>
     h("a", { class: "button primary", href: draft.address }, `Continue editing ${draft.name}`),
   );
+
   return empty(
     "No active candidate.",
     promoted

@@ -34,7 +34,7 @@ interface Status {
   next: string[];
 }
 
-/** How often the nodes are asked while the view is open. */
+/** Milliseconds between polls while the view is open. */
 const pollInterval = 2000;
 
 /** Cluster shows the nodes, and what to do next. */
@@ -42,6 +42,7 @@ export function cluster(): View {
   const body = h("div", { class: "scroll" });
   let closed = false;
   let timer = 0;
+
   const poll = async () => {
     try {
       const status = await data<Status>("cluster/status");
@@ -49,8 +50,10 @@ export function cluster(): View {
     } catch (error) {
       if (!closed) fill(body, empty((error as Error).message));
     }
+
     if (!closed) timer = setTimeout(poll, pollInterval);
   };
+
   void poll();
   return {
     title: "Cluster",
@@ -66,6 +69,7 @@ function adviceCard(status: Status): HTMLElement {
   const tolerance = toleranceText(status);
   const leader = status.members.find((member) => member.leader);
   const leadership = leader ? `${leader.name || leader.id} is the leader` : "There is no leader";
+
   return h(
     "section",
     { class: "next card" },
@@ -87,6 +91,7 @@ function toleranceText(status: Status): string {
 function nodeTable(status: Status): HTMLElement {
   const columns = ["Node", "Role", "State", "Lag", "Applied", "Last contact", "Version", "Address"];
   const numericColumns = ["Lag", "Applied", "Last contact"];
+
   return h(
     "div",
     { id: "nodes", class: "table card", tabindex: 0, role: "region", "aria-label": "Nodes" },
@@ -112,6 +117,7 @@ function nodeRow(member: Member): HTMLElement {
   const fault = member.apart || member.problem || storageFault;
   const running = member.exiting ? "shutting down" : "healthy";
   const state = !member.reachable && !member.self ? "unreachable" : fault || running;
+
   return h(
     "tr",
     {},

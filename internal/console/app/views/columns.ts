@@ -8,9 +8,9 @@ export interface Column {
   label: string;
   /** Its share of the table's width. */
   width: number;
-  /** The pixels that its content needs, because a cut figure or badge misleads. */
+  /** The least width in pixels, for figures and badges that would mislead if they were cut off. */
   minWidth?: number;
-  /** The smallest window that shows it. Without one, all do. */
+  /** The smallest window size that shows the column. Without one, it is always shown. */
   from?: "medium" | "wide";
   numeric?: boolean;
   /** What the filter searches, and what is shown unless there is `render`. */
@@ -21,38 +21,45 @@ export interface Column {
 const maxFields = 5;
 
 /**
- * The name, then the fields that say something about these resources, then the namespace if they differ in it.
+ * Chooses the columns of a list: the name, the fields that have informative values, and the namespace if it varies.
  * The columns of `status` follow the first field, and replace the fields in a small window.
  */
 export function columnsOf(kind: Kind, all: Resource[], status: Column[]): Column[] {
   const name = kind.keys.at(-1)!;
   const isInformative = (field: Field) =>
     all.some((resource) => !["", "no", "0", field.default].includes(columnOf(field).text(resource)));
+
   const suitsTable = (field: Field) =>
     field.name === "use" || !field.quiet || (field.required && field.type === "json");
+
   const rank = (field: Field) => {
     if (field.required) return 0;
     return field.refers || field.name === "use" || field.default ? 1 : 2;
   };
+
   const fields = kind.fields
     .filter((field) => !kind.keys.includes(field.name) && field.name !== "hash")
     .filter((field) => suitsTable(field) && (field.required || isInformative(field)))
     .sort((a, b) => rank(a) - rank(b))
     .slice(0, maxFields)
     .map(columnOf);
+
   const severalNamespaces = all.some((resource) => resource.namespace !== all[0]!.namespace);
   const namespaceFields = kind.fields.filter((field) => field.name === "namespace" && severalNamespaces);
   const others = [...fields, ...namespaceFields.map(columnOf)];
   if (all.some((resource) => resource.project)) {
     others.push({ label: "Project", width: 1, text: (resource) => resource.project ?? "" });
   }
+
   if (1 + others.length + status.length < 5) {
     others.push({ label: "Changed", width: 0.5, minWidth: 104, text: (resource) => ago(resource.updatedAt!) });
   }
+
   others.forEach((column, i) => {
     if (status.length) column.from = i > 0 && fields.includes(column) ? "wide" : "medium";
     else if (i > 1) column.from = "medium";
   });
+
   const beforeStatus = Math.min(1, fields.length);
   return [
     ...kind.fields.filter((field) => field.name === name).map((field) => ({ ...columnOf(field), width: 1.5 })),
@@ -73,6 +80,7 @@ function columnOf(field: Field): Column {
           .map((step) => step.module ?? policyOf(step))
           .join(", "),
     };
+
   if (field.name === "service")
     return {
       label,
@@ -82,6 +90,7 @@ function columnOf(field: Field): Column {
           .map((share) => `${share.service ?? ""} ${share.percent}`.trim())
           .join(", "),
     };
+
   let width = 1;
   if (field.type === "json") width = 5;
   else if (field.type === "strings" && field.required) width = 2;

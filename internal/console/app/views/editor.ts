@@ -12,7 +12,7 @@ import { isRounded } from "../shared/json.ts";
 import { fail, tell } from "../shared/notice.ts";
 import { type Kind, keyOf, labelOf, nameOf, type Resource, title } from "../shared/registry.ts";
 
-/** How long nothing must be typed before the server validates the form, in milliseconds. */
+/** Milliseconds without typing before the server is asked to validate the form. */
 const checkDelay = 250;
 /** How long to wait before validating again if the server could not. */
 const retryDelay = 2000;
@@ -21,13 +21,13 @@ const retryDelay = 2000;
 export interface Draft {
   /** The edited fields. A cleared one is undefined. */
   edits: Resource;
-  /** The labels of those that someone else has changed, too. */
+  /** The labels of the edited fields that someone else has changed, too. */
   conflicts: string[];
 }
 
 type Edit = (stored: Resource, draft?: Draft) => void;
 
-/** Editor is the form of a resource, with what would change beside it. One without a version is new. */
+/** Editor is the form of a resource, with a preview of the change beside it. A resource without a version is new. */
 export class Editor {
   readonly element: HTMLElement;
   readonly stored: Resource;
@@ -45,9 +45,9 @@ export class Editor {
     class: "quiet discard",
     hidden: true,
   });
-  /** What the form says without edits; undefined once it was submitted for good. */
+  /** The form's value without edits. It is undefined once the editor is replaced or has created its resource. */
   private baseline: Resource | undefined;
-  /** The last candidate that was made of the form, and what the form said then. */
+  /** The last candidate that was started from the form, and the form's value at that time. */
   private tried: { id: string; mode: string; typed: Resource } | undefined;
   private timer = 0;
   private checking = new AbortController();
@@ -60,23 +60,30 @@ export class Editor {
     this.stored = stored;
     this.reopen = edit;
     this.exists = stored.version !== undefined;
+
     const rounded = isRounded(stored);
     this.editable = !rounded && mayWrite(this.exists ? keyOf(kind, stored)[0] : undefined);
+
     this.preview = new Preview(this.editable);
     this.save = button(this.exists ? "Save" : `Create ${kind.name}`, () => void this.submit(), {
       class: "primary",
     });
+
     this.rehearse.title = "Test the change against live requests for a minute, without affecting them";
     this.canary.title = "Apply the change to a growing share of the traffic, and roll it back if more requests fail";
+
     const values = asChosen(kind, stored);
     this.form = new Form(kind, { ...values, ...draft?.edits }, this.exists, () => this.changed());
     this.form.element.addEventListener("keydown", (event) => this.onKeyDown(event));
     this.baseline = this.form.value();
     this.preview.show(kind, this.baseline, undefined, undefined);
+
+    // The fields of a draft count as edits, so their baseline is the stored value.
     this.baseline = {
       ...this.baseline,
       ...Object.fromEntries(Object.keys(draft?.edits ?? {}).map((name) => [name, values[name]])),
     };
+
     this.enableActions(false);
     if (!this.editable) this.form.lock();
     if (rounded) fill(this.problems, "This browser rounds 64-bit integers. Update it to edit this resource.");
@@ -85,7 +92,7 @@ export class Editor {
     if (!this.exists) requestAnimationFrame(() => this.form.focus());
   }
 
-  /** Whether something was typed that is not saved. */
+  /** Whether the form has unsaved edits. */
   unsaved(): boolean {
     try {
       return this.baseline !== undefined && Object.keys(this.editsSince(this.baseline)).length > 0;
@@ -120,6 +127,7 @@ export class Editor {
       this.problems,
       this.editable && h("div", { class: "filters" }, this.save, ...trials, this.discard),
     );
+
     const beside = h("div", { class: "beside" }, change, ...(this.editable ? this.form.beside() : []));
     return h("div", { class: "split" }, h("div", {}, this.form.element), beside);
   }
@@ -167,11 +175,12 @@ export class Editor {
     return { kind: this.kind.name, put, ifVersion: this.stored.version ?? 0 };
   }
 
-  /** Has the server check what the form says, and tell what would change. */
+  /** Has the server validate the form in a dry run, and previews the change. */
   private async check() {
     this.discard.hidden = !this.unsaved();
     this.checking = new AbortController();
     const { signal } = this.checking;
+
     try {
       const { results, warnings } = await apply([this.operation()], true, signal);
       this.showErrors([]);
@@ -203,6 +212,7 @@ export class Editor {
         h("p", {}, error.message),
         h("p", {}, "Your changes are not saved yet, and stay in the form."),
       );
+
       this.preview.say("The change cannot be checked now.");
       this.checkAfter(retryDelay);
     } else if (error instanceof ApiError && error.status === 412 && this.exists) {
@@ -224,18 +234,20 @@ export class Editor {
     return [{ field: this.kind.keys.at(-1)!, problem: `is taken by another ${this.kind.name}${hint}` }];
   }
 
-  /** Loads the stored version, and applies to it what was typed since the form said `base`. */
+  /** Loads the latest version, and carries over the edits that were made since the form had the value `base`. */
   private async reload(base: Resource, findConflicts = false, stored = this.stored) {
     const { kind } = this;
     try {
       const latest = await exactData<Resource>(api(kind.name, ...keyOf(kind, stored))).catch((error: ApiError) =>
         error.status === 404 ? undefined : Promise.reject(error),
       );
+
       if (!latest) {
         tell(`Someone has deleted this ${kind.name}. You can create it again.`);
         const key = Object.fromEntries(kind.keys.map((name) => [name, stored[name]]));
         return this.replace(key, { edits: this.form.value(), conflicts: [] });
       }
+
       const edits = this.editsSince(base);
       const conflicts = kind.fields.filter(
         ({ name }) => findConflicts && name in edits && !same(stored[name], latest[name]),
@@ -256,14 +268,17 @@ export class Editor {
     const typed = this.form.value();
     const address = location.hash;
     const body = { operations: [this.operation()] };
+
     if (this.tried?.mode === "rehearsal") {
       const ignoreNotFound = (error: ApiError) => error.status === 404 || Promise.reject(error);
       await request(`candidate?id=${this.tried.id}`, { method: "DELETE" }).catch(ignoreNotFound);
     }
+
     const { id, mode, warnings } = await withWarnings<{ id: string; mode: string }>(`candidate?${query}`, {
       method: "PUT",
       body,
     });
+
     if (warnings.length) tell("The candidate has started.", warnings);
     this.tried = { id, mode, typed };
     const name = `${this.kind.name} ${keyOf(this.kind, { namespace: "default", ...typed }).join("/")}`;
@@ -283,9 +298,11 @@ export class Editor {
 
   private async submit() {
     if (this.saving) return;
+
     this.saving = true;
     this.enableActions(false);
     this.cancelCheck();
+
     try {
       const typed = this.form.value();
       const operation = this.operation();
@@ -293,6 +310,7 @@ export class Editor {
       const { warnings } = await apply([operation]);
       if (put.value && !typed.value) showText(String(put.value));
       tell(`${title(this.kind.name)} ${nameOf(this.kind, put)} is saved. It is live.`, warnings);
+
       this.baseline = this.exists ? typed : undefined;
       const address = href(this.kind.name, ...keyOf(this.kind, { namespace: "default", ...put }));
       if (this.exists || address === location.hash) await this.reload(typed);
@@ -300,6 +318,7 @@ export class Editor {
     } catch (error) {
       this.reportError(error);
     }
+
     this.saving = false;
   }
 }

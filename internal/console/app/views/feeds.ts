@@ -13,11 +13,11 @@ import type { Column } from "./columns.ts";
 export interface Feed {
   columns: Column[];
   note?: string;
-  /** It loads only the data of the visible rows. */
+  /** Whether it loads only the data of the visible rows. */
   perRow?: boolean;
   /** Drops the data that is not polled. */
   reset?(): void;
-  /** Returns the nodes that did not respond. */
+  /** Loads the data, and returns the nodes that did not respond. */
   load(signal: AbortSignal, visible: Resource[]): Promise<string[]>;
 }
 
@@ -48,6 +48,7 @@ function unsearchedColumn(label: string, width: number, minWidth: number, render
 function accessFeed(): Feed {
   let routes: Map<string, Endpoint[]> | undefined;
   const level = (resource: Resource) => (routes?.has(id(resource)) ? levelOf(routes.get(id(resource))!) : undefined);
+
   return {
     columns: [
       {
@@ -63,42 +64,50 @@ function accessFeed(): Feed {
     },
     async load() {
       if (routes) return []; // it changes only with the resources
+
       const all = await endpoints(scope());
       routes = new Map();
+
       for (const endpoint of all) {
         const route = `${endpoint.namespace}/${endpoint.route}`;
         if (!routes.has(route)) routes.set(route, []);
         routes.get(route)!.push(endpoint);
       }
+
       return [];
     },
   };
 }
 
-/** The most rows that a ranking of the API has. */
+/** The API returns at most this many rows in a ranking. */
 const maxRanked = 1000;
 const compact = (n: number) => (n < 100_000 ? amount(n) : n.toLocaleString("en", { notation: "compact" }));
 
 function trafficFeed(path: string, label: string): Feed {
   let busiest = new Map<string, Counts>();
   let unrankedText = "";
+
   const requests = (resource: Resource) => {
     const counts = busiest.get(id(resource));
     return counts ? h("span", { title: amount(counts.requests) }, compact(counts.requests)) : muted(unrankedText);
   };
+
   const failed = (resource: Resource) => {
     const counts = busiest.get(id(resource));
     if (!counts) return muted(unrankedText && "–");
+
     const { "4xx": clientErrors, "5xx": serverErrors } = counts.status;
     let tone = "muted";
     if (serverErrors) tone = "bad";
     else if (clientErrors) tone = "warn";
+
     return h(
       "span",
       { class: tone, title: `5xx: ${amount(serverErrors)}, 4xx: ${amount(clientErrors)}` },
       percent(errors(counts), counts.requests),
     );
   };
+
   const columns = [unsearchedColumn(label, 0, 64, requests), unsearchedColumn("Errors", 0, 56, failed)];
   return {
     columns: columns.map((column) => ({ ...column, numeric: true })),
@@ -107,6 +116,7 @@ function trafficFeed(path: string, label: string): Feed {
       const query = { since: "1h", sort: "requests", limit: String(maxRanked) };
       const { rows, missing } = await stats<Ranking>(path, query, signal);
       busiest = new Map(rows.map((row) => [id(row), row]));
+      // If the ranking is full, a resource outside it has at most as many requests as its last row.
       unrankedText = rows.length === maxRanked ? `≤ ${compact(rows.at(-1)!.requests)}` : "0";
       return missing;
     },
@@ -121,15 +131,18 @@ interface Unhealthy extends Merged {
 function healthFeed(): Feed {
   let failing: Map<string, Unhealthy["upstreams"][number]> | undefined;
   let complete = false;
+
   const state = (resource: Resource): Parameters<typeof badge> => {
     const found = failing?.get(id(resource));
     if (found && !found.healthy) return ["Unhealthy", "bad"];
     if (found) return [found.healthy < found.total ? `${found.healthy} of ${found.total} healthy` : "Degraded", "warn"];
     if (!complete) return ["Unknown"];
+
     const proxy = resource.proxy as { health_checks?: { active?: Record<string, unknown> } } | undefined;
     const probe = proxy?.health_checks?.active;
     return probe?.uri || probe?.path || probe?.port ? ["Healthy", "good"] : ["In rotation"];
   };
+
   return {
     columns: [
       {
@@ -152,6 +165,7 @@ function healthFeed(): Feed {
 function usageFeed(): Feed {
   const known = new WeakMap<Resource, Usage>();
   const summary = (resource: Resource) => (known.has(resource) ? usageSummary(known.get(resource)!) : undefined);
+
   return {
     columns: [unsearchedColumn("Usage", 2, 160, summary)],
     note: "Usage shows the fullest quota.",
@@ -163,6 +177,7 @@ function usageFeed(): Feed {
           known.set(resource, loaded);
         }),
       );
+
       for (const result of results) if (result.status === "rejected") throw result.reason;
       return [];
     },

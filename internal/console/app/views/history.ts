@@ -14,26 +14,32 @@ export function history(path: string[]): View {
   const index = Number(path[0]);
   const [kind, ...key] = index ? [] : path;
   const namespace = key.length > 1 ? key[0] : !kind && scope();
-  const name = key.slice(key.length > 1 ? 1 : 0).join("/"); // that of a document includes its collection
+  const name = key.slice(key.length > 1 ? 1 : 0).join("/"); // a document's name includes its collection
+
   const query = new URLSearchParams({
     limit: String(pageSize),
     ...(kind && { kind }),
     ...(name && { name }),
     ...(namespace && { namespace }),
   });
+
   let all: Transaction[] = [];
   const state = h("p", { class: "live-state", role: "status" }, "Loading …");
   const panel = h("aside", { class: "panel", hidden: true, "aria-label": "Change" });
   let loading = false;
   let complete = false;
+
   const loadMore = async () => {
     if (loading || complete) return;
+
     loading = true;
     const listAtStart = all;
+
     try {
       if (all.length) query.set("before", String(all.at(-1)!.index));
       const next = await data<Transaction[]>(`history?${query}`);
-      if (listAtStart !== all) return; // there is something new, and the list was begun again
+      if (listAtStart !== all) return; // the list was reloaded in the meantime
+
       all.push(...next);
       complete = next.length < pageSize;
       rows.setList(all);
@@ -43,8 +49,10 @@ export function history(path: string[]): View {
       complete = true;
       fill(state, (error as Error).message);
     }
+
     loading = false;
   };
+
   const rows = new Rows<Transaction>({
     label: "Changes",
     height: 36,
@@ -52,10 +60,12 @@ export function history(path: string[]): View {
     more: () => void loadMore(),
     open: (transaction) => open(transaction.index),
   });
+
   const closePanel = () => {
     panel.hidden = true;
     rows.select(undefined);
   };
+
   const open = (index: number) => void changePanel(index, panel, closePanel, reload);
   const reload = () => {
     all = [];
@@ -65,9 +75,11 @@ export function history(path: string[]): View {
     rows.element.scrollTop = 0;
     void loadMore();
   };
+
   void loadMore();
   if (index) open(index);
   const unsubscribe = onReconnect(reload);
+
   const element = h(
     "div",
     { class: "view list" },
@@ -89,6 +101,7 @@ export function history(path: string[]): View {
       panel,
     ),
   );
+
   const close = () => {
     unsubscribe();
     rows.close();

@@ -5,10 +5,10 @@ import { type Feed, feedsOf } from "./feeds.ts";
 
 /** Milliseconds between polls. */
 const pollInterval = 10_000;
-/** How long a list must rest before the data of new rows is loaded. */
+/** Milliseconds without scrolling before the data of new rows is loaded. */
 const scrollDelay = 150;
 
-/** ListStatus keeps the columns of a list current that show health, traffic or usage. The list never waits for them. */
+/** ListStatus updates the health, traffic and usage columns of a list. The list never waits for them. */
 export class ListStatus {
   /** Says what the columns cover, and what they lack. */
   readonly element = h("p", { class: "note" });
@@ -61,8 +61,11 @@ export class ListStatus {
           .finally(this.loaded),
       ),
     );
+
     const warning = [...new Set(problems)].filter(Boolean).join(" ");
     fill(this.element, ...this.feeds.map((feed) => feed.note), " ", h("span", { class: "warn" }, warning));
+
+    // A load that was scheduled in the meantime continues the polling itself.
     if (this.timer === timer) this.schedule(pollInterval);
   }
 }

@@ -10,6 +10,7 @@ export function askForToken(refused: boolean): Promise<string> {
       required: true,
       autofocus: true,
     });
+
     const dialog = h(
       "dialog",
       { class: "login", "aria-label": "Log in", on: { cancel: (event) => event.preventDefault() } },
@@ -38,6 +39,7 @@ export function askForToken(refused: boolean): Promise<string> {
         h("button", { class: "primary" }, "Continue"),
       ),
     );
+
     document.body.append(dialog);
     dialog.showModal();
   });

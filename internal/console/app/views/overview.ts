@@ -8,15 +8,20 @@ import { head, type View } from "../shared/view.ts";
 
 type Page = Pick<View, "element" | "close">;
 
-/** Overview is the first page: a dashboard, or first steps if there is no route. Its path is a time range and a filter term, or "start". */
+/**
+ * Overview is the first page: a dashboard, or first steps if there is no route. Its path is a time range and a filter
+ * term, or "start".
+ */
 export function overview([range = "", term = ""]: string[]): View {
   const closed = new AbortController();
   const element = h("div", { class: "page" }, h("div", { class: "view", "aria-busy": "true" }, head("Overview")));
   let page: Page | undefined;
+
   const show = (shown: Page) => {
     page = shown;
     element.replaceChildren(shown.element);
   };
+
   if (range) {
     show(range === "start" ? firstSteps() : new Dashboard(range, term));
   } else {
@@ -26,6 +31,7 @@ export function overview([range = "", term = ""]: string[]): View {
         if (!closed.signal.aborted) show(unused ? firstSteps() : new Dashboard("", ""));
       });
   }
+
   const close = () => {
     closed.abort();
     page?.close?.();
@@ -33,7 +39,10 @@ export function overview([range = "", term = ""]: string[]): View {
   return { title: "Overview", element, close };
 }
 
-/** Reports whether there is no route, and none has had a request today. A busy gateway is spared the list of its routes. */
+/**
+ * Reports whether there is no route, and none has had a request in 24 hours. It checks the statistics first, so that a
+ * busy gateway need not list its routes.
+ */
 async function isUnused(signal: AbortSignal): Promise<boolean> {
   const { rows } = await stats<Ranking>("routes", { since: "24h", sort: "requests" }, signal);
   if (rows.some((row) => row.name)) return false;

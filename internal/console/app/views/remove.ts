@@ -6,11 +6,12 @@ import { type Dependent, dependents } from "../shared/store.ts";
 import { apply, type Operation } from "../forms/change.ts";
 import { deleteCommand } from "../forms/command.ts";
 
-/** Asks whether to delete a resource, and with it what needs it. */
+/** Asks whether to delete a resource, together with those that depend on it. */
 export async function remove(kind: Kind, resource: Resource, deleted: () => void) {
   const body = h("div", {}, h("p", { class: "muted" }, "Looking for dependent resources …"));
   const problem = h("p", { class: "bad", role: "alert" });
   const deleteButton = button("Delete", () => void run(), { class: "danger", disabled: true });
+
   const dialog = h(
     "dialog",
     { class: "ask", "aria-label": `Delete ${kind.name}`, on: { close: () => dialog.remove() } },
@@ -24,24 +25,29 @@ export async function remove(kind: Kind, resource: Resource, deleted: () => void
       deleteButton,
     ),
   );
+
   document.body.append(dialog);
   dialog.showModal();
   let toDelete: Dependent[] = [];
+
   const run = async () => {
     try {
       const { warnings } = await apply(toDelete.map(deleteOperation));
       dialog.close();
       deleted();
       tell(`${title(kind.name)} ${nameOf(kind, resource)} is deleted.`, warnings);
+      // Go to the list. That of documents has the namespace and the collection in its path.
       const listPathLength = kind.keys.length === 3 ? 2 : 0;
       location.hash = href(kind.name, ...keyOf(kind, resource).slice(0, listPathLength));
     } catch (error) {
       fill(problem, (error as Error).message);
     }
   };
+
   try {
     const others = kind.keys.length < 3 ? await dependents(kind, resource) : [];
     toDelete = [...others, { kind, resource }];
+
     fill(
       body,
       others.length > 0 && h("p", {}, `${count(others.length, "dependent resource")} will also be deleted:`),
@@ -60,6 +66,7 @@ export async function remove(kind: Kind, resource: Resource, deleted: () => void
         toDelete.map((dependent) => deleteCommand(dependent.kind, dependent.resource)).join("\n"),
       ),
     );
+
     const { warnings } = await apply(toDelete.map(deleteOperation), true);
     body.prepend(...warningLines(warnings));
     deleteButton.disabled = false;

@@ -7,7 +7,7 @@ import { stepList } from "../shared/steps.ts";
 import { lines, type Seen } from "../shared/stream.ts";
 import { statusClass } from "../shared/status.ts";
 
-/** What the server says about where a request would go: see `dgate-cli explain`. */
+/** The server's explanation of where a request would go: see `dgate-cli explain`. */
 interface Explained {
   status?: number;
   error?: string;
@@ -35,11 +35,12 @@ interface Explained {
 /** The explanation is of the current configuration, which may have changed since a stored request. */
 const whyTitle = "Where it would go now";
 
-/** All about one request: what happened to it, and why it went where it did. */
+/** The details of one request: what happened to it, and how it would be routed now. */
 export function requestPanel(seen: Seen, close: () => void): HTMLElement {
   const why = h("section", { "aria-busy": "true" }, h("h3", {}, whyTitle));
   void explain(seen, why);
   const namespace = seen.namespace ?? "";
+
   return h(
     "div",
     {},
@@ -79,10 +80,11 @@ function stepsSection(seen: Seen): HTMLElement | undefined {
   return h("section", {}, h("h3", {}, "Steps"), stepList(seen.steps, seen.took));
 }
 
-/** What modules wrote while the request was answered. Lines do not say which request they are from. */
+/** What modules logged during the request. Lines do not identify their request, so they are matched by time. */
 function logsSection(seen: Seen): HTMLElement | undefined {
   const began = Date.parse(seen.time);
   const ended = began + (seen.took ?? 0) / 1e6 + 1;
+
   const logged = lines.filter(
     (line) =>
       line.node === seen.node &&
@@ -91,7 +93,9 @@ function logsSection(seen: Seen): HTMLElement | undefined {
       Date.parse(line.time) >= began &&
       Date.parse(line.time) <= ended,
   );
+
   if (!logged.length || !seen.route) return undefined;
+
   return h(
     "section",
     {},
@@ -120,6 +124,7 @@ async function explain(seen: Seen, section: HTMLElement) {
   } catch (error) {
     fill(section, h("h3", {}, whyTitle), h("p", { class: "muted" }, (error as Error).message));
   }
+
   section.removeAttribute("aria-busy");
 }
 
@@ -132,9 +137,11 @@ function explanationRows(answer: Explained): [string, Child][] {
     ["Route", route && `${route.methods.join(", ")} ${route.host ?? ""}${route.path}`],
     ["Condition", route?.when],
   ];
+
   answer.steps.forEach((step, i) => {
     const state =
       { runs: "runs", skipped: "skipped", depends: `depends ${step.why ?? ""}` }[step.state] ?? step.state;
+
     rows.push([
       `Step ${i + 1}`,
       [
@@ -145,6 +152,7 @@ function explanationRows(answer: Explained): [string, Child][] {
       ].join(""),
     ]);
   });
+
   rows.push(["Module", answer.module && `${answer.module}: ${(answer.hooks ?? []).join(", ")}`]);
   for (const url of answer.upstreams) rows.push(["Upstream", url]);
   for (const note of answer.notes) rows.push(["Note", note]);

@@ -20,11 +20,11 @@ const statuses = [
 
 const columns = ["Time", "Status", "Duration", "Method", "Request", "Route", "Consumer", "Handled by", "Node"];
 
-/** RequestList shows the stored failed requests and those that pass, the newest first, and all about the one that is chosen. */
+/** RequestList shows stored failed requests and live ones, newest first, with a panel for the selected one. */
 export class RequestList {
   readonly element: HTMLElement;
   readonly filters: HTMLElement;
-  /** Shows what has come since the last time. */
+  /** Schedules a redraw for the next frame. */
   readonly draw = eachFrame(() => this.render());
   private readonly panel = h("aside", { class: "panel", hidden: true, "aria-label": "Request" });
   private readonly state = h("p", { class: "live-state", role: "status" });
@@ -57,6 +57,7 @@ export class RequestList {
       value: text,
       on: { input: () => this.refilter() },
     });
+
     this.search.placeholder = "Path, route, consumer, reason …";
     this.filters = h(
       "div",
@@ -67,16 +68,19 @@ export class RequestList {
       choice("Status", statuses, "", (status) => this.refilter(status)),
       this.pause,
     );
+
     const head = h(
       "div",
       { class: "live-row list-head", "aria-hidden": true },
       ...columns.map((name) => h("span", {}, name)),
     );
+
     this.element = h("div", { class: "live-list" }, head, this.rows.element, this.note, this.state, this.panel);
     this.element.addEventListener("keydown", (event) => event.key === "Escape" && this.closePanel());
     this.rows.element.addEventListener("pointerenter", (event) =>
       this.setPauseState({ hovered: event.pointerType === "mouse" }),
     );
+
     this.rows.element.addEventListener("pointerleave", () => this.setPauseState({ hovered: false }));
     this.refilter();
   }
@@ -87,7 +91,7 @@ export class RequestList {
     this.rows.close();
   }
 
-  /** The list stands still while it is paused, and while the mouse is on it, so that one can hit a row. */
+  /** The list stops while it is paused, and while the mouse is over it, so that a row can be clicked. */
   private setPauseState({ paused = this.paused, hovered = this.hovered }) {
     this.paused = paused;
     this.hovered = hovered;
@@ -96,28 +100,33 @@ export class RequestList {
     if (!paused && !hovered) this.refilter();
   }
 
-  /** Begins anew with what is kept. */
+  /** Rebuilds the list from the stored and streamed requests that match the filters. */
   private refilter(status = this.status) {
     this.status = status;
     this.filter = new Filter(this.search.value);
+
     this.stored.select({
       ...this.filter.query,
       ...(this.period ? periodQuery(this.period) : { since: "24h" }),
       status: status >= "4" ? `${status}xx` : undefined,
     });
+
     this.shown = this.stored.merge(requests.filter(() => true)).filter((seen) => this.matches(seen));
     this.draw();
   }
 
   private add(added: Seen[]) {
-    if (!problem && !this.connected) void this.stored.reload(); // for what failed while the stream was down
+    // After a reconnection, load the requests that failed while the stream was down.
+    if (!problem && !this.connected) void this.stored.reload();
     this.connected = !problem;
     if (this.paused || this.hovered) return;
+
     for (const seen of added) {
       if (!this.matches(seen) || this.stored.has(seen)) continue;
       this.shown.push(seen);
       this.addedSinceDraw++;
     }
+
     if (this.shown.length > 6000) this.shown = this.shown.slice(-5000);
     this.draw();
   }

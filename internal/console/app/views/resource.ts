@@ -21,19 +21,23 @@ export function resource(kind: Kind, path: string[]): View {
   let editor: Editor | undefined;
   let cards: Card[] = [];
   let closed = false;
+
   const showCards = () => {
     for (const card of cards) card.close();
     cards = !closed && editor?.exists ? relations(kind, editor.stored) : [];
     fill(cardContainer, ...cards.map((card) => card.element));
   };
+
   const edit = (stored: Resource, draft?: Draft) => {
     editor?.close();
     editor = new Editor(kind, stored, edit, draft);
     if (closed) editor.close();
+
     const deleted = () => {
       editor?.close();
       editor = undefined;
     };
+
     showCards();
     fill(
       element,
@@ -44,14 +48,17 @@ export function resource(kind: Kind, path: string[]): View {
       editor.element,
     );
   };
+
   const load = () =>
     exactData<Resource>(api(kind.name, ...path)).then(
       (stored) => editor ?? edit(stored),
       (error: Error) => editor ?? fill(element, head(heading), empty(error.message)),
     );
+
   if (isNew) edit(prefilled(kind, path.slice(1)));
   else void load();
   const unsubscribe = onReconnect(() => editor ?? load());
+
   return {
     title: heading,
     element,
@@ -70,7 +77,7 @@ export function resource(kind: Kind, path: string[]): View {
   };
 }
 
-/** A new resource, for a path such as `default/consumer=ada`. A link can set only the name and references. */
+/** The initial values for a path such as `default/consumer=ada`. A link can set only key fields and references. */
 function prefilled(kind: Kind, [namespace = home(), ...pairs]: string[]): Resource {
   const values: Resource = { ...presets[kind.name], ...(kind.keys.length > 1 && { namespace }) };
   for (const pair of pairs) {
@@ -80,12 +87,14 @@ function prefilled(kind: Kind, [namespace = home(), ...pairs]: string[]): Resour
     );
     if (settable) values[name] = value;
   }
+
   return values;
 }
 
 function breadcrumbs(kind: Kind, stored: Resource): HTMLElement {
   const parentKeys = keyOf(kind, stored).slice(0, -1);
   const [namespace, collection] = parentKeys;
+
   const trail: Child[] = collection
     ? [
         link(["collection"], "Collections"),
@@ -93,6 +102,7 @@ function breadcrumbs(kind: Kind, stored: Resource): HTMLElement {
         link([kind.name, ...parentKeys], title(kind.plural)),
       ]
     : [link([kind.name], title(kind.plural))];
+
   if (namespace && stored.version !== undefined) trail.unshift(link(["namespace", namespace], namespace));
   return h("nav", { class: "breadcrumbs", "aria-label": "Breadcrumbs" }, ...trail);
 }
@@ -102,6 +112,7 @@ function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement 
   const filter = `${kind.name}:${key.join("/")}`;
   const owner = stored.project ? `in project ${stored.project}, ` : "";
   const action = (path: string[], text: string) => h("a", { class: "button", href: href(...path) }, text);
+
   return headOf(
     kind.name,
     nameOf(kind, stored),

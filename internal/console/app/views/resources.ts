@@ -10,7 +10,7 @@ import { head, type View } from "../shared/view.ts";
 import { type Column, columnsOf } from "./columns.ts";
 import { ListStatus } from "./liststatus.ts";
 
-/** Resources lists those of a kind; documents are those of the collection that the path names. */
+/** Lists the resources of a kind. For documents, the path names the collection. */
 export function resources(kind: Kind, path: string[]): View {
   let all: Resource[] = [];
   let columns: Column[] = [];
@@ -18,6 +18,7 @@ export function resources(kind: Kind, path: string[]): View {
   const headerRow = h("div", { "aria-hidden": "true" });
   const total = h("span", { class: "muted" });
   const row = (resource: Resource) => grid(columns, (column) => column.render?.(resource) ?? column.text(resource));
+
   const rows: Rows<Resource> = new Rows<Resource>({
     label: title(kind.plural),
     height: 36,
@@ -29,6 +30,7 @@ export function resources(kind: Kind, path: string[]): View {
       location.hash = href(kind.name, ...keyOf(kind, resource));
     },
   });
+
   const status = new ListStatus(
     kind,
     () => [...rows.visible.keys()],
@@ -37,11 +39,13 @@ export function resources(kind: Kind, path: string[]): View {
       if (search.value) applyFilter();
     },
   );
+
   const applyFilter = () => {
     const words = search.value.toLowerCase().split(/\s+/);
     const matching = all.filter((resource) =>
       words.every((word) => columns.some((column) => column.text(resource).toLowerCase().includes(word))),
     );
+
     rows.setList(matching);
     const allText = count(all.length, kind.name, kind.plural);
     fill(total, matching.length === all.length ? allText : `${matching.length.toLocaleString("en")} of ${allText}`);
@@ -50,6 +54,7 @@ export function resources(kind: Kind, path: string[]): View {
     if (!all.length && kind.name === "route" && mayWrite())
       state.append(h("br"), link(["overview", "start"], "Add an upstream or import a file"));
   };
+
   const search = h("input", {
     type: "search",
     class: "filter",
@@ -57,6 +62,7 @@ export function resources(kind: Kind, path: string[]): View {
     "aria-label": "Filter",
     on: { input: applyFilter },
   });
+
   const load = async () => {
     all = path.length > 1 ? await everyDocument(path) : await list(kind);
     columns = columnsOf(kind, all, status.columns);
@@ -64,11 +70,13 @@ export function resources(kind: Kind, path: string[]): View {
     applyFilter();
     status.reload();
   };
+
   const refresh = () => void load().catch((error: Error) => fill(state, error.message));
   const unsubscribe = onReconnect(refresh);
   refresh();
   const create = link([kind.name, "+", ...(kind.keys.length === 3 ? path : [])], `New ${kind.name}`);
   create.className = "button primary";
+
   const element = h(
     "div",
     { class: "view list" },
@@ -77,15 +85,17 @@ export function resources(kind: Kind, path: string[]): View {
     h("div", { class: "filters" }, search, status.element),
     h("div", { class: "live-list" }, headerRow, rows.element, state),
   );
+
   const close = () => {
     unsubscribe();
     rows.close();
     status.close();
   };
+
   return { title: title(kind.plural), element, close };
 }
 
-/** All documents of a collection, as far as a page can show them. */
+/** Loads the documents of a collection page by page, up to 10,000. */
 async function everyDocument(path: string[]): Promise<Resource[]> {
   const all: Resource[] = [];
   for (let lastPageLength = pageSize; lastPageLength === pageSize && all.length < 10_000;) {
@@ -93,6 +103,7 @@ async function everyDocument(path: string[]): Promise<Resource[]> {
     all.push(...page);
     lastPageLength = page.length;
   }
+
   return all;
 }
 
@@ -111,5 +122,6 @@ function grid(columns: Column[], content: (column: Column) => Child, extraClass 
     cell.style.flex = `${column.width} 0 ${column.minWidth ?? 0}px`;
     return cell;
   });
+
   return h("div", { class: `resource-row ${extraClass}` }, ...cells);
 }

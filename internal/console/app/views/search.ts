@@ -12,11 +12,13 @@ interface SearchEntry {
   text: string;
 }
 
-/** Search finds views and resources by all that they say, but for what is secret or large. */
+/** Opens the dialog that finds pages and resources by name and text fields, except secret or large ones. */
 export function search() {
   if (document.querySelector("dialog[open]")) return;
+
   let all = pages();
   let found: SearchEntry[] = [];
+
   const rows = new Rows<SearchEntry>({
     label: "Results",
     height: 32,
@@ -33,6 +35,7 @@ export function search() {
       location.hash = href(...entry.path);
     },
   });
+
   const input = h("input", {
     type: "search",
     "aria-label": "Search",
@@ -48,6 +51,7 @@ export function search() {
       },
     },
   });
+
   const dialog = h(
     "dialog",
     {
@@ -66,19 +70,23 @@ export function search() {
     input,
     rows.element,
   );
+
   const applyFilter = () => {
     const words = input.value.toLowerCase().split(/\s+/);
     const contains = ({ name, what, text }: SearchEntry, word: string) =>
       name.toLowerCase().includes(word) || what.includes(word) || text.toLowerCase().includes(word);
+
     const isPrefixMatch = (entry: SearchEntry) => entry.name.toLowerCase().startsWith(words[0]!);
     found = all.filter((entry) => words.every((word) => contains(entry, word)));
     found.sort((a, b) => Number(isPrefixMatch(b)) - Number(isPrefixMatch(a)));
     rows.setList(found);
     rows.select(found[0]);
   };
+
   document.body.append(dialog);
   dialog.showModal();
   applyFilter();
+
   for (const { kind, resources } of everything()) {
     resources.then((loaded) => {
       all = all.concat(loaded.map((resource) => describe(kind, resource)));
@@ -103,10 +111,12 @@ function describe(kind: Kind, resource: Resource): SearchEntry {
   const searchable = kind.fields.filter(
     (field) => !field.quiet && !kind.keys.includes(field.name) && isText(field) && !field.default,
   );
+
   const text = searchable
     .map((field) => [resource[field.name]].flat().filter(Boolean).join(" "))
     .filter(Boolean)
     .join(" · ");
+
   return {
     path: [kind.name, ...keyOf(kind, resource)],
     name: nameOf(kind, resource),

@@ -25,7 +25,7 @@ export interface Transaction {
 /** The panel shows at most this many changes of a transaction. */
 const maxShown = 200;
 
-/** Who made a change, as far as that is known. */
+/** Who made a change, or a dash if that is unknown. */
 export function author(transaction: Transaction): string {
   return transaction.person || transaction.author.replace(/^token\//, "") || "–";
 }
@@ -33,10 +33,12 @@ export function author(transaction: Transaction): string {
 /** Summarizes a transaction in one line. */
 export function what(transaction: Transaction): string {
   if (transaction.canary && !changesOf(transaction).length) return canaryEvent(transaction);
+
   const text = transaction.changes
     .slice(0, 4)
     .map((change) => `${change.action} ${change.kind} ${pathOf(change.kind, change.key).join("/")}`)
     .join(", ");
+
   const omitted = transaction.changes.length - 4 + (transaction.more ?? 0);
   const rest = transaction.changes.length > 4 ? ` and ${count(omitted, "more", "more")}` : "";
   let cause = "";
@@ -68,16 +70,20 @@ export async function changePanel(
     close();
     reverted();
   };
+
   const content = await exactData<Transaction>(`history/${index}`).then(
     (transaction) => details(transaction, closeAndReport),
     (error: Error) => [h("p", { class: "bad" }, error.message)],
   );
+
   if (panel.dataset.shows !== String(index)) return; // another one was selected meanwhile
+
   fill(
     panel,
     h("header", {}, h("h2", {}, `Change ${index}`), button("Close", close, { class: "quiet" })),
     ...content,
   );
+
   panel.hidden = false;
 }
 
@@ -85,6 +91,7 @@ function details(transaction: Transaction, reverted: () => void): Child[] {
   const changes = changesOf(transaction);
   const revert = h("section", { class: "revert" });
   revert.append(button("Revert …", () => void previewRevert(transaction.index, revert, reverted)));
+
   return [
     h(
       "p",
@@ -116,6 +123,7 @@ function changeList(changes: Change[]): Child[] {
 function changeSection(change: Change): HTMLElement {
   const path = pathOf(change.kind, change.key);
   const exists = change.action !== "deleted" && kindOf(change.kind);
+
   return h(
     "section",
     {},
@@ -140,17 +148,21 @@ async function previewRevert(index: number, section: HTMLElement, reverted: () =
       `history/${index}/revert?credentials=${credentials}${query}`,
       { method: "POST", body: {} },
     );
+
   const failed = (error: Error) =>
     fill(
       section,
       h("p", { class: "bad", role: "alert" }, error.message),
       button("Try again", () => void previewRevert(index, section, reverted)),
     );
+
   const refused = (error: Error) => {
     const question = error instanceof ApiError && error.fields.find((field) => field.field === "credentials");
     if (!question) return failed(error);
+
     const choice = (label: string, value: string) =>
       button(label, () => void previewRevert(index, section, reverted, value));
+
     fill(
       section,
       h("p", { role: "alert" }, `These credentials ${question.problem}.`),
@@ -162,11 +174,13 @@ async function previewRevert(index: number, section: HTMLElement, reverted: () =
       h("div", { class: "filters" }, choice("Restore credentials …", "restore"), choice("Keep credentials …", "keep")),
     );
   };
+
   const run = () =>
     revert("").then(({ warnings }) => {
       tell(`Change ${index} was reverted.`, warnings);
       reverted();
     }, failed);
+
   await revert("&dryRun=true").then(
     ({ results, drops = [], warnings }) =>
       fill(
