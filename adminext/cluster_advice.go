@@ -48,7 +48,7 @@ func nextSteps(s Status) []string {
 	if s.Storage != "" && s.Storage != storageOK {
 		add("this node: %s", s.Storage)
 	}
-	if strings.Contains(s.Rebuilt, "its files are in") {
+	if adminapi.MentionsKeptFiles(s.Rebuilt) {
 		add("%s. Keep them for diagnosis, or delete them", s.Rebuilt)
 	}
 	if s.Secrets != "" {
@@ -120,7 +120,7 @@ func memberSteps(s Status) []string {
 
 	steps = append(steps, incompatibleSteps(s)...)
 	peerHasLeader := slices.ContainsFunc(s.Members, func(m Member) bool {
-		return strings.HasPrefix(m.Problem, "it follows the leader ")
+		return adminapi.IsOtherLeaderProblem(m.Problem)
 	})
 	leaderless := s.Leader == "" && voters > 0 && !peerHasLeader
 	if leaderless && otherClusterIDs(s) == "" && !anyApart(s) {
@@ -151,7 +151,7 @@ func memberSteps(s Status) []string {
 		case !m.Self && !m.Reachable:
 			add("%s is unreachable: start it, or if it is lost: dgate-cli cluster remove %s", name, m.ID)
 			continue
-		case strings.HasPrefix(m.Problem, "spare: "): // a spare node needs no action from the operator
+		case adminapi.IsSpareProblem(m.Problem): // a spare node needs no action from the operator
 		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks): // nextSteps reports these in detail
 		case m.Problem != "":
 			add("%s: %s", name, m.Problem)

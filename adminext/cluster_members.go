@@ -25,7 +25,7 @@ func faultTolerance(members []Member) int {
 		}
 		voters++
 		staysUp := m.Reachable && !m.Exiting
-		cutOff := m.Self && m.Problem == "it does not follow the leader" // a node always reaches itself
+		cutOff := m.Self && m.Problem == adminapi.NotFollowing // a node always reaches itself
 		canStore := m.Storage == "" || m.Storage == storageOK
 		if staysUp && !cutOff && canStore {
 			healthy++

@@ -5,13 +5,13 @@ import (
 	"context"
 	"io"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
 	"github.com/dgate-io/caddy-dgate/caddymodule/node"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
@@ -68,7 +68,7 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 		member.FailedChecks = slices.DeleteFunc(checks[m.ID].Failed, func(check string) bool {
 			return leaderless && check == adminapi.CheckLeader
 		})
-		if len(member.FailedChecks) > 0 && (m.Problem == "" || strings.HasPrefix(m.Problem, "spare: ")) {
+		if len(member.FailedChecks) > 0 && (m.Problem == "" || adminapi.IsSpareProblem(m.Problem)) {
 			member.Problem = adminapi.SelfCheckFailed(member.FailedChecks)
 		}
 		if member.Problem == "" && m.Storage == "ok" && checks[m.ID].WithoutJoin {
@@ -189,4 +189,7 @@ func (o operations) Token(ctx context.Context) (string, error) {
 	return token.String(), nil
 }
 
-var _ adminext.Cluster = operations{}
+var (
+	_ adminext.Cluster       = operations{}
+	_ dgateapp.BackupChecker = operations{}
+)

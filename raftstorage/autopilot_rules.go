@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 )
 
 // Conditions for promotion. Servers join as non-voters and are promoted only once they are healthy, because an
@@ -56,7 +58,7 @@ func (c candidate) healthProblem(level int, steady time.Duration) string {
 		return "it is not promoted while its storage is failing: " +
 			strings.TrimPrefix(c.storageProblem, "the storage of this node fails: ")
 	case c.contact == 0:
-		return "it does not follow the leader"
+		return adminapi.NotFollowing
 	case !c.reachesLeader:
 		return "it has not reached the leader at its advertised address"
 	case c.level < level:
@@ -70,9 +72,6 @@ func (c candidate) healthProblem(level int, steady time.Duration) string {
 	}
 	return ""
 }
-
-// spareProblem is the status of a non-voter that is not promoted because there are enough voters.
-func spareProblem(voters int) string { return fmt.Sprintf("spare: %d voters are enough", voters) }
 
 // findVacancy reports whether the cluster needs a new voter, because it has fewer than target or because one has been
 // down for longer than maxDowntime. In the second case, replaced is the ID of that voter.
@@ -108,7 +107,7 @@ func pickPromotion(
 		case problem == "" && open && next == "":
 			next = c.id
 		case !open && (problem == "" || problem == reachNotChecked):
-			problems[c.id] = spareProblem(voters)
+			problems[c.id] = adminapi.SpareProblem(voters)
 		case problem == "":
 			problems[c.id] = "" // eligible, but only one server is promoted per pass
 		default:

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
@@ -57,7 +58,7 @@ func (d *data) openOrSetAside(c *Cluster) error {
 	if reopenErr := d.openFiles(c); reopenErr != nil {
 		return errors.Join(reopenErr, err)
 	}
-	d.rebuildReason = fmt.Sprintf("the data directory was damaged, its files are in %s: %v", dir, err)
+	d.rebuildReason = fmt.Sprintf("the data directory was damaged, %s: %v", adminapi.KeptFiles(dir), err)
 	return nil
 }
 

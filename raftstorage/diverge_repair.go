@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -157,7 +158,7 @@ func (s *store) resetAsNewServer(header state.SnapshotHeader, r io.Reader) error
 		if err != nil {
 			return err
 		}
-		summary += "; its files are in " + dir
+		summary += "; " + adminapi.KeptFiles(dir)
 	}
 
 	s.snapshotStats.snapshotIndex.Store(0)

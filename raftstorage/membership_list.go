@@ -5,11 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 )
 
 func roleIn(server raft.Server, record memberRecord) MemberRole {
@@ -65,7 +66,7 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 
 	if err != nil {
 		m.Apart = unreachableReason(err, "", "")
-		if m.Apart == "" && strings.HasPrefix(m.Problem, callsFromPrefix) {
+		if m.Apart == "" && isCallsFromProblem(m.Problem) {
 			m.Apart = m.Problem
 		}
 		m.Problem = m.Apart
@@ -94,7 +95,7 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 	case info.Removed:
 		m.Problem = "it was removed from the cluster"
 	case leader.ID != "" && info.Leader != leader.ID:
-		m.Problem = "it does not follow the leader"
+		m.Problem = adminapi.NotFollowing
 	}
 	return m
 }

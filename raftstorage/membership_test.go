@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
@@ -98,7 +99,7 @@ func TestJoining(t *testing.T) {
 			}
 
 			for _, m := range all {
-				if m.Role == NonVoter && m.Problem == spareProblem(3) {
+				if m.Role == NonVoter && m.Problem == adminapi.SpareProblem(3) {
 					m.Problem = ""
 				}
 				if !m.Reachable || m.Problem != "" || m.Level != state.FeatureLevel || m.Storage != "ok" {

@@ -20,6 +20,12 @@ import (
 // callsFromPrefix is the prefix of the message for a member that can dial out but cannot be dialed.
 const callsFromPrefix = "it calls from "
 
+// isCallsFromProblem reports whether a problem is that of a member that can dial out but cannot be dialed. The leader
+// sends only the text, and may run another version, so callsFromPrefix must keep its value.
+func isCallsFromProblem(problem string) bool {
+	return strings.HasPrefix(problem, callsFromPrefix)
+}
+
 // unreachableReason explains why a running server is unreachable, given the error from querying it. It returns "" if
 // there is no sign that the server is running. sourceHost is the host from which the unresponsive server still calls
 // this node, or "" if it does not.
@@ -32,7 +38,7 @@ func unreachableReason(err error, sourceHost, address string) string {
 	}
 	return fmt.Sprintf(
 		callsFromPrefix+"%s, but cannot be reached at %s (%v): open the port there, or set advertise",
-sourceHost, address, withoutAddress(err),
+		sourceHost, address, withoutAddress(err),
 	)
 }
 
@@ -103,7 +109,7 @@ func (ms *membership) disconnectedReason() string {
 
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	if len(found) == 0 && strings.HasPrefix(ms.reportedProblem, callsFromPrefix) {
+	if len(found) == 0 && isCallsFromProblem(ms.reportedProblem) {
 		return "the leader reports for this node: " + ms.reportedProblem
 	}
 	return strings.Join(found, "; ")

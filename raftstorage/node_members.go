@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -54,8 +55,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 		l, _ := s.leading.get()
 		seesNoLeader := !l.known() && leader.ID == ""
 		if seesNoLeader && errs[i] == nil && infos[i].hasLiveLeader() {
-			members[i].Problem = "it follows the leader " + infos[i].Leader +
-				", which this node cannot reach: fix the network, and do not recover"
+			members[i].Problem = adminapi.OtherLeaderProblem(infos[i].Leader)
 		}
 
 		members[i].Address = s.membership.addressOf(server)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
@@ -55,7 +56,7 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 	// The leader's report decides whether there are enough voters, not the local Cluster.Expect. During a scale-up, the
 	// local value can exceed the leader's, so relying on it would mean waiting for a promotion that never comes.
 	ms.mu.Lock()
-	spare := ms.reportedProblem == spareProblem(len(voters))
+	spare := ms.reportedProblem == adminapi.SpareProblem(len(voters))
 	ms.mu.Unlock()
 	if !spare {
 		return errors.New("this node has not been promoted to voter yet")
