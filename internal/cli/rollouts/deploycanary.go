@@ -186,11 +186,10 @@ func (d *deployment) isTooThin(r *candidate.Report, elapsed time.Duration) bool 
 // checkStatuses offers to accept the 4xx responses or redirects that have aborted a canary. They may be intended,
 // although the rehearsal could not predict them, as for a guard that calls fetch.
 func (d *deployment) checkStatuses(r *candidate.Report) {
-	// The reason is all that nodes store about an abort.
 	var status, effect string
 	var count func(candidate.Group) uint64
 	switch {
-	case strings.Contains(r.Reason, "got a 4xx status"):
+	case candidate.IsAboutRejections(r.Reason):
 		status = candidate.AnyRejection
 		effect = " rejects more requests"
 		count = func(g candidate.Group) uint64 { return g.Rejected }

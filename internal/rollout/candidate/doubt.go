@@ -3,21 +3,7 @@ package candidate
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
-
-// inconclusivePrefix begins the reason of a canary that has ended in doubt. The reason is all that nodes store and
-// exchange about an abort.
-const inconclusivePrefix = Inconclusive + ": "
-
-// IsInconclusive reports whether a canary with this reason was aborted for doubt, rather than for evidence of harm.
-func IsInconclusive(reason string) bool { return strings.HasPrefix(reason, inconclusivePrefix) }
-
-// redirectedVerb is in the reason of a canary that has ended because of redirects.
-const redirectedVerb = "were redirected by the upstream"
-
-// IsAboutRedirects reports whether a canary with this reason was aborted because of redirects.
-func IsAboutRedirects(reason string) bool { return strings.Contains(reason, redirectedVerb) }
 
 // describeDoubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a
 // canary, it takes the rates as they are, with all clients and bursts. enough applies only to an unattended canary,

@@ -304,7 +304,7 @@ func (r *judgedRoute) describe(signal int) string {
 	liveBad := r.Live.Failures
 	switch signal {
 	case sigRejections:
-		verb = "got a 4xx status"
+		verb = rejectedVerb
 		canaryBad = r.Canary.Rejected
 		liveBad = r.Live.Rejected
 	case sigRedirects:

@@ -8,6 +8,7 @@
 //   - difference.go, coverage.go and untested.go: the findings of a rehearsal
 //   - judge.go, comparison.go, doubt.go, noise.go and manyroutes.go: the decision about a canary
 //   - errorrate.go and bursts.go: the statistical tests behind that decision
+//   - reason.go: what the reason of an abort says about its cause
 //   - report.go and timeline.go: the report
 package candidate
 
