@@ -48,6 +48,7 @@ type errorBody struct {
 	Error  string                 `json:"error"`
 	Status int                    `json:"status"`
 	Code   resource.Code          `json:"code"`
+	Cause  resource.Cause         `json:"cause,omitempty"`
 	Fields []*resource.FieldError `json:"fields,omitempty"`
 }
 
@@ -62,6 +63,9 @@ func errorReply(err error) (rep *reply, internal bool) {
 
 	code := resource.CodeOf(err)
 	body := errorBody{Error: err.Error(), Status: statusByCode[code], Code: code, Fields: resource.FieldErrors(err)}
+	if coded, ok := errors.AsType[*resource.Error](err); ok {
+		body.Cause = coded.Cause
+	}
 	if body.Status == 0 {
 		body.Status = http.StatusInternalServerError
 		body.Code = resource.Internal
@@ -102,3 +106,5 @@ func pageNotFound() error { return resource.Errorf(resource.NotFound, "page not 
 func notFound(kind *resource.Kind) error {
 	return resource.Errorf(resource.NotFound, "%s not found", kind.Name)
 }
+
+var _ resource.Coder = (*methodError)(nil)

@@ -256,7 +256,7 @@ func withLinkedNames(ctx context.Context, client *adminclient.Client, key resour
 
 	// Only the message says which kind refers to the resource.
 	kindIndex := slices.IndexFunc(resource.All, func(k *resource.Kind) bool {
-		return k.Scope != resource.InCollection && strings.HasSuffix(err.Error(), " "+k.Plural+" still linked")
+		return k.Scope != resource.InCollection && resource.IsStillLinkedBy(err.Error(), k)
 	})
 	if kindIndex < 0 {
 		return err

@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // undoFlags are the flags of revert and rollback.
@@ -88,7 +86,7 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 				return u.run(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					effects, err := client.Revert(cmd.Context(), index, credentials, dryRun)
 					if err == nil && credentials != "keep" &&
-						slices.ContainsFunc(effects.Warnings, isSkippedCredentialWarning) {
+						slices.ContainsFunc(effects.Warnings, adminclient.IsSkippedCredentialWarning) {
 						return nil, errors.New(
 							"this server cannot restore credentials: use --credentials keep, and rollback for each",
 						)
@@ -106,12 +104,6 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 	)
 	u.register(s, cmd)
 	return cmd
-}
-
-// isSkippedCredentialWarning recognizes the warning of a server up to 0.4.0, which always keeps credentials. It matches
-// the message, because such a server does not name the rule.
-func isSkippedCredentialWarning(f lint.Finding) bool {
-	return strings.Contains(f.Message, "revert does not restore secrets")
 }
 
 func (s *commands) rollbackCommand() *cobra.Command {

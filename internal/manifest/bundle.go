@@ -92,7 +92,8 @@ func trimScriptExtension(name string) string { return scriptExtension.ReplaceAll
 // a bundle are relative to the directory of the payloadFile, without any leading "../".
 func (r Resource) bundledFile(name, message string) string {
 	m, ok := r.Object.(*resource.Module)
-	if !ok || r.File == "" || !strings.Contains(message, m.Key().String()+": payload: "+name) {
+	mention := resource.ProblemOf(r.Key(), resource.CodeProblem("payload", name))
+	if !ok || r.File == "" || !strings.Contains(message, mention) {
 		return ""
 	}
 	if _, bundle := sourcemap.Split(m.Payload); bundle == nil || !slices.Contains(bundle.Sources, name) {

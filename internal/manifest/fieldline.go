@@ -62,9 +62,9 @@ func readItems(file string) (items []*yaml.Node) {
 func fieldOf(r Resource, problem string) string {
 	// The message may have prefixes, such as the status of a server, so try again after each colon.
 	for more := true; more; _, problem, more = strings.Cut(problem, ": ") {
-		if missing := notFoundMessage.FindStringSubmatch(problem); missing != nil {
+		if missingKind, missingName, ok := resource.ParseMissing(problem); ok {
 			for _, ref := range r.References() {
-				if ref.Target.Kind == missing[1] && ref.Target.Name == missing[2] {
+				if ref.Target.Kind == missingKind && ref.Target.Name == missingName {
 					return ref.Field
 				}
 			}

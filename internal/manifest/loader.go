@@ -343,7 +343,7 @@ func (l *loader) reportInvalid(kind *resource.Kind, node *yaml.Node, err error) 
 	}
 	for _, f := range fields {
 		advice := ""
-		if f.Field == "payload" && strings.Contains(f.Problem, "base64") {
+		if f.Field == "payload" && f.WrongType { // it is not base64
 			advice = "; write code into a file, and its name as payloadFile"
 		}
 		l.fail(lineOfPath(kind, node, f.Field), "%s: %w%s", kind.Name, f, advice)

@@ -27,29 +27,17 @@ func (rs Resources) Locate(err error) error {
 		byKey[r.Key().String()] = r
 	}
 
-	// Split the message into one error for each resource, and a prefix that precedes the first.
+	prefix, problems := resource.SplitProblems(err.Error(), func(key string) bool {
+		_, listed := byKey[key]
+		return listed
+	})
+
 	lines := fieldLines{}
-	const separator = "; "
-	var prefix string
 	var errs []*Error
-	for i, part := range strings.Split(err.Error(), separator) {
-		before, key, problem := findKey(part, byKey)
-		switch n := len(errs); {
-		case key != "" && (n == 0 || before == ""):
-			file, line := lines.placeOfProblem(byKey[key], problem)
-			resourceErr := &resourceError{key: key, problem: problem + rs.suggestion(key, problem)}
-			errs = append(errs, &Error{File: file, Line: line, Err: resourceErr})
-			if n == 0 {
-				prefix += before
-			}
-		case n == 0 && i > 0:
-			prefix += separator + part
-		case n == 0:
-			prefix = part
-		default: // the previous problem contains the separator
-			last := errs[n-1].Err.(*resourceError) //nolint:errorlint,forcetypeassert // it was made above
-			last.problem += separator + part
-		}
+	for _, p := range problems {
+		file, line := lines.placeOfProblem(byKey[p.Key], p.Text)
+		resourceErr := &resourceError{key: p.Key, problem: p.Text + rs.suggestion(p.Key, p.Text) + p.Rest}
+		errs = append(errs, &Error{File: file, Line: line, Err: resourceErr})
 	}
 
 	text := prefix
@@ -58,7 +46,7 @@ func (rs Resources) Locate(err error) error {
 	})
 	for i, m := range grouped {
 		if i > 0 {
-			text += separator
+			text += "; "
 		}
 		text += m.Error()
 	}
@@ -73,14 +61,11 @@ func (rs Resources) Locate(err error) error {
 	return &locatedError{text: text, parts: grouped, cause: err}
 }
 
-// notFoundMessage matches the error about a missing resource. Its groups are the kind and the name.
-var notFoundMessage = regexp.MustCompile(`^(\w+) not found: (\S+)$`)
-
 // suggestion returns the end of a message about a reference to a missing resource, which names a similar one in the
 // files. It returns "" for other problems. key is that of the referring resource.
 func (rs Resources) suggestion(key, problem string) string {
-	missing := notFoundMessage.FindStringSubmatch(problem)
-	if missing == nil {
+	missingKind, missingName, ok := resource.ParseMissing(problem)
+	if !ok {
 		return ""
 	}
 
@@ -88,12 +73,12 @@ func (rs Resources) suggestion(key, problem string) string {
 	namespace, _, _ := strings.Cut(name, "/")
 	var names []string
 	for _, r := range rs {
-		if k := r.Key(); k.Kind == missing[1] && k.Namespace == namespace {
+		if k := r.Key(); k.Kind == missingKind && k.Namespace == namespace {
 			names = append(names, k.Name)
 		}
 	}
 
-	if near := resource.Nearest(missing[2], names); near != "" {
+	if near := resource.Nearest(missingName, names); near != "" {
 		return "; did you mean " + near + "?"
 	}
 	return ""
@@ -103,33 +88,6 @@ func (rs Resources) suggestion(key, problem string) string {
 type resourceError struct{ key, problem string }
 
 func (k *resourceError) Error() string { return k.key + ": " + k.problem }
-
-// maxKey is longer than any key, in bytes.
-const maxKey = 1000
-
-// findKey finds the first key of a resource in text that starts the text or follows ": ", and is followed by ": ". It
-// also returns the text before and after that. A key can itself contain ": ", as the ID of a document can.
-func findKey(text string, keys map[string]Resource) (before, key, after string) {
-	const colon = ": "
-	for start := 0; ; {
-		for end := start; end-start < maxKey; end += len(colon) {
-			i := strings.Index(text[end:], colon)
-			if i < 0 {
-				break
-			}
-			end += i
-			if _, ok := keys[text[start:end]]; ok {
-				return text[:start], text[start:end], text[end+len(colon):]
-			}
-		}
-
-		next := strings.Index(text[start:], colon)
-		if next < 0 {
-			return "", "", ""
-		}
-		start += next + len(colon)
-	}
-}
 
 // splitPlace splits a [Resource.Place] into its file and line.
 func splitPlace(place string) (file string, line int) {
@@ -188,7 +146,7 @@ func (p Places) InCode(text string) (file string, line, column int) {
 		key := r.Key()
 		hasName := r.File != "" && (key.Name == name || key.Name == strings.TrimSuffix(name, path.Ext(name)))
 		// Modules in several namespaces can have the name, so prefer one whose key is in the text.
-		if hasName && (file == "" || strings.Contains(text, key.String()+": ")) {
+		if hasName && (file == "" || strings.Contains(text, resource.ProblemOf(key, ""))) {
 			file = r.File
 		}
 		if bundled := r.bundledFile(name, text); bundled != "" {
@@ -226,7 +184,8 @@ func (p Places) Named(text string) (file string, line int) {
 func (p Places) Of(f lint.Finding) (file string, line, column int) {
 	if problem, ok := strings.CutPrefix(f.Message, "module "+f.Resource.Name+": "); ok {
 		// Pass it in the form of an error, whose key distinguishes modules of different namespaces.
-		file, line, column = p.InCode(resource.Key(f.Resource).String() + ": payload: " + problem)
+		asError := resource.ProblemOf(resource.Key(f.Resource), resource.CodeProblem("payload", problem))
+		file, line, column = p.InCode(asError)
 		if file != "" {
 			return file, line, column
 		}

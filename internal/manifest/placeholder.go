@@ -163,6 +163,19 @@ var (
 	errEmpty = errors.New("is empty")
 )
 
+// VariableError is the error for an environment variable that is not set, or is empty.
+type VariableError struct {
+	Name string
+	Err  error // which of the two it is
+}
+
+func (e *VariableError) Error() string {
+	return fmt.Sprintf("the environment variable %s %v", e.Name, e.Err)
+}
+
+// Unwrap returns the cause.
+func (e *VariableError) Unwrap() error { return e.Err }
+
 // standIn returns a made-up value for the variable or file that an error names. Each gets a different one, because keys
 // must be unique.
 func standIn(missing error) string {
@@ -174,7 +187,6 @@ func standIn(missing error) string {
 // empty. The error has only the name, never the value.
 func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (string, error) {
 	var value string
-	subject := "the environment variable " + name
 	isData := f.Type == "json" && f.Name != useField
 	freeText := isData || (!l.reader.uploaded && (f.Name == "tags" || f.Name == useField))
 	bareName, isList := strings.CutSuffix(name, listSuffix)
@@ -186,7 +198,7 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 	case l.reader.uploaded:
 		return "", fmt.Errorf("{%s.%s}: %w", source, name, errUploaded)
 	case source == "file":
-		subject = "the file " + name
+		subject := "the file " + name
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(l.dir, name)
 		}
@@ -199,6 +211,9 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 			return "", err
 		}
 		value = strings.TrimSuffix(strings.TrimSuffix(string(data), "\n"), "\r")
+		if value == "" {
+			return "", fmt.Errorf("%s %w", subject, errEmpty)
+		}
 	case !f.Quiet && !l.allowsVariable(name):
 		return "", errNotAllowed(bareName)
 	case isList:
@@ -207,12 +222,11 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 		var set bool
 		value, set = l.reader.Env(name)
 		if !set {
-			return "", fmt.Errorf("%s %w", subject, errUnset)
+			return "", &VariableError{Name: name, Err: errUnset}
 		}
-	}
-
-	if value == "" {
-		return "", fmt.Errorf("%s %w", subject, errEmpty)
+		if value == "" {
+			return "", &VariableError{Name: name, Err: errEmpty}
+		}
 	}
 	return value, nil
 }

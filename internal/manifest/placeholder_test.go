@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +17,24 @@ import (
 func readString(r Reader, file string) (Files, error) {
 	r.Env, r.Stdin = environment, strings.NewReader(file)
 	return r.Read([]string{Stdin})
+}
+
+func TestVariableError(t *testing.T) {
+	dir := unpack(t, "-- empty.txt --\n")
+	emptyFile := filepath.ToSlash(filepath.Join(dir, "empty.txt"))
+
+	for file, want := range map[string]bool{
+		`secrets: [{name: s, data: "{env.NOT_SET}"}]`:                            true,
+		`secrets: [{name: s, data: "{env.EMPTY}"}]`:                              true,
+		`routes: [{name: r, paths: [/], use: [{ip: {allow: "{env.NOT_SET}"}}]}]`: true,
+		`secrets: [{name: s, data: "{file.` + emptyFile + `}"}]`:                 false,
+	} {
+		_, err := readString(Reader{Listed: []string{"NOT_SET"}}, file)
+
+		if _, got := errors.AsType[*VariableError](err); err == nil || got != want {
+			t.Errorf("%s: %v is a VariableError: %t, want %t", file, err, got, want)
+		}
+	}
 }
 
 func TestLiteral(t *testing.T) {

@@ -27,8 +27,8 @@ func explainYAMLError(text []byte, err error) error {
 	lastLine := bytes.Count(bytes.TrimSpace(text), []byte("\n")) + 1
 
 	line := min(at.Line, lastLine)
-	message := describeYAMLError(loadErr, at, from)
-	if strings.Contains(message, "begins here") {
+	message, pointsAtStart := describeYAMLError(loadErr, at, from)
+	if pointsAtStart {
 		line = from.Line
 	}
 	return &Error{Line: line, Err: errors.New(message)}
@@ -84,8 +84,9 @@ func (p textPosition) splitLine() (before, after string) {
 const indicators = "*&!%@`|>"
 
 // describeYAMLError guesses the cause of a parser error from its message and the text around it. at is where the parser
-// has failed, and from is where the construct that it was reading begins.
-func describeYAMLError(loadErr *yaml.LoadError, at, from textPosition) string {
+// has failed, and from is where the construct that it was reading begins. pointsAtStart is true if the
+// description is about the line of from.
+func describeYAMLError(loadErr *yaml.LoadError, at, from textPosition) (description string, pointsAtStart bool) {
 	message := loadErr.Message
 	mentions := func(part string) bool { return strings.Contains(message, part) }
 	before, _ := at.splitLine()
@@ -96,58 +97,60 @@ func describeYAMLError(loadErr *yaml.LoadError, at, from textPosition) string {
 
 	switch {
 	case at.lineMatches(noBreakSpace) || from.lineMatches(noBreakSpace) || lineAbove(at).lineMatches(noBreakSpace):
-		return "there is a no-break space (U+00A0) on this line or the one above; replace it with a regular space"
+		return "there is a no-break space (U+00A0) on this line or the one above; replace it with a regular space",
+			false
 	case at.lineMatches(codeFence):
-		return errFence.Error()
+		return errFence.Error(), false
 	case at.lineMatches(slashComment) || lineAbove(at).lineMatches(slashComment):
-		return "a comment begins with #, not with //"
+		return "a comment begins with #, not with //", false
 	case strings.TrimLeft(before, " \t") == "" && strings.Contains(before+string(at.char()), "\t"):
-		return "this line begins with a tab; YAML is indented with spaces"
+		return "this line begins with a tab; YAML is indented with spaces", false
 	case mentions("unknown anchor"):
-		return "a string that begins with * needs quotes (or else an anchor of that name is missing)"
+		return "a string that begins with * needs quotes (or else an anchor of that name is missing)", false
 	case mentions("escape"):
-		return `in double quotes, a backslash begins an escape; write '…' instead, or \\ for a backslash`
+		return `in double quotes, a backslash begins an escape; write '…' instead, or \\ for a backslash`, false
 	case mentions("end of stream") && strings.Contains(loadErr.ContextMsg, "quoted"):
-		return "the quoted string that begins here is not closed"
+		return "the quoted string that begins here is not closed", true
 	case mentions("',' or"):
 		return describeFlowError(at, from)
 	case mentions("control characters"):
-		return `there is a control character on this line; in double quotes it can be written as an escape, such as "\x0b"`
+		return `there is a control character on this line; in double quotes it can be written as an escape, such as "\x0b"`,
+			false
 	case mentions("mapping values are not allowed") && strings.Contains(before, ": "):
-		return `a string with ": " in it needs quotes`
+		return `a string with ": " in it needs quotes`, false
 	case mentions("mapping values are not allowed") && lineAbove(at).lineMatches(missingSpace):
-		return "on the line above, a space is missing after the colon"
+		return "on the line above, a space is missing after the colon", false
 	case mentions("mapping values are not allowed"):
-		return "this line is indented further than the one above, which has a value already"
+		return "this line is indented further than the one above, which has a value already", false
 	case mentions("block sequence entries are not allowed"):
-		return "a list begins on a line of its own; a string that begins with - needs quotes"
+		return "a list begins on a line of its own; a string that begins with - needs quotes", false
 	case mentions("node content") && at.char() == 0:
-		return "a list in [ ] or a mapping in { } is not closed"
+		return "a list in [ ] or a mapping in { } is not closed", false
 	case mentions("node content"):
-		return fmt.Sprintf("%c is not expected here; a string that begins with it needs quotes", at.char())
+		return fmt.Sprintf("%c is not expected here; a string that begins with it needs quotes", at.char()), false
 	case mentions("'-' indicator"):
-		return `list items begin with "- "; this line is indented like one, but has no dash`
+		return `list items begin with "- "; this line is indented like one, but has no dash`, false
 	case first != 0 && strings.ContainsRune(indicators, first):
-		return fmt.Sprintf("a string that begins with %c needs quotes", first)
+		return fmt.Sprintf("a string that begins with %c needs quotes", first), false
 	case mentions("expected key") && strings.ContainsAny(lastChar(before), `'"`):
-		return "unexpected text after the closing quote; quote the whole value, and double any ' inside '…'"
+		return "unexpected text after the closing quote; quote the whole value, and double any ' inside '…'", false
 	case mentions("expected key"), mentions("document start"):
-		return "this line is not indented like the rest of its block"
+		return "this line is not indented like the rest of its block", false
 	case mentions("expected ':'"):
-		return `a key that begins here has no ": " after it`
+		return `a key that begins here has no ": " after it`, true
 	}
-	return message
+	return message, false
 }
 
-// describeFlowError describes an error in a flow list [a, b] or a flow mapping {a: b}.
-func describeFlowError(at, from textPosition) string {
+// describeFlowError describes an error in a flow list [a, b] or a flow mapping {a: b}, like [describeYAMLError].
+func describeFlowError(at, from textPosition) (description string, pointsAtStart bool) {
 	open := from.char()
 	if c := at.char(); at.Line == from.Line && strings.ContainsRune("{}[]", c) && c != 0 {
 		return fmt.Sprintf(
 			`between %c and its closing bracket, a string with %c needs quotes, as in ["/hello/{name}"]`, open, c,
-		)
+		), false
 	}
-	return fmt.Sprintf("the %c that begins here is not closed, or a comma is missing in it", open)
+	return fmt.Sprintf("the %c that begins here is not closed, or a comma is missing in it", open), true
 }
 
 // lastChar returns the last character of text that is not a space, or "".

@@ -20,5 +20,5 @@
 //   - schema: JSON Schema for documents and requests
 //   - difference: comparing resources without showing credentials
 //   - transaction: entries of the history
-//   - errors: error codes and suggestions
+//   - errors: error codes, suggestions, and the messages that clients parse
 package resource

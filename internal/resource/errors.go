@@ -29,12 +29,20 @@ const (
 	Internal Code = "internal"
 )
 
+// Cause distinguishes errors with the same [Code], where a client must treat them differently.
+type Cause string
+
+// CandidateActive is the cause of a [Conflict] with another rehearsal or canary in the same namespaces.
+const CandidateActive Cause = "candidate_active"
+
 // Error is an error with a code. Message is written for the person who sent the request.
 type Error struct {
 	Code    Code
 	Message string
 	Fields  []*FieldError
-	// Err is the cause, if there is one worth keeping. It is not shown to clients.
+	// Cause is empty for most errors. It is sent to clients, but not to other nodes.
+	Cause Cause
+	// Err is the underlying error, if there is one worth keeping. It is not shown to clients.
 	Err error
 }
 
@@ -45,15 +53,21 @@ func Errorf(code Code, format string, args ...any) *Error {
 
 func (e *Error) Error() string { return e.Message }
 
-// Unwrap gives the cause.
+// Unwrap returns the underlying error.
 func (e *Error) Unwrap() error { return e.Err }
 
-// ErrorCode implements the interface that [CodeOf] looks for.
+// ErrorCode implements [Coder].
 func (e *Error) ErrorCode() Code { return e.Code }
+
+// Coder is an error with a code: [Error], [FieldError], and some errors of the admin API and its client. [CodeOf]
+// treats all others as [Internal].
+type Coder interface {
+	ErrorCode() Code
+}
 
 // CodeOf returns the code of an error, or [Internal] if it has none.
 func CodeOf(err error) Code {
-	var coded interface{ ErrorCode() Code }
+	var coded Coder
 	if errors.As(err, &coded) {
 		return coded.ErrorCode()
 	}
@@ -81,6 +95,8 @@ type FieldError struct {
 	Sentence string `json:"-"`
 	// Of is the resource that has the field. It is set in errors about several resources.
 	Of Key `json:"-"`
+	// WrongType is set if the value cannot be decoded as the type of the field. It is known only within a process.
+	WrongType bool `json:"-"`
 }
 
 // In returns a copy of the error that is attributed to one of several resources.
@@ -163,5 +179,10 @@ func ValidationError(err error) error {
 	for i, f := range fields {
 		messages[i] = f.Error()
 	}
-	return &Error{Code: ValidationFailed, Message: strings.Join(messages, "; "), Fields: fields}
+	return &Error{Code: ValidationFailed, Message: JoinProblems(messages), Fields: fields}
 }
+
+var (
+	_ Coder = (*Error)(nil)
+	_ Coder = (*FieldError)(nil)
+)

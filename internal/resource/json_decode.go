@@ -325,7 +325,9 @@ func setField(target reflect.Value, field *Field, m member, handWritten bool) er
 		if field.Quiet {
 			shown = ""
 		}
-		return Invalid(m.name, shown, "must be %s", typeDescriptions[field.Type])
+		invalid := Invalid(m.name, shown, "must be %s", typeDescriptions[field.Type])
+		invalid.WrongType = true
+		return invalid
 	}
 	if handWritten && field.Type == "duration" {
 		return CheckUnit(m.name, m.value)

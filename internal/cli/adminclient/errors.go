@@ -23,6 +23,8 @@ type Error struct {
 	Status int
 	// Code is the server's classification. It is empty if the response is not from DGate.
 	Code resource.Code
+	// Cause narrows down the code. It is empty for most errors.
+	Cause resource.Cause
 	// Message is the server's text, which may be empty.
 	Message string
 	// Fields are the validation errors.
@@ -46,10 +48,19 @@ func (e *Error) Error() string {
 // ErrorCode implements the interface that [resource.CodeOf] looks for.
 func (e *Error) ErrorCode() resource.Code { return e.Code }
 
+// CauseOf returns the cause of an error response, or "" if err has none.
+func CauseOf(err error) resource.Cause {
+	if response, ok := errors.AsType[*Error](err); ok {
+		return response.Cause
+	}
+	return ""
+}
+
 // markNotDGate records that the error did not come from DGate. Only 404 and 405 suggest a wrong address: other statuses
 // may come from a proxy in front of DGate that wants credentials or cannot reach it.
 func (e *Error) markNotDGate(target *url.URL) {
 	e.Code = ""
+	e.Cause = ""
 	e.Fields = nil
 	if e.Status == http.StatusNotFound || e.Status == http.StatusMethodNotAllowed {
 		e.hint = notDGateMessage(target)
@@ -73,6 +84,7 @@ func parseError(status int, contentType string, body []byte) *Error {
 		Error  string                 `json:"error"`
 		Errors []string               `json:"errors"`
 		Code   resource.Code          `json:"code"`
+		Cause  resource.Cause         `json:"cause"`
 		Fields []*resource.FieldError `json:"fields"`
 	}
 
@@ -89,5 +101,16 @@ func parseError(status int, contentType string, body []byte) *Error {
 	}
 
 	decoded.Error = cmp.Or(decoded.Error, strings.Join(decoded.Errors, "; "))
-	return &Error{Status: status, Code: decoded.Code, Message: text.Printable(decoded.Error), Fields: decoded.Fields}
+	if decoded.Cause == "" {
+		decoded.Cause = causeFromMessage(decoded.Code, decoded.Error)
+	}
+	return &Error{
+		Status:  status,
+		Code:    decoded.Code,
+		Cause:   decoded.Cause,
+		Message: text.Printable(decoded.Error),
+		Fields:  decoded.Fields,
+	}
 }
+
+var _ resource.Coder = (*Error)(nil)

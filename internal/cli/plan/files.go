@@ -97,7 +97,8 @@ func (in *Input) WithPlan(
 		// Local secrets must not reach a server by accident, so .env is only suggested.
 		_, statErr := os.Stat(".env")
 		hasUnusedEnvFile := statErr == nil && len(in.envfiles) == 0
-		if hasUnusedEnvFile && strings.Contains(err.Error(), "the environment variable") {
+		_, lacksVariable := errors.AsType[*manifest.VariableError](err)
+		if hasUnusedEnvFile && lacksVariable {
 			return fmt.Errorf("%w\nto use the values in .env, add --envfile .env", err)
 		}
 		return err

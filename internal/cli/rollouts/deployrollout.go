@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -85,7 +86,7 @@ func (d *deployment) startWhenFree(ctx context.Context, ownID string, query url.
 		pause := pollInterval
 		if other == "" {
 			w, err := d.startCandidate(query)
-			if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), "another candidate") {
+			if adminclient.CauseOf(err) != resource.CandidateActive {
 				return w, err
 			}
 			// The other one has just begun, or the token may not see it. Retry slowly, because each attempt makes the

@@ -125,7 +125,7 @@ func (c *checker) reject(key resource.Key, err error) {
 
 	for _, fe := range fields {
 		if len(c.changes) > 1 {
-			fe.Sentence = key.String() + ": " + fe.Error()
+			fe.Sentence = resource.ProblemOf(key, fe.Error())
 			fe.Of = key
 		}
 		c.errs = append(c.errs, fe)
@@ -141,7 +141,7 @@ func (c *checker) rejectCode(key resource.Key, field, prefix string, err error) 
 
 	for _, e := range found {
 		fe := resource.Invalid(field, "", "%s%s", prefix, e.Error())
-		fe.Sentence = field + ": " + fe.Problem
+		fe.Sentence = resource.CodeProblem(field, fe.Problem)
 		c.reject(key, fe)
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
+// These patterns search text, even where the gateway has written it, because a script can copy a message into a new
+// exception, which has no Go error. They only allow text: if a message is reworded, more of it is hidden.
 var (
 	errorName = regexp.MustCompile(`^(?:[A-Z][A-Za-z]{0,30})?Error(?:: |$)`)
 	// engineMessage matches the engine's messages for common bugs. One of the groups is an identifier.

@@ -127,7 +127,7 @@ func (p *plan) addOperation(i int, c change) error {
 	if problem := c.cond.check(c.key, e.new); problem != nil {
 		p.fail(i, c.key, problem)
 	} else if c.typ == deleteResource && e.new == nil {
-		p.fail(i, c.key, resource.Errorf(resource.NotFound, "%s not found: %s", c.key.Kind, c.key.Name))
+		p.fail(i, c.key, resource.Errorf(resource.NotFound, "%s", resource.MissingText(c.key)))
 	}
 	if c.typ == incrementResource {
 		if c, err = c.incremented(e.new); err != nil {
@@ -219,7 +219,7 @@ func (p *plan) checkLinks(e *effect) error {
 		}
 		// If this command deletes the target, checkUnused reports the error for that deletion instead.
 		if t := p.touched[r.Target]; !exists && (t == nil || t.old == nil) {
-			text := r.Target.Kind + " not found: " + r.Target.Name
+			text := resource.MissingText(r.Target)
 			p.fail(e.op, e.key, &resource.FieldError{
 				Field: r.Field, Problem: text, Value: r.Target.Name, Sentence: text,
 			})

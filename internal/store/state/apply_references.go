@@ -20,14 +20,7 @@ var linkedKindOrder = []string{"route", "service", "module", "domain", "collecti
 func (p *plan) checkUnused(e *effect) error {
 	kinds, err := p.linkedKinds(e, func(*effect) bool { return true })
 	if err == nil && len(kinds) > 0 {
-		p.fail(
-			e.op,
-			e.key,
-			resource.Errorf(
-				resource.InUse, "cannot delete %s: %s: %s still linked", e.key.Kind, e.key.Name,
-				plural(firstKind(kinds)),
-			),
-		)
+		p.fail(e.op, e.key, resource.StillLinked(e.key, plural(firstKind(kinds))))
 	}
 	return err
 }

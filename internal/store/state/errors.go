@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -84,7 +83,7 @@ func (p *plan) joinFailures(firstOp, ops int) error {
 		text := failed.err.Error()
 		fields := resource.FieldErrors(failed.err)
 		if ops > 1 {
-			text = failed.key.String() + ": " + text
+			text = resource.ProblemOf(failed.key, text)
 			for i, f := range fields {
 				fields[i] = f.In(failed.key)
 			}
@@ -97,7 +96,7 @@ func (p *plan) joinFailures(firstOp, ops int) error {
 		causes = append(causes, &OpError{Op: failed.op - firstOp, Key: failed.key, Err: failed.err})
 	}
 
-	joined.Message = strings.Join(texts, "; ")
+	joined.Message = resource.JoinProblems(texts)
 	joined.Err = errors.Join(causes...)
 	return joined
 }

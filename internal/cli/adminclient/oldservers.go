@@ -1,0 +1,25 @@
+package adminclient
+
+import (
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// The CLI must work with older servers, which say some things only in their messages. The functions in this file search
+// those messages. Their texts are those of released versions, so they must not follow a rewording in the server.
+
+// causeFromMessage returns the cause of an error response without the field cause, which servers up to 0.7.0 lack.
+func causeFromMessage(code resource.Code, message string) resource.Cause {
+	if code == resource.Conflict && strings.Contains(message, "another candidate") {
+		return resource.CandidateActive
+	}
+	return ""
+}
+
+// IsSkippedCredentialWarning recognizes the warning about a revert by a server up to 0.4.0, which always keeps
+// credentials. Such a server does not name the rule of a warning.
+func IsSkippedCredentialWarning(f lint.Finding) bool {
+	return strings.Contains(f.Message, "revert does not restore secrets")
+}
