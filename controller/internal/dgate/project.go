@@ -223,15 +223,27 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 	}
 
 	for _, finding := range res.Findings {
-		if fact, _, found := strings.Cut(finding.Message, "add it to identityHeaders"); found {
-			finding.Message = fact + translate.IdentityRemedy // manifests lack that field
-		}
 		if m := p.members[finding.Resource]; m != nil && m.source.Kind != "" && !m.filler {
-			message := finding.Message + " [" + finding.Rule + "]"
+			message := finding.messageForManifests() + " [" + finding.Rule + "]"
 			p.warnings = append(p.warnings, Warning{Object: m.source, Message: message})
 		}
 	}
 	return nil
+}
+
+// messageForManifests returns the message of a finding. It replaces the advice to use identityHeaders, because
+// manifests lack that field.
+func (f finding) messageForManifests() string {
+	remedy := f.Remedy
+	if remedy == "" {
+		remedy = remedyFromMessage(f.Message)
+	}
+	if f.Rule != "forgeable-identity" || remedy == "" {
+		return f.Message
+	}
+
+	fact, _, _ := strings.Cut(f.Message, remedy)
+	return fact + translate.IdentityRemedy
 }
 
 // collectGarbage deletes the members that are no longer wanted. This is separate from apply, because a resource that

@@ -93,6 +93,7 @@ func printableFindings(found lint.Findings, messages []string) lint.Findings {
 	for i, f := range found {
 		found[i].Rule = lint.Rule(text.Printable(string(f.Rule)))
 		found[i].Message = text.Printable(f.Message)
+		found[i].Remedy = text.Printable(f.Remedy)
 	}
 	return found
 }

@@ -126,10 +126,10 @@ func (c *checker) warnOfForgeableHeaders(
 				forgeableOn.Resource.Name,
 			))
 		} else if d.affects(setter) || d.affects(forgeableOn) {
-			c.warn(lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
-				"service %s: route %s sets %s from credentials, but route %s lets clients send it: "+
-					"add it to identityHeaders of the service, or remove it on that route",
-				service.Name, setter.Resource.Name, header, forgeableOn.Resource.Name))
+			finding := lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
+				"service %s: route %s sets %s from credentials, but route %s lets clients send it",
+				service.Name, setter.Resource.Name, header, forgeableOn.Resource.Name)
+			c.warn(finding.WithRemedy("add it to identityHeaders of the service, or remove it on that route"))
 		}
 
 		count++

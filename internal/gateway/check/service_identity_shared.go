@@ -140,9 +140,10 @@ func (c *checker) warnOfSharedUpstreams(d *draft, th trustedHeaders) {
 			fix += ", or set strictGuards on namespace " + d.res.Name
 		}
 		reported[service.Name] = true
-		c.warn(lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
-			"service %s: clients can send %s on route %s, and its upstream may trust that header from service %s: %s",
-			service.Name, header, route.Resource.Name, owner, fix))
+		finding := lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
+			"service %s: clients can send %s on route %s, and its upstream may trust that header from service %s",
+			service.Name, header, route.Resource.Name, owner)
+		c.warn(finding.WithRemedy(fix))
 	}
 }
 

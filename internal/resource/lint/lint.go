@@ -54,6 +54,8 @@ type Finding struct {
 	Field string `json:"field,omitempty"`
 	// Message can be read without the other fields.
 	Message string `json:"message"`
+	// Remedy repeats the end of Message that says what to do. It is set where a client gives its own advice instead.
+	Remedy string `json:"remedy,omitempty"`
 	// Old is set in the plan of an unattended deployment if the live configuration has the same finding.
 	Old bool `json:"old,omitempty"`
 }
@@ -89,6 +91,13 @@ func (r Rule) New(format string, args ...any) Finding {
 // At returns a finding about a field of a resource. The message must name the resource itself.
 func (r Rule) At(key resource.Key, field, format string, args ...any) Finding {
 	return Finding{Rule: r, Resource: Resource(key), Field: field, Message: fmt.Sprintf(format, args...)}
+}
+
+// WithRemedy returns the finding with advice appended to its message, and recorded in [Finding.Remedy].
+func (f Finding) WithRemedy(remedy string) Finding {
+	f.Message += ": " + remedy
+	f.Remedy = remedy
+	return f
 }
 
 // Findings is a list of warnings, in the order in which they are shown.
