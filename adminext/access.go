@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -76,7 +77,7 @@ func (c *call) identify() error {
 	}
 
 	token, err := storedToken(db, creds.bearer)
-	if app, ok := c.app.(clusteredApp); ok && token != nil {
+	if app, ok := c.app.(dgateapp.Clustered); ok && token != nil {
 		// A node that is still catching up may hold a token that the cluster has since deleted.
 		if err := app.AwaitResources(ctx); err != nil {
 			return resource.Errorf(resource.Overloaded, "stored tokens cannot be verified: %v", err)

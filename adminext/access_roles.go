@@ -114,7 +114,7 @@ func (s *Site) rightsOfUser(r *http.Request) (*rights, error) {
 // claimsOf returns the claims that an earlier handler has verified, or nil. Placeholders cannot serve here: they join
 // lists with spaces, so the group "Billing Admins" would look like two.
 func claimsOf(r *http.Request) identity.Claims {
-	if state, ok := caddyhttp.GetVar(r.Context(), "dgate.trace").(interface{ VerifiedClaims() identity.Claims }); ok {
+	if state, ok := caddyhttp.GetVar(r.Context(), "dgate.trace").(identity.ClaimsHolder); ok {
 		return state.VerifiedClaims()
 	}
 	return nil

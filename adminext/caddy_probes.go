@@ -9,6 +9,7 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -111,7 +112,7 @@ func readyForTraffic(c *call) (*reply, error) {
 // startupProbe is the startup probe. It fails while the node has not rejoined its cluster, or while its self-check
 // finds more faults than a peer's. A failing probe pauses a rolling restart.
 func startupProbe(c *call) (*reply, error) {
-	if app, ok := c.app.(interface{ Started(context.Context) error }); ok && !caddy.Exiting() {
+	if app, ok := c.app.(dgateapp.StartupReporter); ok && !caddy.Exiting() {
 		if err := app.Started(c.r.Context()); err != nil {
 			return c.notReady(resource.Errorf(resource.Overloaded, "%v", err)), nil
 		}

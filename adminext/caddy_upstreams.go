@@ -9,7 +9,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
@@ -85,7 +85,7 @@ func serviceUpstreams() map[string]upstreamStatus {
 	}
 
 	found, _ := active.AppIfConfigured("dgate")
-	if app, ok := found.(interface{ Gateway() *gateway.Gateway }); ok {
+	if app, ok := found.(dgateapp.GatewayHolder); ok {
 		for up := range app.Gateway().Addresses() {
 			sum := all[up.Address]
 			all[up.Address] = upstreamStatus{

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/change/history"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -134,9 +135,7 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 // restoreWarnings warns about secrets in a backup that this node cannot decrypt, and about revoked credentials that a
 // restore would make valid again.
 func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findings, error) {
-	checker, ok := c.app.Operations().(interface {
-		Unreadable(io.Reader) (lint.Findings, error)
-	})
+	checker, ok := c.app.Operations().(dgateapp.BackupChecker)
 	if !ok {
 		return history.Revived(c.db, backup, keepInstances)
 	}

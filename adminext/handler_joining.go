@@ -1,22 +1,14 @@
 package adminext
 
 import (
-	"context"
-
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
-
-// clusteredApp is an [App] that may be joining a cluster. Its store can then be open, but not yet hold the cluster's
-// resources.
-type clusteredApp interface {
-	// AwaitResources returns nil once this node has the cluster's resources. It may fail without waiting.
-	AwaitResources(ctx context.Context) error
-}
 
 // requireData rejects reads on a node that has not yet received its cluster's data. Such a node would return an empty
 // list, export or backup, which the client could mistake for a valid result.
 func (c *call) requireData(e endpoint) error {
-	app, ok := c.app.(clusteredApp)
+	app, ok := c.app.(dgateapp.Clustered)
 	if !ok || !c.readsData(e) {
 		return nil
 	}

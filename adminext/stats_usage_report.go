@@ -2,7 +2,6 @@ package adminext
 
 import (
 	"bufio"
-	"context"
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
@@ -15,16 +14,12 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
-
-// usageReporter is an [App] that can report each consumer's usage in a period.
-type usageReporter interface {
-	GatherUsageIn(ctx context.Context, namespace string, span ratelimit.Span) adminapi.UsageReport
-}
 
 // usageParams maps each query parameter of a usage report to its allowed values. A nil list allows any value.
 var usageParams = map[string][]string{
@@ -79,7 +74,7 @@ func usageReport(c *call) (*reply, error) {
 		}
 	}
 
-	app, ok := c.app.(usageReporter)
+	app, ok := c.app.(dgateapp.UsageReporter)
 	if !ok {
 		return nil, errorWithStatus(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/scratch"
 	"github.com/dgate-io/caddy-dgate/handlers"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
@@ -171,7 +172,11 @@ func (a *App) Version() string { return version.Get().Version }
 // Stats implements [adminext.StatsReporter].
 func (a *App) Stats() *traffic.Reporter { return a.node.Stats }
 
-var _ adminext.StatsReporter = (*App)(nil)
+var (
+	_ adminext.StatsReporter     = (*App)(nil)
+	_ dgateapp.CandidateReporter = (*App)(nil)
+	_ dgateapp.UndoPlanner       = (*App)(nil)
+)
 
 // Usage implements [adminext.App].
 func (a *App) Usage(consumer *resource.Consumer, reset bool) ([]adminext.Quota, error) {

@@ -30,6 +30,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 	"github.com/dgate-io/caddy-dgate/caddymodule/storage"
 	"github.com/dgate-io/caddy-dgate/handlers"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
@@ -419,11 +420,13 @@ func (a *App) Wait(ctx context.Context) error {
 }
 
 var (
-	_ caddy.Provisioner  = (*App)(nil)
-	_ caddy.App          = (*App)(nil)
-	_ caddy.CleanerUpper = (*App)(nil)
-	_ handlers.App       = (*App)(nil)
-	_ adminext.App       = (*App)(nil)
-	_ certs.App          = (*App)(nil)
-	_ storage.App        = (*App)(nil)
+	_ caddy.Provisioner      = (*App)(nil)
+	_ caddy.App              = (*App)(nil)
+	_ caddy.CleanerUpper     = (*App)(nil)
+	_ handlers.App           = (*App)(nil)
+	_ adminext.App           = (*App)(nil)
+	_ certs.App              = (*App)(nil)
+	_ storage.App            = (*App)(nil)
+	_ dgateapp.GatewayHolder = (*App)(nil)
+	_ dgateapp.StoreHolder   = (*App)(nil)
 )

@@ -74,4 +74,7 @@ func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adm
 	return health, nil
 }
 
-var _ adminext.ClusterHealthReporter = (*App)(nil)
+var (
+	_ adminext.ClusterHealthReporter = (*App)(nil)
+	_ event.LogHolder                = (*App)(nil)
+)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
@@ -144,3 +145,5 @@ func (a *App) Started(ctx context.Context) error {
 func selfCheckError(faults adminapi.Faults) error {
 	return resource.Errorf(resource.Overloaded, "%s", adminapi.SelfCheckFailed(faults.Checks()))
 }
+
+var _ dgateapp.StartupReporter = (*App)(nil)

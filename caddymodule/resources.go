@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/event"
@@ -378,4 +379,7 @@ func (c servingConsumers) Consumer(ctx context.Context, namespace, key string) (
 	return c.app.node.Data.Consumer(ctx, namespace, key)
 }
 
-var _ adminext.TrafficReporter = (*App)(nil)
+var (
+	_ adminext.TrafficReporter = (*App)(nil)
+	_ dgateapp.Clustered       = (*App)(nil)
+)

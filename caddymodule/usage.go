@@ -5,6 +5,7 @@ import (
 
 	limits "github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -28,3 +29,5 @@ func (a *App) GatherUsageIn(ctx context.Context, namespace string, span ratelimi
 	report.Missing = missing
 	return report
 }
+
+var _ dgateapp.UsageReporter = (*App)(nil)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/node"
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -162,3 +163,5 @@ func (a *App) checkableChanges(resources manifest.Resources) []change.Change {
 	}
 	return changes
 }
+
+var _ dgateapp.Validator = (*App)(nil)

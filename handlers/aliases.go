@@ -37,7 +37,7 @@ type (
 	Consumers     = policy.Consumers
 	Directives    = directives.Allowlist
 	GlobalHeaders = request.GlobalHeaders
-	Guard         = egress.Guard
+	Guard         = egress.Filter
 	Once          = options.Once
 	Proxy         = proxy.Proxy
 	Secrets       = policy.Secrets

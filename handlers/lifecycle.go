@@ -9,17 +9,12 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/web/drain"
 )
 
 // readyTimeout is how long a request waits for the store to open, and then for the resource files.
 const readyTimeout = 10 * time.Second
-
-// clusteredApp is an [App] whose store can be open before it has the resources of its cluster.
-type clusteredApp interface {
-	// AwaitResources returns nil once the routing table has the cluster's resources. It may fail without waiting.
-	AwaitResources(ctx context.Context) error
-}
 
 // awaitResources returns nil if requests can be routed.
 func awaitResources(ctx context.Context, app App) error {
@@ -31,7 +26,7 @@ func awaitResources(ctx context.Context, app App) error {
 		}
 	}
 
-	if clustered, ok := app.(clusteredApp); ok {
+	if clustered, ok := app.(dgateapp.Clustered); ok {
 		return clustered.AwaitResources(ctx)
 	}
 	return nil

@@ -145,3 +145,5 @@ func PolicyInfos() (all []PolicyInfo) {
 	}
 	return all
 }
+
+var _ gateway.ProblemReporter = (*Policies)(nil)

@@ -92,7 +92,7 @@ func (h *Script) Provision(ctx caddy.Context) error {
 	}
 
 	if h.Watch {
-		if node, ok := app.(interface{ Events() *event.Log }); ok {
+		if node, ok := app.(event.LogHolder); ok {
 			h.events = node.Events()
 		}
 		h.watch = watch.Start(watchInterval, stamps, func() []watch.Stamp { return watch.Files(h.Files) }, h.reload)

@@ -14,6 +14,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 )
 
+// acmeIssuer is Caddy's ACME issuer, or an issuer that embeds it. Other issuers are left as they are.
+type acmeIssuer interface {
+	GetACMEIssuer() *caddytls.ACMEIssuer
+}
+
 // exposeRetryAfter makes the ACME issuers of app copy the Retry-After header into their error messages. Caddy passes on
 // only the message, and not every CA states the retry time there. Call it before the app starts.
 func exposeRetryAfter(app *caddytls.TLS) {
@@ -22,7 +27,7 @@ func exposeRetryAfter(app *caddytls.TLS) {
 	}
 	for _, policy := range app.Automation.Policies {
 		for _, issuer := range policy.Issuers {
-			acme, ok := issuer.(interface{ GetACMEIssuer() *caddytls.ACMEIssuer })
+			acme, ok := issuer.(acmeIssuer)
 			if !ok {
 				continue
 			}
@@ -103,3 +108,5 @@ func withRetryTime(data []byte, retryAt time.Time) []byte {
 	}
 	return changed
 }
+
+var _ acmeIssuer = (*caddytls.ACMEIssuer)(nil)

@@ -2,7 +2,6 @@ package command
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -224,14 +224,9 @@ func validateFiles(
 	return files, warnings, err
 }
 
-// validator is the part of the dgate app that check needs. Importing the app's package would be an import cycle.
-type validator interface {
-	CheckResources(ctx context.Context, resources manifest.Resources) (warnings lint.Findings, err error)
-}
-
 // newValidator returns an in-memory dgate app for validating resources. The app is provisioned but never started. env
 // names the environment variables that modules may read.
-func newValidator(env []string) (validator, error) {
+func newValidator(env []string) (dgateapp.Validator, error) {
 	// Only the server knows which directives it enables.
 	options, err := json.Marshal(map[string]any{"storage": "memory", "env": env, "directives": []string{"*"}})
 	if err != nil {
@@ -251,5 +246,5 @@ func newValidator(env []string) (validator, error) {
 	if err != nil {
 		return nil, err
 	}
-	return app.(validator), nil
+	return app.(dgateapp.Validator), nil
 }

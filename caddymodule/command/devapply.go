@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/codeframe"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -18,12 +19,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
-
-// storeApp is the part of the dgate app that dev needs. Importing the app's package would be an import cycle.
-type storeApp interface {
-	State(ctx context.Context) (*state.DB, error)
-	Writer() *change.Writer
-}
 
 // apply syncs the gateway with the files, or prints the errors.
 func (d *dev) apply(ctx context.Context) {
@@ -78,7 +73,7 @@ func (d *dev) syncStore(
 	if err != nil {
 		return files, results, nil, err
 	}
-	db, err := app.(storeApp).State(ctx)
+	db, err := app.(dgateapp.StoreHolder).State(ctx)
 	if err != nil {
 		return files, results, nil, err
 	}
@@ -88,7 +83,8 @@ func (d *dev) syncStore(
 		return files, change.Results{Warnings: keptWarnings}, nil, err
 	}
 
-	results, err = app.(storeApp).Writer().Apply(state.WithOrigin(ctx, state.Origin{Source: "file"}), changes...)
+	writer := app.(dgateapp.StoreHolder).Writer()
+	results, err = writer.Apply(state.WithOrigin(ctx, state.Origin{Source: "file"}), changes...)
 	results.Warnings = append(results.Warnings, keptWarnings...)
 	return files, results, changes, files.Resources.Locate(err)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/test"
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
@@ -210,3 +211,5 @@ func (f *file) close() error {
 	}
 	return err
 }
+
+var _ native.NamespacedScope = scope{}

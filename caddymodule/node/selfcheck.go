@@ -12,6 +12,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -62,7 +63,7 @@ func (n *Node) resourceFaults() (faults adminapi.Faults) {
 		add(adminapi.CheckSecrets, errors.New(strings.TrimSpace(line)))
 	}
 	add(adminapi.CheckModules, n.Gateway.ModuleErrors()...)
-	if policies, ok := n.Gateway.Options().Policies.(interface{ Problem() error }); ok {
+	if policies, ok := n.Gateway.Options().Policies.(gateway.ProblemReporter); ok {
 		add(adminapi.CheckPolicies, unjoin(policies.Problem())...)
 	}
 	_, err := n.Gateway.Progress()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
@@ -115,3 +116,5 @@ func (s measuredStore) Propose(ctx context.Context, ops ...state.Op) (state.Outc
 	s.metrics.proposals.WithLabelValues(result).Inc()
 	return outcome, err
 }
+
+var _ change.Follower = measuredStore{}

@@ -26,7 +26,7 @@ type Env struct {
 	// Consumers looks up API keys.
 	Consumers Consumers
 	// Egress restricts [Env.Transport]. It may be nil.
-	Egress egress.Guard
+	Egress egress.Filter
 	// Limiter counts for [Env.Allow].
 	Limiter *ratelimit.Limiter
 	// Broadcast sends a JSON object to every [Receiver] on the other nodes. It may be nil.

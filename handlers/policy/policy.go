@@ -156,7 +156,7 @@ func Register(spec Spec) {
 			class := traitsByOptions.Get(data, func() policyinfo.Traits {
 				handler, traits, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
 				class := traits.classify(handler)
-				if _, literal := handler.(interface{ HasLiteralOptions() }); !literal {
+				if _, literal := handler.(policyinfo.LiteralHandler); !literal {
 					class.Reads = policyinfo.ReadsOf(string(data))
 				}
 				return class

@@ -25,9 +25,7 @@ func (e *Env) LogWarnings(ctx caddy.Context, handler Handler) {
 // is that of its policy. It is for the gateway; a plugin implements [Linter].
 func Findings(handler Handler, lintCtx LintContext) lint.Findings {
 	switch h := handler.(type) {
-	case interface {
-		Findings(LintContext) lint.Findings
-	}: // a built-in policy
+	case lint.Linter[LintContext]: // a built-in policy
 		return h.Findings(lintCtx)
 	case Linter:
 		return lint.FromMessages(lint.PluginRule(namesByHandlerType[reflect.TypeOf(handler)]), h.Lint(lintCtx))

@@ -38,23 +38,20 @@ type Traits struct {
 	Level int
 }
 
-// requestWrapper is a built-in policy that holds something until the request ends, so it must run around the real one.
-type requestWrapper interface{ WrapsRequest() }
-
 // classify derives what the gateway needs to know about a step.
 func (t Traits) classify(handler Handler) policyinfo.Traits {
 	_, caches := handler.(Cacher)
-	limiter, isLimiter := handler.(interface{ SharesCounters() bool })
+	limiter, isLimiter := handler.(policyinfo.Limiter)
 	checksClientOnly := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage
-	_, wraps := handler.(requestWrapper)
+	_, wraps := handler.(policyinfo.RequestWrapper)
 
 	var removed []string
-	if remover, ok := handler.(interface{ RemovedHeaders() []string }); ok {
+	if remover, ok := handler.(policyinfo.HeaderRemover); ok {
 		removed = remover.RemovedHeaders()
 	}
 
-	server, declaresMayServe := handler.(interface{ MayServe() bool })
-	responder, declaresServes := handler.(interface{ Serves() bool })
+	server, declaresMayServe := handler.(policyinfo.ContentServer)
+	responder, declaresServes := handler.(policyinfo.Responder)
 
 	return policyinfo.Traits{
 		Guard:           t.Guard,

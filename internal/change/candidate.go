@@ -125,7 +125,7 @@ func (w *Writer) currentDB(ctx context.Context) (*state.DB, error) {
 	if db == nil {
 		return nil, resource.Errorf(resource.NoLeader, "the store is not open yet")
 	}
-	if node, ok := w.Store.(follower); ok {
+	if node, ok := w.Store.(Follower); ok {
 		return db, node.Barrier(ctx)
 	}
 	return db, nil

@@ -25,6 +25,12 @@ type Log struct {
 	version uint64
 }
 
+// LogHolder is the dgate app, as a site's handlers see it when they look for the node's log. Without one, their events
+// are not kept.
+type LogHolder interface {
+	Events() *Log
+}
+
 // ValueKey is the key of a node's log among the values that policies share.
 type ValueKey struct{}
 

@@ -254,6 +254,12 @@ func bundleOf(holder resource.Key, route *resource.Route, entry string) []string
 	return route.Bundle(entry)
 }
 
+// ProblemReporter is an implementation of [Policies] that reports chains that have failed to load, as handlers.Policies
+// does. For others, a node's self-check finds no faults in policies.
+type ProblemReporter interface {
+	Problem() error
+}
+
 // Conditions evaluates the conditions of routes. Each is kept as a [Chain] without steps.
 type Conditions interface {
 	// Holds evaluates a condition, as a [router.Evaluator] does.

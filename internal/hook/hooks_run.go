@@ -167,16 +167,20 @@ func (f *frame) end(r *js.Run, err error) error {
 	return err
 }
 
+// StatusCause is an error that knows the status that the client would receive for it. Package script implements it for
+// the causes that it passes to errorHandler. The value of any other Go error has no status property.
+type StatusCause interface {
+	error
+	HTTPStatus() int
+}
+
 // causeValue converts cause to the JavaScript value that errorHandler gets as its second argument. If cause is a Go
 // error with an HTTPStatus method, the value has a status property with the status that the client would receive.
 func (f *frame) causeValue(cause error) goja.Value {
 	var scriptErr *js.Error
 	if !errors.As(cause, &scriptErr) {
 		obj := f.vm.Error(errors.New(causeText(cause)))
-		if statusErr, ok := errors.AsType[interface {
-			error
-			HTTPStatus() int
-		}](cause); ok {
+		if statusErr, ok := errors.AsType[StatusCause](cause); ok {
 			_ = obj.Set("status", statusErr.HTTPStatus()) // cannot fail on a built-in Error
 		}
 		return obj

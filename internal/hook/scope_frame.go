@@ -9,6 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/weburl"
 )
 
 // frame holds the state that a request (a Scope) has on one VM. While a hook runs, vm.Scope returns the hook's frame.
@@ -79,6 +82,40 @@ func (f *frame) Loops() []string { return f.loops }
 // be awaiting its result.
 type sharedScope struct{ f *frame }
 
+// Host modules find these interfaces by type assertions on a scope. Both kinds of scope implement them.
+var (
+	_ native.NamespacedScope = (*frame)(nil)
+	_ fetch.ListedHostScope  = (*frame)(nil)
+	_ fetch.LoopScope        = (*frame)(nil)
+	_ fetch.OriginScope      = (*frame)(nil)
+	_ fetch.PeerScope        = (*frame)(nil)
+	_ fetch.RequestScope     = (*frame)(nil)
+	_ fetch.RestrictedScope  = (*frame)(nil)
+	_ headers.ForwardedScope = (*frame)(nil)
+	_ storage.TableScope     = (*frame)(nil)
+
+	_ native.NamespacedScope = sharedScope{}
+	_ fetch.ListedHostScope  = sharedScope{}
+	_ fetch.LoopScope        = sharedScope{}
+	_ fetch.OriginScope      = sharedScope{}
+	_ fetch.PeerScope        = sharedScope{}
+	_ fetch.RequestScope     = sharedScope{}
+	_ fetch.RestrictedScope  = sharedScope{}
+	_ headers.ForwardedScope = sharedScope{}
+	_ storage.TableScope     = sharedScope{}
+)
+
+// Only the running hook has these, and not a callback that an earlier request has left behind.
+var (
+	_ js.SharedScope        = (*frame)(nil)
+	_ fetch.RoutedScope     = (*frame)(nil)
+	_ fetch.UpgradeScope    = (*frame)(nil)
+	_ headers.AppendWatcher = (*frame)(nil)
+	_ storage.CanaryScope   = (*frame)(nil)
+	_ storage.LookupScope   = (*frame)(nil)
+	_ weburl.TracingScope   = (*frame)(nil)
+)
+
 // Shared implements [js.SharedScope].
 func (f *frame) Shared() any { return sharedScope{f} }
 
@@ -94,7 +131,8 @@ func (s sharedScope) Table() uint64 { return s.f.Table() }
 // Loops returns the CDN-Loop header of the running hook's request.
 func (s sharedScope) Loops() []string { return s.f.loops }
 
-// Check implements headers.Guard. It throws unless f is its VM's current frame and the request is still available.
+// Check implements [headers.AccessChecker]. It throws unless f is its VM's current frame and the request is still
+// available.
 func (f *frame) Check() {
 	if !f.isRunning() || f.background.hasBegun() {
 		f.vm.ThrowType("request is finished")

@@ -10,6 +10,8 @@ import (
 	"strconv"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // upstreamResponse is the response that a responseModifier works on. The body is buffered only if the script reads it.
@@ -75,9 +77,6 @@ func (b *brokenBodyError) Unwrap() []error { return []error{ErrUpstreamBody, b.e
 // isScriptStatus reports whether status differs from the one that the upstream sent, which means that a script set it.
 func (up *upstreamResponse) isScriptStatus(status int) bool { return status != up.status }
 
-// arrivalReporter is implemented by bodies that can report whether they are fully readable without blocking.
-type arrivalReporter interface{ Arrived() bool }
-
 // tryLoad reports whether up.content can be called without waiting for the body. If the whole body has arrived but has
 // not been read yet, it reads it.
 func (up *upstreamResponse) tryLoad() bool {
@@ -86,7 +85,7 @@ func (up *upstreamResponse) tryLoad() bool {
 	}
 
 	if up.load == nil {
-		body, ok := up.src.(arrivalReporter)
+		body, ok := up.src.(httpmsg.ArrivalReporter)
 		if !ok || !body.Arrived() {
 			return false
 		}

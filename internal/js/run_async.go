@@ -164,6 +164,18 @@ func (vm *VM) protect(fn func()) (err error) {
 	return nil
 }
 
+// ObjectError is an error that builds its own JavaScript object, as several errors of the host modules do. For other
+// errors, [VM.Error] constructs a built-in one.
+type ObjectError interface {
+	Object(*VM) *goja.Object
+}
+
+// NamedError is an error that chooses the name property of its JavaScript object, as a DOMException does. Other errors
+// keep the name of their class.
+type NamedError interface {
+	Name() string
+}
+
 // Error converts err to a JavaScript error object:
 //
 //   - A [TypeError], [SyntaxError] or [RangeError] becomes an instance of that JavaScript class.
@@ -179,8 +191,8 @@ func (vm *VM) Error(err error) *goja.Object {
 		syntaxErr *SyntaxError
 		rangeErr  *RangeError
 		exception *goja.Exception
-		named     interface{ Name() string }
-		custom    interface{ Object(*VM) *goja.Object }
+		named     NamedError
+		custom    ObjectError
 		obj       *goja.Object
 	)
 

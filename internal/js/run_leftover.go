@@ -245,3 +245,5 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 
 // reusable reports whether vm is neither dead nor retired.
 func (vm *VM) reusable() bool { return !vm.dead && !vm.retired }
+
+var _ SharedScope = betweenCalls{}

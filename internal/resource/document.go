@@ -123,3 +123,5 @@ func checkID(id string) error {
 
 // isControl reports whether r is a C0 or C1 control character, or DEL.
 func isControl(r rune) bool { return r < ' ' || (r >= 0x7f && r < 0xa0) }
+
+var _ Expirer = (*Document)(nil)

@@ -115,3 +115,5 @@ func (r *Route) fromStored(data []byte) error {
 	}
 	return nil
 }
+
+var _ storageConverter = (*Route)(nil)

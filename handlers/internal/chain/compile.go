@@ -54,7 +54,7 @@ type step struct {
 	examinesClient bool // it may examine the client, and a cache follows
 	splitsCache    bool // it edits only some requests, and a cache follows
 
-	setHeaders []string // those of a [headerSetter], if the chain has llm
+	setHeaders []string // those of a [policyinfo.HeaderSetter], if the chain has llm
 }
 
 func newCompiled() *compiled {

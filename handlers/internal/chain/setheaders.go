@@ -6,22 +6,17 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // The policy llm removes the headers by which a client chooses an account at the provider, but keeps them if a step has
 // set them. If both choose the same account, comparing values cannot show who set a header, so steps record it. Modules
 // do so through their Headers object.
 
-// headerSetter is a policy that sets request headers.
-type headerSetter interface {
-	// SetHeaders returns the canonical names of the headers that the step replaces in every request.
-	SetHeaders() []string
-}
-
 // findSetHeaders fills in the field setHeaders of the steps.
 func (c *compiled) findSetHeaders() {
 	for i, st := range c.steps {
-		if setter, ok := st.handler.(headerSetter); ok {
+		if setter, ok := st.handler.(policyinfo.HeaderSetter); ok {
 			c.steps[i].setHeaders = setter.SetHeaders()
 		}
 	}

@@ -14,47 +14,48 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
-// Guard decides which addresses connections may reach. Its methods return an error to reject an address.
-type Guard interface {
+// Filter decides which addresses connections may reach. Its methods return an error to reject an address.
+type Filter interface {
 	// Forbidden checks the address of any upstream.
 	Forbidden(netip.AddrPort) error
 	// Allowed checks the address of an upstream that a script chose.
 	Allowed(netip.AddrPort) error
 }
 
-// portFilter is a [Guard] that reports whether its decision for a port can depend on the IP address. Other guards are
-// assumed to need the address for every port.
+// portFilter is a [Filter] that reports whether its decision for a port can depend on the IP address, as [fetch.Client]
+// does. Other filters are assumed to need the address for every port.
 type portFilter interface {
-	Minds(port uint16, scripted bool) bool
+	NeedsAddress(port uint16, scripted bool) bool
 }
 
-// offlineGuard is a [Guard] that can replace the network with one in memory.
-type offlineGuard interface {
+// offlineFilter is a [Filter] that can replace the network with one in memory, as [fetch.Client] does. Other filters
+// use the real network.
+type offlineFilter interface {
 	Network() fetch.Network
 }
 
-// Protect makes a transport check every connection with the guard before it sends a request. scripted says whether a
+// Protect makes a transport check every connection with the filter before it sends a request. scripted says whether a
 // script has chosen the upstream.
-func Protect(t *http.Transport, guard Guard, scripted bool) {
-	if o, ok := guard.(offlineGuard); ok && o.Network() != nil {
+func Protect(t *http.Transport, filter Filter, scripted bool) {
+	if o, ok := filter.(offlineFilter); ok && o.Network() != nil {
 		fetch.Connect(t, o.Network())
 		return
 	}
 
-	t.DialContext = guardDial(t.DialContext, guard, scripted)
+	t.DialContext = filterDial(t.DialContext, filter, scripted)
 	if t.DialTLSContext != nil {
-		t.DialTLSContext = guardDial(t.DialTLSContext, guard, scripted)
+		t.DialTLSContext = filterDial(t.DialTLSContext, filter, scripted)
 	}
-	t.Proxy = guardProxy(t.Proxy, guard, scripted)
+	t.Proxy = filterProxy(t.Proxy, filter, scripted)
 }
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// guardDial checks the remote address of each established connection, so DNS cannot bypass the guard.
-func guardDial(dial dialFunc, guard Guard, scripted bool) dialFunc {
-	check := guard.Forbidden
+// filterDial checks the remote address of each established connection, so DNS cannot bypass the filter.
+func filterDial(dial dialFunc, filter Filter, scripted bool) dialFunc {
+	check := filter.Forbidden
 	if scripted {
-		check = guard.Allowed
+		check = filter.Allowed
 	}
 
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -75,17 +76,17 @@ func guardDial(dial dialFunc, guard Guard, scripted bool) dialFunc {
 
 type proxyFunc = func(*http.Request) (*url.URL, error)
 
-// guardProxy uses a forward proxy, such as HTTP_PROXY, only if the guard does not need the target's IP address. Other
+// filterProxy uses a forward proxy, such as HTTP_PROXY, only if the filter does not need the target's IP address. Other
 // requests are dialled directly.
-func guardProxy(proxy proxyFunc, guard Guard, scripted bool) proxyFunc {
-	filter, hasFilter := guard.(portFilter)
+func filterProxy(proxy proxyFunc, filter Filter, scripted bool) proxyFunc {
+	ports, knowsPorts := filter.(portFilter)
 	return func(r *http.Request) (*url.URL, error) {
 		proxyURL, err := proxy(r)
 		if proxyURL == nil || err != nil {
 			return nil, err
 		}
 
-		if needsAddress := !hasFilter || filter.Minds(portOf(r.URL), scripted); needsAddress {
+		if needsAddress := !knowsPorts || ports.NeedsAddress(portOf(r.URL), scripted); needsAddress {
 			return nil, err
 		}
 
@@ -111,8 +112,13 @@ func portOf(u *url.URL) uint16 {
 	return 80
 }
 
-// Offline reports whether the guard belongs to an in-memory gateway.
-func Offline(guard Guard) bool {
-	o, ok := guard.(offlineGuard)
+// Offline reports whether the filter belongs to an in-memory gateway.
+func Offline(filter Filter) bool {
+	o, ok := filter.(offlineFilter)
 	return ok && o.Network() != nil
 }
+
+var (
+	_ portFilter    = (*fetch.Client)(nil)
+	_ offlineFilter = (*fetch.Client)(nil)
+)

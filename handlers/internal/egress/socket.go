@@ -7,28 +7,21 @@ import (
 	"net/http"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
 )
 
-// socketGuard is a [Guard] that lets services use some Unix sockets. Other guards allow none.
-type socketGuard interface {
-	// AllowedSocket checks a path before it is dialed.
-	AllowedSocket(path string) error
-	// ForbiddenSocket checks the name under which the peer of a connection listens, so that replacing the path with a
-	// link cannot bypass the guard.
-	ForbiddenSocket(name string) error
-}
-
 // UseSocket makes a transport that has been through [Protect] send all requests to a Unix socket.
-func UseSocket(t *http.Transport, guard Guard, path string) {
+func UseSocket(t *http.Transport, filter Filter, path string) {
 	dial := t.DialContext
 	t.Proxy = nil
 	t.DialTLSContext = nil
 	t.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-		if Offline(guard) {
+		if Offline(filter) {
 			return dial(ctx, "unix", path)
 		}
 
-		sockets, ok := guard.(socketGuard)
+		sockets, ok := filter.(dgateapp.SocketFilter)
 		if !ok {
 			return nil, reverseproxy.NewDialError(errors.New("this proxy allows no Unix sockets"))
 		}

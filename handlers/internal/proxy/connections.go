@@ -39,7 +39,7 @@ const (
 // transports sends each attempt through the connection pool for its target.
 type transports struct {
 	ctx        caddy.Context
-	guard      egress.Guard
+	filter     egress.Filter
 	base       json.RawMessage // Caddy JSON of the settings that all pools share, or nil
 	dnsRefresh time.Duration
 	pingAfter  time.Duration
@@ -59,10 +59,10 @@ func (c *connPool) close() {
 	c.fallback.Transport.CloseIdleConnections()
 }
 
-func newTransports(ctx caddy.Context, guard egress.Guard) *transports {
+func newTransports(ctx caddy.Context, filter egress.Filter) *transports {
 	return &transports{
 		ctx:        ctx,
-		guard:      guard,
+		filter:     filter,
 		dnsRefresh: dnsRefresh,
 		pingAfter:  pingAfter,
 		byKey:      map[upstream.TransportKey]*connPool{},
@@ -94,7 +94,7 @@ func (t *transports) get(key upstream.TransportKey) (*connPool, error) {
 	}
 
 	ctx, cancel := caddy.NewContext(t.ctx)
-	pool, err := newConnPool(ctx, t.base, key, t.guard)
+	pool, err := newConnPool(ctx, t.base, key, t.filter)
 	if err != nil {
 		cancel()
 		return nil, err
@@ -140,7 +140,7 @@ func (t *transports) close() {
 
 // newConnPool creates the pool for key. Settings in base take precedence.
 func newConnPool(
-	ctx caddy.Context, base json.RawMessage, key upstream.TransportKey, guard egress.Guard,
+	ctx caddy.Context, base json.RawMessage, key upstream.TransportKey, filter egress.Filter,
 ) (*connPool, error) {
 	off := false
 	rt := &reverseproxy.HTTPTransport{
@@ -177,9 +177,9 @@ func newConnPool(
 		return nil, fmt.Errorf("transport: %w", err)
 	}
 
-	egress.Protect(rt.Transport, guard, key.Scripted)
+	egress.Protect(rt.Transport, filter, key.Scripted)
 	if key.Socket != "" {
-		egress.UseSocket(rt.Transport, guard, key.Socket)
+		egress.UseSocket(rt.Transport, filter, key.Socket)
 	}
 
 	customizesTLS := key.TLS && (http2 || key.Certificate != nil || key.AltNames != "")

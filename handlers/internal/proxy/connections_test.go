@@ -29,8 +29,8 @@ func (g portGuard) Forbidden(a netip.AddrPort) error {
 	}
 	return nil
 }
-func (g portGuard) Allowed(a netip.AddrPort) error { return g.Forbidden(a) }
-func (g portGuard) Minds(port uint16, _ bool) bool { return port == uint16(g) }
+func (g portGuard) Allowed(a netip.AddrPort) error        { return g.Forbidden(a) }
+func (g portGuard) NeedsAddress(port uint16, _ bool) bool { return port == uint16(g) }
 
 // newTestTransports starts a server and counts the connections that it accepts.
 func newTestTransports(t *testing.T, h http.HandlerFunc) (_ *transports, url string, dialled func() int) {

@@ -49,11 +49,11 @@ type Proxy struct {
 }
 
 // New returns a proxy whose background work ends with ctx.
-func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
+func New(ctx caddy.Context, filter egress.Filter) (*Proxy, error) {
 	p := &Proxy{
 		ctx:        ctx,
 		services:   map[[sha256.Size]byte]*serviceProxy{},
-		transports: newTransports(ctx, guard),
+		transports: newTransports(ctx, filter),
 		fastPath:   newFastPath(ctx.Logger()),
 		// The buffers are small, because Caddy allocates two for each WebSocket, even if the gateway takes it over and
 		// needs none.
@@ -68,7 +68,7 @@ func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
 		)
 	}
 
-	if egress.Offline(guard) {
+	if egress.Offline(filter) {
 		defer caddycompat.SaveHealth()()
 	} else {
 		err = ctx.GetMetricsRegistry().Register(caddycompat.HealthCollector(p.healthByAddress))
@@ -178,7 +178,7 @@ func (p *Proxy) Try(service *upstream.Proxied) error {
 		}
 
 		ctx, cancel := caddy.NewContext(p.ctx)
-		_, err := newConnPool(ctx, base.Transport, target.Transport, p.transports.guard)
+		_, err := newConnPool(ctx, base.Transport, target.Transport, p.transports.filter)
 		cancel()
 		if err != nil {
 			return resource.Invalid("proxy.transport", "", "is invalid: %s", err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // scripted is a [Proxy] for the requests of scripts and health checks, which Caddy has not prepared.
@@ -127,7 +128,7 @@ type countedBody struct {
 
 // Arrived reports whether the rest of the body can be read without waiting.
 func (b *countedBody) Arrived() bool {
-	body, ok := b.ReadCloser.(interface{ Arrived() bool })
+	body, ok := b.ReadCloser.(httpmsg.ArrivalReporter)
 	return ok && body.Arrived()
 }
 
@@ -140,6 +141,7 @@ func (b *countedBody) Close() error {
 }
 
 var (
-	_ upstream.Sender = scripted{}
-	_ upstream.Prober = scripted{}
+	_ upstream.Sender         = scripted{}
+	_ upstream.Prober         = scripted{}
+	_ httpmsg.ArrivalReporter = (*countedBody)(nil)
 )

@@ -44,7 +44,7 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 
 	s := &serviceProxy{
 		handler:    h,
-		transports: newTransports(ctx, p.transports.guard),
+		transports: newTransports(ctx, p.transports.filter),
 		ownHost:    h.Headers != nil && setsHeader(h.Headers.Request, "Host"),
 		fast:       fastPathSupports(service.Service.Proxy),
 	}

@@ -69,18 +69,18 @@ var (
 	_ reverseproxy.ProxyProtocolTransport              = (*Transport)(nil)
 )
 
-// Protect applies the egress guard of p to a transport of another reverse proxy. For a transport of an unknown
-// type it returns the guard, which the caller must then check itself.
-func Protect(p *Proxy, rt http.RoundTripper) egress.Guard {
-	guard := p.transports.guard
+// Protect applies the egress filter of p to a transport of another reverse proxy. For a transport of an unknown
+// type it returns the filter, which the caller must then check itself.
+func Protect(p *Proxy, rt http.RoundTripper) egress.Filter {
+	filter := p.transports.filter
 	switch rt := rt.(type) {
 	case *reverseproxy.HTTPTransport:
-		egress.Protect(rt.Transport, guard, false)
+		egress.Protect(rt.Transport, filter, false)
 	case *Transport:
-		egress.Protect(rt.HTTPTransport.Transport, guard, false)
+		egress.Protect(rt.HTTPTransport.Transport, filter, false)
 		rt.http1 = newHTTP1(&rt.HTTPTransport) // it copies the settings
 	default:
-		return guard
+		return filter
 	}
 	return nil
 }

@@ -74,6 +74,13 @@ func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 	}
 }
 
+// DetailedError is an error that has more to say in the debug log than to the client, as those of key-auth do. For
+// other errors, the log has the result of [Reason].
+type DetailedError interface {
+	error
+	Reason() string
+}
+
 // LogOfflineError logs the cause of an error response for the author of a module test, who may know more than a client.
 func LogOfflineError(log *zap.Logger, err error) {
 	if js.KindOf(err) != 0 {
@@ -86,10 +93,7 @@ func LogOfflineError(log *zap.Logger, err error) {
 	}
 
 	reason := Reason(err)
-	if detailed, ok := errors.AsType[interface {
-		error
-		Reason() string
-	}](err); ok {
+	if detailed, ok := errors.AsType[DetailedError](err); ok {
 		reason = detailed.Reason()
 	}
 	log.Debug("responded with "+strconv.Itoa(status), zap.Error(errors.New(reason)))

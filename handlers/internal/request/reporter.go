@@ -26,7 +26,7 @@ func NewReporter(ctx caddy.Context, site bool, values *sync.Map) *Reporter {
 	return &Reporter{sync.OnceValue(func() *event.Log {
 		if site {
 			app, _ := ctx.AppIfConfigured("dgate") // nil on error
-			if app, ok := app.(interface{ Events() *event.Log }); ok {
+			if app, ok := app.(event.LogHolder); ok {
 				return app.Events()
 			}
 		} else if values != nil {

@@ -336,3 +336,9 @@ func (a *Auth) UnmarshalCaddyfile(d *caddyfile.Dispenser) (err error) {
 	a.Any, err = json.Marshal(steps)
 	return err
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*Auth)(nil)
+	_ policy.Linter                   = (*Auth)(nil)
+	_ lint.Linter[policy.LintContext] = (*Auth)(nil)
+)

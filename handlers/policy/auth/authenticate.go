@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
@@ -165,3 +166,8 @@ func (*authenticate) reject(_ http.ResponseWriter, err error) error {
 	}
 	return caddyhttp.Error(http.StatusUnauthorized, err)
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*authenticate)(nil)
+	_ lint.Linter[policy.LintContext] = (*authenticate)(nil)
+)

@@ -21,6 +21,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
@@ -365,3 +366,10 @@ func (j *JWT) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"trust_unverified_email": options.Flag(&j.TrustUnverifiedEmail),
 	}, "claim", "header")
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*JWT)(nil)
+	_ policy.Linter                   = (*JWT)(nil)
+	_ policy.SecretChecker            = (*JWT)(nil)
+	_ lint.Linter[policy.LintContext] = (*JWT)(nil)
+)

@@ -100,6 +100,13 @@ func (*KeyAuth) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_key_auth", New: func() caddy.Module { return new(KeyAuth) }}
 }
 
+// consumerApp is the part of the dgate app that key-auth requires in a site. Neither package can see the other's half,
+// so the compiler cannot check it. There is no fallback: the assertion panics.
+type consumerApp interface {
+	Consumers() policy.Consumers
+	RequireStore() error
+}
+
 // Provision implements [caddy.Provisioner].
 func (k *KeyAuth) Provision(ctx caddy.Context) error {
 	k.env.LogWarnings(ctx, k)
@@ -154,10 +161,7 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 	if err != nil {
 		return fmt.Errorf("dgate app: %w", err)
 	}
-	store := app.(interface {
-		Consumers() policy.Consumers
-		RequireStore() error
-	})
+	store := app.(consumerApp)
 	k.env.Consumers = store.Consumers()
 
 	var traits policy.Traits
@@ -361,3 +365,10 @@ func (k *KeyAuth) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"namespace":  options.String(d, &k.Namespace),
 	}, "header")
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*KeyAuth)(nil)
+	_ policy.Linter                   = (*KeyAuth)(nil)
+	_ lint.Linter[policy.LintContext] = (*KeyAuth)(nil)
+	_ request.DetailedError           = keyError{}
+)

@@ -19,6 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
@@ -385,3 +386,10 @@ func (o *OIDC) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"skip_revocation":        options.Flag(&o.SkipRevocation),
 	}, "param", "claim", "header")
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*OIDC)(nil)
+	_ policy.Linter                   = (*OIDC)(nil)
+	_ policy.SecretChecker            = (*OIDC)(nil)
+	_ lint.Linter[policy.LintContext] = (*OIDC)(nil)
+)

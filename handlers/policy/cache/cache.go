@@ -257,3 +257,11 @@ func (c *Cache) Lint(where policy.LintContext) []string { return c.Findings(wher
 func (c *Cache) Findings(policy.LintContext) lint.Findings {
 	return lint.Cache(c.Purge, int64(c.Size), entryWeight)
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*Cache)(nil)
+	_ policy.Linter                   = (*Cache)(nil)
+	_ policy.Cacher                   = (*Cache)(nil)
+	_ policy.Receiver                 = (*Cache)(nil)
+	_ lint.Linter[policy.LintContext] = (*Cache)(nil)
+)

@@ -315,3 +315,8 @@ func splitAtCommas(list []string) (all []string) {
 	}
 	return all
 }
+
+var (
+	_ policy.Linter                   = (*CORS)(nil)
+	_ lint.Linter[policy.LintContext] = (*CORS)(nil)
+)

@@ -284,3 +284,13 @@ func (h *Handler) Lint(where policy.LintContext) []string { return h.Findings(wh
 func (h *Handler) Findings(where policy.LintContext) lint.Findings {
 	return lint.Directives(h.text, options.UnsetPlaceholders(policyinfo.ReadsOf(h.text)), where.Routed != nil)
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*Handler)(nil)
+	_ policy.Linter                   = (*Handler)(nil)
+	_ lint.Linter[policy.LintContext] = (*Handler)(nil)
+	_ policyinfo.ContentServer        = (*Handler)(nil)
+	_ policyinfo.Responder            = (*Handler)(nil)
+	_ policyinfo.HeaderRemover        = (*Handler)(nil)
+	_ policyinfo.HeaderSetter         = (*Handler)(nil)
+)

@@ -11,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
@@ -114,3 +115,10 @@ func (w *responseWriter) BeforeHeader(status int) {
 		w.pending = nil
 	}
 }
+
+var (
+	_ policy.TraitsAdjuster     = (*Headers)(nil)
+	_ policyinfo.HeaderRemover  = (*Headers)(nil)
+	_ policyinfo.HeaderSetter   = (*Headers)(nil)
+	_ policyinfo.LiteralHandler = (*Headers)(nil)
+)

@@ -110,3 +110,9 @@ func (p *IP) Findings(policy.LintContext) lint.Findings {
 	denied, _ := options.Prefixes(p.Deny)
 	return lint.IP{Allow: p.Allow, Deny: p.Deny, Allowed: allowed, Denied: denied}.Findings()
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*IP)(nil)
+	_ policy.Linter                   = (*IP)(nil)
+	_ lint.Linter[policy.LintContext] = (*IP)(nil)
+)

@@ -23,6 +23,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 )
 
@@ -164,3 +165,10 @@ func upstreamPaths(r *http.Request) (paths []string) {
 	}
 	return paths
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*LLM)(nil)
+	_ policy.Linter                   = (*LLM)(nil)
+	_ policy.ErrorWriter              = (*LLM)(nil)
+	_ lint.Linter[policy.LintContext] = (*LLM)(nil)
+)

@@ -355,3 +355,9 @@ func (m *Mirror) Lint(where policy.LintContext) []string { return m.Findings(whe
 func (m *Mirror) Findings(policy.LintContext) lint.Findings {
 	return lint.Mirror(m.To)
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*Mirror)(nil)
+	_ policy.Linter                   = (*Mirror)(nil)
+	_ lint.Linter[policy.LintContext] = (*Mirror)(nil)
+)

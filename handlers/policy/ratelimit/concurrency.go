@@ -232,3 +232,10 @@ func (s *slots) count(key ratelimit.Key) int {
 	defer s.mu.Unlock()
 	return s.taken[key]
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*Concurrency)(nil)
+	_ lint.Linter[policy.LintContext] = (*Concurrency)(nil)
+	_ policyinfo.Limiter              = (*Concurrency)(nil)
+	_ policyinfo.RequestWrapper       = (*Concurrency)(nil)
+)

@@ -265,3 +265,11 @@ func (l *RateLimit) AdjustTraits(t *policy.Traits) {
 	t.Level = max(t.Level, l.level)
 	t.NeedsUsage = l.isBudget()
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*RateLimit)(nil)
+	_ policy.Linter                   = (*RateLimit)(nil)
+	_ policy.Throttler                = (*RateLimit)(nil)
+	_ lint.Linter[policy.LintContext] = (*RateLimit)(nil)
+	_ policyinfo.Limiter              = (*RateLimit)(nil)
+)

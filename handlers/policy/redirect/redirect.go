@@ -19,6 +19,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
@@ -143,3 +144,8 @@ func (p *Redirect) targetPath(r *http.Request) string {
 	}
 	return "/" + strings.TrimPrefix(strings.TrimSuffix(p.Prefix, "/")+rest, "/")
 }
+
+var (
+	_ policyinfo.ContentServer  = (*Redirect)(nil)
+	_ policyinfo.LiteralHandler = (*Redirect)(nil)
+)

@@ -23,6 +23,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
@@ -270,3 +271,9 @@ func (v *Validate) contentOption(d *caddyfile.Dispenser) error {
 	v.Content[media] = schema
 	return nil
 }
+
+var (
+	_ policy.TraitsAdjuster           = (*Validate)(nil)
+	_ policy.Linter                   = (*Validate)(nil)
+	_ lint.Linter[policy.LintContext] = (*Validate)(nil)
+)

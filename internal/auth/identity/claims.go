@@ -9,6 +9,13 @@ import (
 	"strings"
 )
 
+// ClaimsHolder is the state that the gateway's handlers keep for a request, as the admin API sees it. A request without
+// one has no verified claims.
+type ClaimsHolder interface {
+	// VerifiedClaims returns the claims of the user, or nil.
+	VerifiedClaims() Claims
+}
+
 // Claims are what an issuer says about a user, as decoded JSON with numbers of type [json.Number]. Requests with the
 // same token share them, so they must not be changed.
 type Claims map[string]any

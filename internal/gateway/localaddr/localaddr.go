@@ -7,6 +7,12 @@ import (
 	"reflect"
 )
 
+// proxyProtocolConn is a connection of github.com/pires/go-proxyproto, which Caddy's listener for the PROXY protocol
+// returns. This module does not import that one, so the compiler cannot check it. Other connections are not unwrapped.
+type proxyProtocolConn interface {
+	Raw() net.Conn
+}
+
 // Of returns the address of the TCP socket under the wrappers of conn, or else one with port 0. It never reads from
 // the connection, so an accept loop may call it.
 func Of(conn net.Conn) *net.TCPAddr {
@@ -19,7 +25,7 @@ func Of(conn net.Conn) *net.TCPAddr {
 			return new(net.TCPAddr)
 		case interface{ NetConn() net.Conn }: // TLS
 			conn = c.NetConn()
-		case interface{ Raw() net.Conn }: // the PROXY protocol
+		case proxyProtocolConn:
 			conn = c.Raw()
 		default:
 			conn = embeddedConn(conn)

@@ -56,3 +56,5 @@ func (c causeError) HTTPStatus() int { return c.status }
 
 // Unwrap returns the cause.
 func (c causeError) Unwrap() error { return c.error }
+
+var _ hook.StatusCause = causeError{}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // deliver prepares the response of the current attempt for the client. Unless the status already decides the attempt's
@@ -145,7 +147,7 @@ func (b *responseBody) Read(p []byte) (int, error) {
 
 // Arrived reports whether the rest of the body can be read without waiting.
 func (b *responseBody) Arrived() bool {
-	body, ok := b.ReadCloser.(interface{ Arrived() bool })
+	body, ok := b.ReadCloser.(httpmsg.ArrivalReporter)
 	return ok && body.Arrived()
 }
 
@@ -212,3 +214,5 @@ func grpcFailure(h http.Header) *grpcCode {
 	}
 	return &grpcCodes[2] // UNKNOWN
 }
+
+var _ httpmsg.ArrivalReporter = (*responseBody)(nil)

@@ -32,6 +32,12 @@ const pluginPrefix = "plugin-"
 // PluginRule returns the rule for the warnings of a policy from a plugin.
 func PluginRule(policy string) Rule { return Rule(pluginPrefix + policy) }
 
+// Linter is the handler of a built-in policy, whose warnings have rules of their own. For other handlers,
+// policy.Findings falls back to policy.Linter. Context is always policy.LintContext, which this package cannot import.
+type Linter[Context any] interface {
+	Findings(Context) Findings
+}
+
 // Step is a step of a chain, together with what its policy has reported about it.
 type Step struct {
 	resource.Step

@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // responseBody is the body of a response. Once it has been read to its end, another request may use the connection.
@@ -120,3 +122,5 @@ type upgradedBody struct{ *responseBody }
 
 // Write implements [io.Writer].
 func (s *upgradedBody) Write(p []byte) (int, error) { return s.conn.nc.Write(p) }
+
+var _ httpmsg.ArrivalReporter = (*responseBody)(nil)

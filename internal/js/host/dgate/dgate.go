@@ -89,3 +89,5 @@ func asyncSleep(vm *js.VM, call goja.FunctionCall) goja.Value {
 		func(ctx context.Context) (struct{}, error) { return struct{}{}, pause(ctx, d) },
 		func(*js.VM, struct{}) goja.Value { return goja.Undefined() })
 }
+
+var _ js.ObjectError = failure("")

@@ -55,3 +55,8 @@ func New(vm *js.VM, name, message string) *goja.Object {
 func Throw(vm *js.VM, name, format string, args ...any) {
 	vm.Throw(Errorf(name, format, args...))
 }
+
+var (
+	_ js.ObjectError = (*Error)(nil)
+	_ js.NamedError  = (*Error)(nil)
+)

@@ -114,9 +114,15 @@ func (r *Request) outgoingHeader() http.Header {
 	return h
 }
 
+// UpgradeScope is the scope of a hook that may upgrade its client's connection. Package hook implements it. In other
+// scopes, no request is a WebSocket handshake.
+type UpgradeScope interface {
+	MayUpgrade() bool
+}
+
 // isUpgrade reports whether r is a WebSocket handshake and the running hook may upgrade its client's connection.
 func (r *Request) isUpgrade() bool {
-	scope, ok := r.classes.vm.Scope().(interface{ MayUpgrade() bool })
+	scope, ok := r.classes.vm.Scope().(UpgradeScope)
 	if !ok {
 		return false
 	}

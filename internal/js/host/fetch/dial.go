@@ -122,10 +122,10 @@ func (c *Client) Allowed(target netip.AddrPort) error {
 // [Client.Allowed], it ignores Options.Policy.
 func (c *Client) Forbidden(target netip.AddrPort) error { return c.rules.Load().checkForbidden(target) }
 
-// Minds reports whether the caller must check a target's IP address before connecting to it on port. That is the case
-// if a script chose the target (scripted is true) and the policy is not [Any], or if Options.Forbidden has an entry
-// with that port.
-func (c *Client) Minds(port uint16, scripted bool) bool {
+// NeedsAddress reports whether the caller must check a target's IP address before connecting to it on port. That is the
+// case if a script chose the target (scripted is true) and the policy is not [Any], or if Options.Forbidden has an
+// entry with that port.
+func (c *Client) NeedsAddress(port uint16, scripted bool) bool {
 	r := c.rules.Load()
 	return (scripted && r.Policy != Any) ||
 		slices.ContainsFunc(r.Options.Forbidden, func(f netip.AddrPort) bool { return f.Port() == port })

@@ -50,14 +50,21 @@ func (p *Peer) hasSentValue(h http.Header, name string) bool {
 	return len(sent) > 0 && len(h[name]) > 0 && (value == strings.Join(sent, ", ") || slices.Contains(sent, value))
 }
 
+// RequestScope is the scope of a hook, which recognizes its ctx.request(). Package hook implements it. In other scopes,
+// no value stands for the incoming request.
+type RequestScope interface {
+	IsRequest(goja.Value) bool
+}
+
 // isIncoming reports whether v is ctx.request(), which stands for the incoming request without being a Request.
 func isIncoming(vm *js.VM, v goja.Value) bool {
-	scope, ok := vm.Scope().(interface{ IsRequest(goja.Value) bool })
+	scope, ok := vm.Scope().(RequestScope)
 	return ok && scope.IsRequest(v)
 }
 
-// peerScope is the scope of a script that serves a request.
-type peerScope interface {
+// PeerScope is the scope of a script that serves a request. Package hook implements it. In other scopes, there is no
+// peer to forward.
+type PeerScope interface {
 	Peer() *Peer
 	MayHaveCopied(header string) bool
 }
@@ -70,7 +77,7 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	h := r.header
 	passedOn := r.view.Incoming
 	names := [...]string{forwardedFor, forwardedProto, forwardedHost, forwardedPrefix}
-	scope, ok := vm.Scope().(peerScope)
+	scope, ok := vm.Scope().(PeerScope)
 	if !ok || (!passedOn && !slices.ContainsFunc(names[:], func(name string) bool { return h[name] != nil })) {
 		return
 	}

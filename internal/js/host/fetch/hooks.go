@@ -28,14 +28,17 @@ func IsRequest(v goja.Value) bool {
 	return ok
 }
 
+// RestrictedScope is the scope of a hook whose outgoing calls may need permission; see [PermitOf]. Package hook
+// implements it. Other scopes are not restricted.
+type RestrictedScope interface {
+	Permit() func(context.Context) error
+}
+
 // PermitOf returns nil unless the running hook is restricted in its outgoing calls. Otherwise, before such a call
 // is made, the returned function must be called, on any goroutine. It may block, and if it returns an error, the call
 // must fail with that error.
 func PermitOf(vm *js.VM) func(context.Context) error {
-	type restrictedScope interface {
-		Permit() func(context.Context) error
-	}
-	if hook, ok := vm.Scope().(restrictedScope); ok {
+	if hook, ok := vm.Scope().(RestrictedScope); ok {
 		return hook.Permit()
 	}
 	return nil

@@ -78,3 +78,5 @@ func errorCode(err error) string {
 	}
 	return ""
 }
+
+var _ js.ObjectError = (*networkError)(nil)

@@ -54,9 +54,15 @@ type outgoing struct {
 
 type outgoingKey struct{}
 
+// OriginScope is the scope of a hook whose script may know the client's Host. Package hook implements it. Other scopes
+// have no origin.
+type OriginScope interface {
+	Origin() *Origin
+}
+
 // OriginOf returns the origin of the running hook, or nil if its script cannot know the client's Host.
 func OriginOf(vm *js.VM) *Origin {
-	if scope, ok := vm.Scope().(interface{ Origin() *Origin }); ok {
+	if scope, ok := vm.Scope().(OriginScope); ok {
 		return scope.Origin()
 	}
 	return nil

@@ -28,8 +28,9 @@ type service struct {
 
 type serviceKey struct{}
 
-// routedScope is the scope of a hook, which can send its request to a service as the route would.
-type routedScope interface {
+// RoutedScope is the scope of a hook, which can send its request to a service as the route would. Package hook
+// implements it. In other scopes, a request goes to the service as the script has built it.
+type RoutedScope interface {
 	AsRouted(path string, to http.RoundTripper) (string, http.RoundTripper)
 }
 
@@ -81,7 +82,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	target.Scheme = base.Scheme
 	target.Host = base.Host
 	path := target.EscapedPath()
-	if hook, ok := vm.Scope().(routedScope); ok && isIncoming(vm, input) {
+	if hook, ok := vm.Scope().(RoutedScope); ok && isIncoming(vm, input) {
 		path, transport = hook.AsRouted(path, transport)
 	}
 	urlpath.Set(&target, base.EscapedPath()+path)
@@ -100,11 +101,17 @@ const maxLoops = 10
 // loopHeader is the loop detection header of RFC 8586.
 const loopHeader = "Cdn-Loop"
 
+// LoopScope is the scope of a hook, which knows the CDN-Loop header of its request. Package hook implements it. In
+// other scopes, the count of hops starts at zero.
+type LoopScope interface {
+	Loops() []string
+}
+
 // countLoop sets r's CDN-Loop header to the incoming request's value plus one hop. It throws if there are already
 // maxLoops hops. A loop can occur because a service may point back to the calling route.
 func (r *Request) countLoop(vm *js.VM, what string) {
 	var hops []string
-	if scope, ok := vm.Scope().(interface{ Loops() []string }); ok {
+	if scope, ok := vm.Scope().(LoopScope); ok {
 		hops = scope.Loops()
 	}
 	if !addHop(r.header, hops) {

@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // exchange is an outgoing request and its response. It is canceled when its timeout expires. It is also canceled when
@@ -163,7 +164,7 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 	}
 
 	bodies := vm.BodiesFor(s.size)
-	body, ok := s.r.(interface{ Arrived() bool })
+	body, ok := s.r.(httpmsg.ArrivalReporter)
 	mayReadInline := ok && bodies == nil && s.exchange != nil // a large body may have to wait for memory
 	if mayReadInline && s.exchange.ctx.Err() == nil && body.Arrived() {
 		return native.Promise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed

@@ -14,9 +14,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Guard controls a script's access to a [View]. Check is called before each access, and throws if the View may no
-// longer be used.
-type Guard interface{ Check() }
+// AccessChecker controls a script's access to a [View]. Check is called before each access, and throws if the View may
+// no longer be used.
+type AccessChecker interface{ Check() }
+
+// AppendWatcher is an [AccessChecker] that is notified when a script has appended a value to a header. Package hook
+// implements it. Other checkers are not notified.
+type AppendWatcher interface {
+	NoteAdded(to *View, name, value string)
+}
 
 // Watcher is notified when a script is about to use the headers of a [View] that was made by Open.
 type Watcher interface {
@@ -42,22 +48,22 @@ type View struct {
 
 	isStandard bool // whether obj is an instance of the standard Headers class
 	cache      *cache
-	guard      Guard
+	checker    AccessChecker
 	obj        *goja.Object
 	header     http.Header
 }
 
 var _ goja.DynamicObject = (*View)(nil)
 
-// Open binds the View to h and returns its JavaScript object. Only the first call uses vm and guard; later calls reuse
-// the object. guard may be nil.
+// Open binds the View to h and returns its JavaScript object. Only the first call uses vm and checker; later calls reuse
+// the object. checker may be nil.
 //
 // If the VM's program has standard objects, the object is a Headers. Unlike that of [View.Web], it takes no properties
 // with symbols or descriptors, which saves a Proxy for each request.
-func (v *View) Open(vm *js.VM, guard Guard, h http.Header) *goja.Object {
+func (v *View) Open(vm *js.VM, checker AccessChecker, h http.Header) *goja.Object {
 	if v.obj == nil {
 		v.cache = cacheOf(vm)
-		v.guard = guard
+		v.checker = checker
 		v.isStandard = vm.Program().StandardObjects()
 		v.obj = vm.Runtime().NewDynamicObject(v)
 		vm.Must(v.obj.SetPrototype(v.cache.prototype()))
@@ -73,8 +79,8 @@ func AreIncoming(v goja.Value) bool {
 }
 
 func (v *View) check() {
-	if v.guard != nil {
-		v.guard.Check()
+	if v.checker != nil {
+		v.checker.Check()
 	}
 }
 
@@ -98,7 +104,7 @@ func (v *View) values(name string) []string {
 // has reports whether a header is present.
 func (v *View) has(name string) bool {
 	values, ok := v.read()[name]
-	if v.guard != nil { // in the server's headers, a name without values only keeps net/http from adding its own
+	if v.checker != nil { // in the server's headers, a name without values only keeps net/http from adding its own
 		return len(values) > 0 || v.ownerOf(name) != nil
 	}
 	return ok
@@ -130,9 +136,15 @@ func (v *View) add(name, value string) {
 
 	v.noteChange(name)
 	v.header[name] = append(v.header[name], value)
-	if owner, ok := v.guard.(interface{ NoteAdded(*View, string, string) }); ok {
+	if owner, ok := v.checker.(AppendWatcher); ok {
 		owner.NoteAdded(v, name, value)
 	}
+}
+
+// ForwardedScope is the scope of a hook that remembers which X-Forwarded-* headers of the client its script has read.
+// Package hook implements it. Other scopes are not notified.
+type ForwardedScope interface {
+	NoteForwarded(name string)
 }
 
 // noteRead notifies a [SetWatcher] that a script reads the value of a header. If that is an X-Forwarded-* header of the
@@ -145,7 +157,7 @@ func (v *View) noteRead(name string) {
 	if !v.Incoming || !strings.HasPrefix(name, "X-Forwarded-") {
 		return
 	}
-	if scope, ok := v.cache.vm.Scope().(interface{ NoteForwarded(name string) }); ok {
+	if scope, ok := v.cache.vm.Scope().(ForwardedScope); ok {
 		scope.NoteForwarded(name)
 	}
 }
@@ -180,7 +192,7 @@ func (v *View) Get(key string) goja.Value {
 	}
 
 	if v.isMethod(key) {
-		if v.guard != nil {
+		if v.checker != nil {
 			v.cache.last = v
 		}
 		return nil // let goja find the method on the prototype
@@ -245,7 +257,7 @@ func (v *View) Keys() []string {
 		switch {
 		case !v.isStandard:
 			names = append(names, name)
-		case v.guard == nil || isField(name, values):
+		case v.checker == nil || isField(name, values):
 			names = append(names, v.cache.lower(name))
 		}
 	}
@@ -285,7 +297,7 @@ func (v *View) each(fn func(name, value string)) {
 }
 
 // viewOf returns the View on which a JavaScript method was called. It throws if the receiver is not a View, or if the
-// View's guard denies access.
+// View's checker denies access.
 func (c *cache) viewOf(this goja.Value) *View {
 	if v := c.last; v != nil && this == goja.Value(v.obj) {
 		v.check()

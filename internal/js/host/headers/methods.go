@@ -47,7 +47,7 @@ func init() {
 		"forEach": {Arity: 1, Call: forEach},
 		"clone": {Call: func(c *cache, call goja.FunctionCall) goja.Value {
 			v := c.viewOf(call.This)
-			return (&View{Incoming: v.Incoming}).Open(c.vm, v.guard, v.cloneHeader())
+			return (&View{Incoming: v.Incoming}).Open(c.vm, v.checker, v.cloneHeader())
 		}},
 		"getSetCookie": {Call: getSetCookie},
 	}

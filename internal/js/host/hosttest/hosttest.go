@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
 // Host is the environment in which snippets run.
@@ -113,3 +114,5 @@ func (h Host) Eval(tb testing.TB, code string) (string, error) {
 	}
 	return string(data), nil
 }
+
+var _ native.NamespacedScope = scope{}

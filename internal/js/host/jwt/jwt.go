@@ -100,7 +100,7 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 
 	var namespace string // the script of a site may have none
-	if scope, ok := vm.Scope().(interface{ Namespace() string }); ok {
+	if scope, ok := vm.Scope().(native.NamespacedScope); ok {
 		namespace = scope.Namespace()
 	}
 

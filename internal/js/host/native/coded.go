@@ -36,3 +36,5 @@ func (e *codedError) Object(vm *js.VM) *goja.Object {
 	}
 	return obj
 }
+
+var _ js.ObjectError = (*codedError)(nil)

@@ -235,6 +235,13 @@ func TypeName(v goja.Value) string {
 	return "boolean"
 }
 
+// NamespacedScope is the scope of a script that may belong to a namespace. Package hook implements it, and so do the
+// scopes of tests. Other scopes have no namespace.
+type NamespacedScope interface {
+	// Namespace returns "" if the script belongs to none.
+	Namespace() string
+}
+
 // Namespace returns the namespace of the running script. It throws outside a hook, where there is no namespace. The
 // parameter "what" names the calling function in the error message.
 func Namespace(vm *js.VM, what string) string {
@@ -246,7 +253,7 @@ func Namespace(vm *js.VM, what string) string {
 		vm.ThrowType("request is finished")
 	}
 
-	if namespaced, ok := scope.(interface{ Namespace() string }); ok && namespaced.Namespace() != "" {
+	if namespaced, ok := scope.(NamespacedScope); ok && namespaced.Namespace() != "" {
 		return namespaced.Namespace()
 	}
 	vm.ThrowType("%s is not available: this script belongs to no namespace", what)

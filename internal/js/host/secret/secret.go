@@ -40,7 +40,7 @@ func Module(src Source, observe Observer) js.Module {
 // exists reports whether the running script's namespace has a readable secret. The script does not get the value, so
 // the VM does not depend on it.
 func exists(vm *js.VM, src Source, name string) (found bool) {
-	if scope, ok := vm.Scope().(interface{ Namespace() string }); ok && src != nil && scope.Namespace() != "" {
+	if scope, ok := vm.Scope().(native.NamespacedScope); ok && src != nil && scope.Namespace() != "" {
 		namespace := scope.Namespace()
 		ctx := vm.Context()
 		vm.Blocking(func() { _, found, _ = src.Secret(ctx, namespace, name) })

@@ -57,10 +57,16 @@ type access struct {
 	provided bool // the call writes a provided value, or may read one
 }
 
+// TableScope is the scope of a hook, which knows the routing table of its request. Package hook implements it. In other
+// scopes, only the [Caller] names a table.
+type TableScope interface {
+	Table() uint64
+}
+
 // accessOf returns the access of the running call.
 func (c *Cache) accessOf(vm *js.VM, shared bool) *access {
 	caller, _ := vm.ContextValue(callerKey{}).(Caller)
-	if scope, ok := vm.Scope().(interface{ Table() uint64 }); ok {
+	if scope, ok := vm.Scope().(TableScope); ok {
 		caller.Table = cmp.Or(caller.Table, scope.Table())
 	}
 	return &access{
@@ -135,6 +141,12 @@ func (a *access) get(k key) []byte {
 	return nil
 }
 
+// CanaryScope is the scope of a hook that remembers whether its request has read a value of a canary. Package hook
+// implements it. Other scopes are not notified.
+type CanaryScope interface {
+	NoteCanaryValue()
+}
+
 // getFromCanary returns what the client's canary has stored under a key that has no live value. An unchanged guard
 // would otherwise miss the sessions and revocations of a changed login. a.mu must be held.
 func (a *access) getFromCanary(k key) []byte {
@@ -148,7 +160,7 @@ func (a *access) getFromCanary(k key) []byte {
 	}
 
 	a.caller.readCanary.Store(true)
-	if scope, ok := a.scope.(interface{ NoteCanaryValue() }); ok {
+	if scope, ok := a.scope.(CanaryScope); ok {
 		scope.NoteCanaryValue()
 	}
 	return e.value

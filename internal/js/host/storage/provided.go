@@ -10,14 +10,15 @@ import (
 // A value is provided if a request stores it without having looked it up, as with a ban, and does not state the option
 // shared. A miss would not bring it back, so a canary's getCache reads it from the live generation.
 
-// lookupScope is the scope of a script that remembers which ids its request has looked up.
-type lookupScope interface {
+// LookupScope is the scope of a script that remembers which ids its request has looked up. Package hook implements it.
+// In other scopes, lookups are not recorded.
+type LookupScope interface {
 	NoteLookup(id string)
 	MayHaveLookedUp(id string) bool
 }
 
 func noteLookup(vm *js.VM, k key) {
-	if scope, ok := vm.Scope().(lookupScope); ok {
+	if scope, ok := vm.Scope().(LookupScope); ok {
 		scope.NoteLookup(k.id)
 	}
 }
@@ -27,6 +28,6 @@ func isProvided(vm *js.VM, k key, options goja.Value) bool {
 	if obj, ok := options.(*goja.Object); ok && !native.Missing(obj.Get("shared")) {
 		return false
 	}
-	scope, ok := vm.Scope().(lookupScope)
+	scope, ok := vm.Scope().(LookupScope)
 	return ok && !scope.MayHaveLookedUp(k.id)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dop251/goja"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/inspect"
 )
 
 // params is a URLSearchParams instance.
@@ -21,7 +22,10 @@ type params struct {
 
 type param struct{ name, value string }
 
-var _ goja.DynamicObject = (*params)(nil)
+var (
+	_ goja.DynamicObject = (*params)(nil)
+	_ inspect.Inspected  = (*params)(nil)
+)
 
 // Get implements goja.DynamicObject.
 func (p *params) Get(key string) goja.Value {

@@ -43,10 +43,16 @@ func (t *Trace) Has(v goja.Value) bool {
 	return slices.ContainsFunc(t.texts, func(text string) bool { return unsafe.StringData(text) == data })
 }
 
+// TracingScope is the scope of a hook that follows the URLs that its script derives from the request's. Package hook
+// implements it. In other scopes, new URLs are not traced.
+type TracingScope interface {
+	URLTrace() *Trace
+}
+
 // newURL returns the instance for u, which was parsed from the arguments (url, base).
 func (c *classes) newURL(u *url.Url, args []goja.Value) *webURL {
 	w := &webURL{classes: c, url: u}
-	if scope, ok := c.vm.Scope().(interface{ URLTrace() *Trace }); ok {
+	if scope, ok := c.vm.Scope().(TracingScope); ok {
 		if t := scope.URLTrace(); t.Has(args[0]) || (len(args) > 1 && t.Has(args[1]) && keepsOrigin(args[0])) {
 			w.trace = t
 		}

@@ -1,0 +1,47 @@
+package policyinfo
+
+// The handlers of built-in policies implement these optional interfaces, to say what the public policy.Traits cannot.
+
+// ContentServer is a handler that knows whether it can respond with content, as those of caddy and redirect do. Other
+// handlers are assumed to be able to. See [Traits.NeverServes].
+type ContentServer interface {
+	MayServe() bool
+}
+
+// Responder is a handler that knows whether it sends a successful response to some requests, as that of caddy does.
+// Other handlers are not known to. See [Traits.Serves].
+type Responder interface {
+	Serves() bool
+}
+
+// Limiter is a handler that counts requests: that of rate-limit or concurrency. Other handlers have no counters of
+// their own. See [Traits.OwnCounters].
+type Limiter interface {
+	// SharesCounters reports whether equal steps of different resources count together.
+	SharesCounters() bool
+}
+
+// RequestWrapper is a handler that holds something until the request ends, as that of concurrency does, so it must run
+// around the real request. Other handlers may be able to judge a copy.
+type RequestWrapper interface {
+	WrapsRequest()
+}
+
+// HeaderRemover is a handler that removes request headers, as those of caddy and headers do. Other handlers are not
+// known to remove any. See [Traits.RemovedHeaders].
+type HeaderRemover interface {
+	RemovedHeaders() []string
+}
+
+// HeaderSetter is a handler that sets request headers, as those of caddy and headers do. Other handlers are not known
+// to set any.
+type HeaderSetter interface {
+	// SetHeaders returns the canonical names of the headers that the step replaces in every request.
+	SetHeaders() []string
+}
+
+// LiteralHandler is a handler that expands no placeholders in its options: that of headers or redirect. The options of
+// other handlers are searched for placeholders. See [Traits.Reads].
+type LiteralHandler interface {
+	HasLiteralOptions()
+}
