@@ -58,7 +58,8 @@ func OptionError(option, format string, args ...any) error {
 	return resource.Invalid(option, "", format, args...)
 }
 
-// TraitsAdjuster is a handler whose traits depend on its options. AdjustTraits is called before Provision.
+// TraitsAdjuster is a handler whose traits depend on its options. AdjustTraits is called before Provision, and its
+// result must not depend on the [Env], which may be empty.
 type TraitsAdjuster interface {
 	AdjustTraits(*Traits)
 }

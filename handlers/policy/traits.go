@@ -43,6 +43,7 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 	_, caches := handler.(Cacher)
 	limiter, isLimiter := handler.(policyinfo.Limiter)
 	checksClientOnly := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage
+	inRejectingPhase := t.Phase >= PhaseAccess && t.Phase <= PhaseValidation
 	_, wraps := handler.(policyinfo.RequestWrapper)
 
 	var removed []string
@@ -67,13 +68,24 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 		Preflights:      t.Phase == PhaseCORS,
 		Admits:          t.Guard == KnownGuard,
 		Identifies:      t.Phase == PhaseAuthentication,
-		NeverRejects:    t.Guard == NoGuard && !t.Rejects && (t.Phase < PhaseAccess || t.Phase > PhaseValidation),
+		NeverRejects:    t.Guard == NoGuard && !t.Rejects && !inRejectingPhase,
 		NeverServes:     declaresMayServe && !server.MayServe(),
 		Serves:          declaresServes && responder.Serves(),
 		Portable:        t.Guard != UnknownGuard && t.KeepsRequest && checksClientOnly && !wraps,
 		OwnCounters:     isLimiter && !limiter.SharesCounters(),
 		Delivers:        caches || (t.Phase == PhaseDelivery && t.Guard == NoGuard),
 		Opaque:          t.Guard == UnknownGuard && t.Rehearsal != Run,
+
+		NeedsIdentity:     t.NeedsIdentity,
+		Exclusive:         t.Exclusive,
+		CacheSafe:         t.CacheSafe,
+		CredentialHeaders: t.CredentialHeaders,
+		CredentialParams:  t.CredentialParams,
+		InRejectingPhase:  inRejectingPhase,
+		HasPhase:          t.Phase != PhaseAny,
+		ChecksAddress:     t.Phase == PhaseAccess && t.KeepsRequest,
+		Limits:            t.Phase == PhaseLimit,
+		ForCacheMisses:    t.Phase == PhaseLimit || t.Phase == PhaseDelivery,
 	}
 }
 

@@ -18,22 +18,22 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 	guardPending := false
 	for i, st := range slices.Backward(c.steps) {
 		source := chain.Steps[st.index]
-		lastGuard := st.class.Admits && !guardPending
+		lastGuard := st.traits.Admits && !guardPending
 
 		// Clients need the responses of these policies to get credentials, such as the metadata of jwt.
-		servesLogin := st.class.Identifies && source.Modules() == nil
-		guardPending = guardPending || (st.class.Admits && router.GuardsTheRest(chain.Steps, st.index))
+		servesLogin := st.traits.Identifies && source.Modules() == nil
+		guardPending = guardPending || (st.traits.Admits && router.GuardsTheRest(chain.Steps, st.index))
 
 		c.steps[i].admission = admission.Step{
-			Kind:         kindOf(st.class),
-			Delivers:     st.class.Delivers,
-			Opaque:       st.class.Opaque,
+			Kind:         kindOf(st.traits),
+			Delivers:     st.traits.Delivers,
+			Opaque:       st.traits.Opaque,
 			Public:       source.Public,
 			GuardAhead:   guardAhead,
 			GuardPending: guardPending,
 			Exempt:       source.Public || lastGuard || servesLogin,
 		}
-		guardAhead = guardAhead || st.class.Admits
+		guardAhead = guardAhead || st.traits.Admits
 	}
 
 	// A step that may serve content is gated. An exempt step is gated only if it follows such a step.
@@ -41,7 +41,7 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 	for i, st := range c.steps {
 		if st.admission.Exempt {
 			c.steps[i].admission.Gated = behindGate
-		} else if !onlyChecks(st.class, chain.Steps[st.index]) {
+		} else if !onlyChecks(st.traits, chain.Steps[st.index]) {
 			c.steps[i].admission.Gated = true
 			behindGate = true
 		}
@@ -49,19 +49,19 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 }
 
 // kindOf classifies a step by how it rejects requests.
-func kindOf(class policyinfo.Traits) admission.Kind {
+func kindOf(traits policyinfo.Traits) admission.Kind {
 	switch {
-	case class.Admits, class.Identifies:
+	case traits.Admits, traits.Identifies:
 		return admission.Guard
-	case class.NeverRejects:
+	case traits.NeverRejects:
 		return admission.Responder
-	case class.Guard == policy.UnknownGuard:
+	case traits.Guard == policy.UnknownGuard:
 		return admission.Undeclared
 	}
 	return admission.Policy
 }
 
 // onlyChecks reports whether a step is a policy that has no content to serve, such as cors, ip or rate-limit.
-func onlyChecks(class policyinfo.Traits, source resource.Step) bool {
-	return class.Preflights || (class.Portable && source.Modules() == nil)
+func onlyChecks(traits policyinfo.Traits, source resource.Step) bool {
+	return traits.Preflights || (traits.Portable && source.Modules() == nil)
 }

@@ -1,7 +1,6 @@
 package chain
 
 import (
-	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
@@ -9,16 +8,16 @@ import (
 
 // cacheSafe reports whether a cache may stand before a step, which it then skips on a hit. That requires the step to
 // treat all requests for a URL alike. Limits and mirrors are the exception: after a cache, they are meant for misses.
-func cacheSafe(traits *policy.Traits, condition string) bool {
+func cacheSafe(traits *policyinfo.Traits, condition string) bool {
 	switch {
 	case !traits.CacheSafe:
 		return false
-	case condition == "" || traits.Phase == policy.PhaseLimit || traits.Phase == policy.PhaseDelivery:
+	case condition == "" || traits.ForCacheMisses:
 		return true
 	}
 
-// A step without a phase can do anything.
-return traits.Phase != policy.PhaseAny && dependsOnlyOnURL(when.Reads(condition))
+	// A step without a phase can do anything.
+	return traits.HasPhase && dependsOnlyOnURL(when.Reads(condition))
 }
 
 // capturesDependOnlyOnURL reports whether the placeholders {re.*} of a chain are known to be determined by the URL:
@@ -30,7 +29,7 @@ func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) (known bool) {
 	}
 
 	for _, st := range steps {
-		if st.class.Reads.SetsCaptures { // in a directive, whose matcher may read anything
+		if st.traits.Reads.SetsCaptures { // in a directive, whose matcher may read anything
 			return false
 		}
 		conditions = append(conditions, st.when.Reads())

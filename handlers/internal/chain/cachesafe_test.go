@@ -7,13 +7,20 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/cors"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/directives"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
+
+func init() {
+	policy.Register(cors.Spec())
+	policy.Register(directives.Spec())
+}
 
 func TestCacheSafeSteps(t *testing.T) {
 	check := func(spec policy.Spec, options any, when string, want bool) {
 		t.Helper()
 		data, _ := json.Marshal(options)
-		_, traits, err := spec.Decode(new(policy.Env), data)
+		_, _, err := spec.Decode(new(policy.Env), data)
+		traits := policyinfo.TraitsOf(spec.Name, data)
 		if got := cacheSafe(&traits, when); err != nil || got != want {
 			t.Errorf("%s when %q: got %v, %v", data, when, got, err)
 		}

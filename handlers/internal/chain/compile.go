@@ -47,8 +47,7 @@ type step struct {
 	next      int                  // the step that follows if this one runs
 	when      *condition.Condition // nil for all requests
 	handler   policy.Handler       // nil for a module, whose script belongs to the route
-	traits    *policy.Traits
-	class     policyinfo.Traits
+	traits    policyinfo.Traits
 	admission admission.Step
 
 	examinesClient bool // it may examine the client, and a cache follows
@@ -83,9 +82,9 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	}
 
 	for _, st := range steps {
-		if st.when.Reads().Does(policyinfo.Captures) || st.class.Reads.Does(policyinfo.Captures) {
+		if st.when.Reads().Does(policyinfo.Captures) || st.traits.Reads.Does(policyinfo.Captures) {
 			c.readsCaptures = true
-			mayVary := st.traits.Phase != policy.PhaseLimit && !capturesDependOnlyOnURL(chain, steps)
+			mayVary := !st.traits.Limits && !capturesDependOnlyOnURL(chain, steps)
 			c.personal = c.personal || mayVary
 		}
 	}
@@ -96,7 +95,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		if cacher, ok := st.handler.(policy.Cacher); ok && c.personal {
 			c.steps[i].handler = cacher.Bypassed()
 		}
-		c.personal = c.personal || !cacheSafe(st.traits, chain.Steps[st.index].When)
+		c.personal = c.personal || !cacheSafe(&st.traits, chain.Steps[st.index].When)
 	}
 
 	c.collectHeaders()
@@ -119,11 +118,6 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		c.err = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
 	}
 	return c
-}
-
-// isRejectingPhase reports whether a phase is one that admits or rejects requests.
-func isRejectingPhase(p policy.Phase) bool {
-	return p >= policy.PhaseAccess && p <= policy.PhaseValidation
 }
 
 // arrange returns the steps in the order in which they run. The steps of an exclusive policy form a group at the

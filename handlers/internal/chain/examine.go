@@ -20,23 +20,23 @@ func (c *compiled) markForCaches(chain *gateway.Chain) {
 			c.steps[i].examinesClient = c.mayExamine(&st, chain.Steps[st.index].Policy)
 			c.steps[i].splitsCache = st.when != nil && !st.traits.KeepsRequest
 		}
-		cacheFollows = cacheFollows || st.class.Caches
+		cacheFollows = cacheFollows || st.traits.Caches
 	}
 }
 
 // mayExamine reports whether a step may find out who a client is, or tell the upstream about it.
 func (c *compiled) mayExamine(st *step, policyName string) bool {
-	switch t := st.traits; {
-	case t.Phase == policy.PhaseAccess && t.KeepsRequest: // a list of addresses only admits or rejects
+	switch t := &st.traits; {
+	case t.ChecksAddress: // a list of addresses only admits or rejects
 		return false
-	case st.class.Admits:
+	case t.Admits:
 		return true
 	case st.handler == nil, t.CacheSafe: // the hook of a module records what it reads
 		return false
 	case t.Guard == policy.UnknownGuard:
 		return true
 	case policyName == "caddy": // its placeholders are all that it reads
-		return !t.KeepsRequest && c.describesClient(st.class.Reads)
+		return !t.KeepsRequest && c.describesClient(t.Reads)
 	default:
 		return !t.KeepsRequest
 	}
@@ -70,6 +70,6 @@ func (st *step) watchIdentity(r *http.Request, next caddyhttp.Handler) caddyhttp
 // namesInHeaders reports whether a step has named the user in an identity header, as forward_auth does. That is not
 // enough if it may also pass on a header or cookie of the client.
 func (st *step) namesInHeaders(h http.Header) bool {
-	return !st.class.Reads.Does(policyinfo.Headers) &&
+	return !st.traits.Reads.Does(policyinfo.Headers) &&
 		slices.ContainsFunc(st.traits.IdentityHeaders, func(name string) bool { return h.Get(name) != "" })
 }

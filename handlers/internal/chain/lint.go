@@ -5,6 +5,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
@@ -14,19 +15,12 @@ func Describe(source resource.Step, lintCtx policy.LintContext) *lint.Step {
 	st := &lint.Step{Step: source, Condition: lint.Condition{Reads: reads, Unset: options.UnsetPlaceholders(reads)}}
 
 	if spec, ok := policy.Lookup(source.Policy); ok {
-		handler, traits, _ := spec.Decode(new(policy.Env), source.Options) // Try reports the error
+		handler, _, _ := spec.Decode(new(policy.Env), source.Options) // Try reports the error
 		notes, _ := options.Decode(source.Policy, source.Options, spec.New(new(policy.Env)))
 		st.Advice = append(policy.Findings(handler, lintCtx), notes.Warnings...)
-
-		_, st.Caches = handler.(policy.Cacher)
-		st.CacheSafe = cacheSafe(&traits, source.When)
-		st.Guard = traits.Guard
-		st.NeedsIdentity = traits.NeedsIdentity
-		st.Exclusive = traits.Exclusive
-		st.Authenticates = traits.Phase == policy.PhaseAuthentication
-		st.Preflights = traits.Phase == policy.PhaseCORS
-		st.Rejects = isRejectingPhase(traits.Phase)
+		st.Traits = policyinfo.TraitsOf(source.Policy, source.Options)
 	}
+	st.BypassesCache = !cacheSafe(&st.Traits, source.When)
 
 	if hint := options.VariableHint(string(source.Options)); hint != "" {
 		st.Advice.Add(lint.UnexpandedVariable, "", "uses the name of a variable, not its value: %s", hint)

@@ -22,8 +22,7 @@ type partKey struct{ policy, source string }
 // part is a handler or a condition that chains share.
 type part struct {
 	handler policy.Handler
-	traits  policy.Traits
-	class   policyinfo.Traits
+	traits  policyinfo.Traits
 	when    *condition.Condition
 	err     error // its field is relative to the step
 }
@@ -42,12 +41,12 @@ func (s *Set) Try(field string, source resource.Step) error {
 	defer s.release(c)
 
 	st, err := s.newStep(c, field, source)
-	if err == nil && source.Guard && !st.class.Admits {
+	if err == nil && source.Guard && !st.traits.Admits {
 		return resource.Invalid(
 			field+".guard", "", "cannot be true: with these options, %s admits anonymous clients", source.Policy,
 		)
 	}
-	if err == nil && source.Public && (onlyChecks(st.class, source) || st.class.Delivers) {
+	if err == nil && source.Public && (onlyChecks(st.traits, source) || st.traits.Delivers) {
 		return resource.Invalid(
 			field+".public", "", "has no effect on %s: set it on a step that responds, or on the route", source.Policy,
 		)
@@ -65,8 +64,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 	}
 
 	if source.Module != "" {
-		st.traits = new(policy.Traits)
-		st.class = source.Traits()
+		st.traits = source.Traits()
 		st.when = st.when.AnyItem()
 		return st, nil
 	}
@@ -83,9 +81,8 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 		return s.newHandler(spec, source.Options)
 	})
 	st.handler = p.handler
-	st.traits = &p.traits
-	st.class = p.class.Declared(source.Guard)
-	if !st.class.NeverRejects {
+	st.traits = p.traits.Declared(source.Guard)
+	if !st.traits.NeverRejects {
 		st.when = st.when.AnyItem()
 	}
 
@@ -131,14 +128,14 @@ func createRecovering(key partKey, create func() *part) (p *part) {
 func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 	env := s.env()
 	env.Handlers = s.Handlers
-	handler, traits, err := spec.Decode(env, options)
+	handler, declared, err := spec.Decode(env, options)
 	if err != nil {
 		return &part{err: err}
 	}
 
-	if s.rehearsal && traits.Rehearsal != policy.Run {
+	if s.rehearsal && declared.Rehearsal != policy.Run {
 		_, caches := handler.(policy.Cacher)
-		handler = standIn{name: spec.Name, mode: traits.Rehearsal, options: string(options), caches: caches}
+		handler = standIn{name: spec.Name, mode: declared.Rehearsal, options: string(options), caches: caches}
 	}
 
 	if provisioner, ok := handler.(caddy.Provisioner); ok {
@@ -153,7 +150,7 @@ func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 	} else if err != nil {
 		err = resource.Invalid(spec.Name, "", "is invalid: %s", err)
 	}
-	return &part{handler: handler, traits: traits, class: policyinfo.TraitsOf(spec.Name, options), err: err}
+	return &part{handler: handler, traits: policyinfo.TraitsOf(spec.Name, options), err: err}
 }
 
 // standIn replaces a policy that must not run in a rehearsal.

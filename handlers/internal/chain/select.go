@@ -19,7 +19,7 @@ import (
 // If the condition holds only for another reading of the path, ambiguity is the 400 error for that reading. For a step
 // that is not built in, that error is returned as err instead, because the step may judge by the path as it was sent.
 func (st *step) selects(chain *request.Chain, r *http.Request) (runs bool, ambiguity, err error) {
-	if runs, err = st.applies(r); runs || err != nil || st.class.NeverRejects {
+	if runs, err = st.applies(r); runs || err != nil || st.traits.NeverRejects {
 		return runs, nil, err
 	}
 
@@ -33,7 +33,7 @@ func (st *step) selects(chain *request.Chain, r *http.Request) (runs bool, ambig
 	}
 
 	ambiguity = chain.Match.Routing.CheckSkipped(st.index, r.URL, holdsFor)
-	if ambiguity != nil && st.class.Guard == policy.UnknownGuard {
+	if ambiguity != nil && st.traits.Guard == policy.UnknownGuard {
 		return false, nil, ambiguity
 	}
 	return ambiguity != nil, ambiguity, nil
@@ -42,8 +42,8 @@ func (st *step) selects(chain *request.Chain, r *http.Request) (runs bool, ambig
 // admits reports whether a step that runs counts as a guard. It does not if its condition is false for a reading of the
 // path or for one of the repeated values, because the upstream may use that one.
 func (st *step) admits(chain *request.Chain, r *http.Request) bool {
-	if !st.class.Admits || st.when == nil {
-		return st.class.Admits
+	if !st.traits.Admits || st.when == nil {
+		return st.traits.Admits
 	}
 	if _, err := st.when.Match(r); err != nil { // the step runs only as a precaution
 		return false
@@ -74,9 +74,9 @@ func (st *step) applies(r *http.Request) (bool, error) {
 		return matches, nil
 	case !errors.Is(err, condition.ErrUnset):
 		return false, fmt.Errorf("use: when: %w", err)
-	case st.traits.Guard == policy.KnownGuard || isRejectingPhase(st.traits.Phase):
+	case st.traits.Guard == policy.KnownGuard || st.traits.InRejectingPhase:
 		return true, nil
-	case st.traits.Guard == policy.NoGuard && st.traits.Phase != policy.PhaseAny:
+	case st.traits.Guard == policy.NoGuard && st.traits.HasPhase:
 		return false, nil
 	}
 	return false, caddyhttp.Error(http.StatusBadRequest, fmt.Errorf("use: when: %w", err))

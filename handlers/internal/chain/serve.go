@@ -83,7 +83,7 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 	run.links = append(slices.Grow(run.inlineLinks[:0], len(c.steps)+1), link{run: run, after: -1})
 	for i := range c.steps {
 		st := &c.steps[i]
-		next := link{run: run, from: int16(st.next), after: int16(st.index), admits: st.class.Admits}
+		next := link{run: run, from: int16(st.next), after: int16(st.index), admits: st.traits.Admits}
 		run.links = append(run.links, next)
 	}
 	return run
@@ -179,7 +179,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		if reliesOnStep && (ambiguity != nil || !st.admits(&l.chain, r)) {
 			next.admits = false
 		}
-		if applies && st.class.Caches {
+		if applies && st.traits.Caches {
 			state.AddIdentity(r.Header, l.identityHeaders)
 		}
 
@@ -212,7 +212,7 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 		}
 
 		info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
-		info.Guard = st.class.Admits
+		info.Guard = st.traits.Admits
 		info.ServesRefused = l.chain.Source.Steps[st.index].ServesRefused
 		r = request.PassIdentity(&l.chain.Match, r)
 		rest := st.watchIdentity(r, l)
@@ -240,10 +240,10 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 
 // serve runs a policy.
 func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.State, next caddyhttp.Handler) error {
-	if !st.class.Caches && !st.class.Opaque {
+	if !st.traits.Caches && !st.traits.Opaque {
 		return st.handler.ServeHTTP(w, r, next)
 	}
-	if st.class.Opaque {
+	if st.traits.Opaque {
 		defer state.KeepBodyIdleOff(r)()
 	}
 	return script.KeepHeaders(w, r, &state.Script, func(w http.ResponseWriter, r *http.Request) error {
@@ -303,8 +303,7 @@ func (l *link) extendRetryAfter(header http.Header, r *http.Request) {
 		if throttler, ok := st.handler.(policy.Throttler); ok {
 			request.StateOf(r).Enter(&l.chain, st.index)
 			seconds = max(seconds, int64(math.Ceil(throttler.RetryAfter(r).Seconds())))
-		} else if (!st.traits.KeepsRequest && !st.traits.ReportsUsage) ||
-st.traits.Phase == policy.PhaseAuthentication {
+		} else if (!st.traits.KeepsRequest && !st.traits.ReportsUsage) || st.traits.Identifies {
 			break
 		}
 	}

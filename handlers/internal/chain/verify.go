@@ -8,7 +8,6 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
@@ -90,16 +89,16 @@ func (s *Set) verifyAs(
 	limitFollows := false
 	for _, st := range slices.Backward(c.steps) {
 		missing := m.Route == nil || !m.Route.Runs(other.Route, st.index)
-		if !st.class.Portable {
+		if !st.traits.Portable {
 			continue
 		}
 		// Authentication that the matched route runs too is still needed here before a limit, which may count by user.
-		identifiesForLimit := limitFollows && st.when == nil && st.traits.Phase == policy.PhaseAuthentication
+		identifiesForLimit := limitFollows && st.when == nil && st.traits.Identifies
 		if needed := missing || identifiesForLimit; !needed {
 			continue
 		}
 
-		limitFollows = limitFollows || st.traits.Phase == policy.PhaseLimit
+		limitFollows = limitFollows || st.traits.Limits
 		next := handler
 		handler = caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			request.StateOf(r).Enter(chain, st.index)

@@ -74,7 +74,8 @@ func stepCondition(step *Step, onRoute, mayBeAuthenticated bool) (f Findings) {
 	f.addIf(onRoute && !mayBeAuthenticated && c.Does(policyinfo.User), conditionTooEarly, "",
 		"has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
 
-	if input := c.findInput(isEncoded); input != "" && step.Guard != policyinfo.NoGuard && !c.MentionsEscapes {
+	mayGuard := step.Traits.Guard != policyinfo.NoGuard
+	if input := c.findInput(isEncoded); input != "" && mayGuard && !c.MentionsEscapes {
 		f.Add(encodedInput, "",
 			"has a condition on %s, which clients can spell in several ways: use {path}, {query.name} or {cookie.name}",
 			input)

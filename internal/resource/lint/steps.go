@@ -51,14 +51,10 @@ type Step struct {
 	// Advice has the findings about its options. Each message continues the name of the step.
 	Advice Findings
 
-	Guard         policyinfo.Guard
-	Caches        bool // it serves stored responses
-	CacheSafe     bool // with its condition, it may be skipped when an earlier cache has a response
-	Authenticates bool
-	NeedsIdentity bool
-	Rejects       bool // it belongs to a phase that admits or rejects requests
-	Preflights    bool // it responds to CORS preflight requests
-	Exclusive     bool // only one step of its policy runs for a request
+	// Traits classify its policy with its options. They ignore the field guard.
+	Traits policyinfo.Traits
+	// BypassesCache is true if an earlier cache may not skip the step, because of its traits or its condition.
+	BypassesCache bool
 
 	repeated bool // an earlier step has the same exclusive policy
 }
@@ -71,22 +67,26 @@ var orderRules = []struct {
 }{
 	{
 		cacheBypassed,
-		func(first, later *Step) bool { return first.Caches && !later.CacheSafe },
+		func(first, later *Step) bool { return first.Traits.Caches && later.BypassesCache },
 		"%s stores nothing, because %s comes after it and may treat clients differently: move it after that step",
 	},
 	{
 		stepBeforeAuthentication,
-		func(first, later *Step) bool { return first.NeedsIdentity && later.Authenticates },
+		func(first, later *Step) bool { return first.Traits.NeedsIdentity && later.Traits.Identifies },
 		"%s does not know the user yet, because %s comes after it: move it after that step",
 	},
 	{
 		stepBeforeCORS,
-		func(first, later *Step) bool { return first.Rejects && later.Preflights && !later.repeated },
+		func(first, later *Step) bool {
+			return first.Traits.InRejectingPhase && later.Traits.Preflights && !later.repeated
+		},
 		"%s rejects preflight requests before %s can respond to them: move it after that step",
 	},
 	{
 		repeatedStep,
-		func(first, later *Step) bool { return first.Exclusive && first.When == "" && first.Name == later.Name },
+		func(first, later *Step) bool {
+			return first.Traits.Exclusive && first.When == "" && first.Name == later.Name
+		},
 		"%s applies to every request, so the second %s never runs: merge them, or add when to the first",
 	},
 }
@@ -96,11 +96,13 @@ var orderRules = []struct {
 func Steps(steps []*Step, onRoute bool) (f Findings) {
 	mayBeAuthenticated := false
 	for i, step := range steps {
-		step.repeated = step.Exclusive &&
+		step.repeated = step.Traits.Exclusive &&
 			slices.ContainsFunc(steps[:i], func(s *Step) bool { return s.Policy == step.Policy })
 		f = append(f, step.attribute(step.Policy, step.Advice)...)
 		f = append(f, step.attribute("when", stepCondition(step, onRoute, mayBeAuthenticated))...)
-		mayBeAuthenticated = mayBeAuthenticated || step.Authenticates || step.Guard == policyinfo.UnknownGuard
+
+		mayIdentify := step.Traits.Identifies || step.Traits.Guard == policyinfo.UnknownGuard
+		mayBeAuthenticated = mayBeAuthenticated || mayIdentify
 	}
 
 	for _, order := range orderRules {

@@ -24,6 +24,20 @@ type Traits struct {
 	Admits bool
 	// Identifies is true if the step authenticates clients, so that later steps and the upstream can read who they are.
 	Identifies bool
+	// NeedsIdentity is true if the step reads who the client is, so that it belongs after authentication.
+	NeedsIdentity bool
+	// InRejectingPhase is true if the step belongs to a phase that admits or rejects requests: access, authentication,
+	// limit or validation. Steps of other phases may reject requests too; see NeverRejects.
+	InRejectingPhase bool
+	// HasPhase is true if the policy names its place in a chain. A step without one may do anything.
+	HasPhase bool
+	// ChecksAddress is true if the step only admits or rejects requests, as a list of addresses does, and so learns
+	// nothing about the client that a later cache must respect.
+	ChecksAddress bool
+	// Limits is true if the step is a limit, which may count by user.
+	Limits bool
+	// Exclusive is true if at most one step of the policy runs for a request.
+	Exclusive bool
 
 	// NeverRejects is true if the step is known to reject no request, so that avoiding it gains nothing.
 	NeverRejects bool
@@ -58,9 +72,17 @@ type Traits struct {
 	IdentityHeaders []string
 	// RemovedHeaders are the request headers that the step always removes. They may have the wildcard *.
 	RemovedHeaders []string
+	// CredentialHeaders and CredentialParams are the request headers and query parameters from which the step reads
+	// credentials. Callers must not modify them.
+	CredentialHeaders, CredentialParams []string
 
 	// Caches is true if the step serves stored responses.
 	Caches bool
+	// CacheSafe is true if an earlier cache may respond without running the step, unless its condition forbids that.
+	CacheSafe bool
+	// ForCacheMisses is true for limits and deliveries, such as mirrors. After a cache, they are meant only for misses,
+	// whatever their condition reads.
+	ForCacheMisses bool
 	// ReportsUsage is true if the step counts tokens, and NeedsUsage if it requires such a step on its routes.
 	ReportsUsage, NeedsUsage bool
 

@@ -55,8 +55,8 @@ type View struct {
 
 var _ goja.DynamicObject = (*View)(nil)
 
-// Open binds the View to h and returns its JavaScript object. Only the first call uses vm and checker; later calls reuse
-// the object. checker may be nil.
+// Open binds the View to h and returns its JavaScript object. Only the first call uses vm and checker; later calls
+// reuse the object. checker may be nil.
 //
 // If the VM's program has standard objects, the object is a Headers. Unlike that of [View.Web], it takes no properties
 // with symbols or descriptors, which saves a Proxy for each request.
