@@ -145,7 +145,7 @@ var strictChanges = []behaviorChange{
 			examines := func(s storedStep) bool {
 				traits := s.Traits()
 				passesOn := !traits.KeepsRequest && traits.Reads.Does(policyinfo.Headers)
-				custom := s.Module != "" || s.Guard || traits.Opaque
+				custom := s.Module != "" || s.Guard || traits.MayReachUpstream
 				return custom || passesOn
 			}
 			usesCache := r.countSteps(func(s storedStep) bool { return s.Policy == "cache" }) > 0

@@ -154,16 +154,16 @@ func Register(spec Spec) {
 		Counters: spec.Counters,
 		Replaces: slices.Contains(lateBuiltinNames, spec.Name) && !spec.yieldsToPlugin(),
 		Traits: func(data json.RawMessage) policyinfo.Traits {
-			class := traitsByOptions.Get(data, func() policyinfo.Traits {
-				handler, traits, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
-				class := traits.classify(handler)
+			traits := traitsByOptions.Get(data, func() policyinfo.Traits {
+				handler, declared, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
+				traits := declared.classify(handler)
 				if _, literal := handler.(policyinfo.LiteralHandler); !literal {
-					class.Reads = policyinfo.ReadsOf(string(data))
+					traits.Reads = policyinfo.ReadsOf(string(data))
 				}
-				return class
+				return traits
 			})
-			class.IdentityHeaders = slices.Clone(class.IdentityHeaders)
-			return class
+			traits.IdentityHeaders = slices.Clone(traits.IdentityHeaders)
+			return traits
 		},
 	})
 }

@@ -32,9 +32,9 @@ func init() {
 
 	for name, traits := range map[string]policyinfo.Traits{
 		"blocklist": {Guard: policyinfo.PartialGuard, KeepsRequest: true},
-		"opaque":    {Opaque: true},
+		"opaque":    {MayReachUpstream: true},
 		"check":     {Guard: policyinfo.NoGuard, KeepsRequest: true},
-		"copy":      {Guard: policyinfo.NoGuard, KeepsRequest: true, NeverRejects: true, Delivers: true},
+		"copy":      {Guard: policyinfo.NoGuard, KeepsRequest: true, NeverRejects: true, NeedsAdmission: true},
 	} {
 		policyinfo.Register(policyinfo.Entry{
 			Policy: policyinfo.Policy{Name: name}, Traits: func(json.RawMessage) policyinfo.Traits { return traits },

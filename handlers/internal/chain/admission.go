@@ -25,13 +25,13 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 		guardPending = guardPending || (st.traits.Admits && router.GuardsTheRest(chain.Steps, st.index))
 
 		c.steps[i].admission = admission.Step{
-			Kind:         kindOf(st.traits),
-			Delivers:     st.traits.Delivers,
-			Opaque:       st.traits.Opaque,
-			Public:       source.Public,
-			GuardAhead:   guardAhead,
-			GuardPending: guardPending,
-			Exempt:       source.Public || lastGuard || servesLogin,
+			Kind:             kindOf(st.traits),
+			NeedsAdmission:   st.traits.NeedsAdmission,
+			MayReachUpstream: st.traits.MayReachUpstream,
+			Public:           source.Public,
+			GuardAhead:       guardAhead,
+			GuardPending:     guardPending,
+			Exempt:           source.Public || lastGuard || servesLogin,
 		}
 		guardAhead = guardAhead || st.traits.Admits
 	}
@@ -63,5 +63,5 @@ func kindOf(traits policyinfo.Traits) admission.Kind {
 
 // onlyChecks reports whether a step is a policy that has no content to serve, such as cors, ip or rate-limit.
 func onlyChecks(traits policyinfo.Traits, source resource.Step) bool {
-	return traits.Preflights || (traits.Portable && source.Modules() == nil)
+	return traits.Preflights || (traits.RunsOnCopy && source.Modules() == nil)
 }

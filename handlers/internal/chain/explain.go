@@ -52,10 +52,10 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 		case !runs:
 			out.State = explain.Skipped
 			out.Why = "its condition does not hold"
-		case denied != nil && st.traits.Delivers:
+		case denied != nil && st.traits.NeedsAdmission:
 			out.State = explain.Skipped
 			out.Why = "no guard has accepted the request yet"
-		case denied != nil && st.traits.Opaque && !st.admission.Public:
+		case denied != nil && st.traits.MayReachUpstream && !st.admission.Public:
 			rejection = cmp.Or(rejection, denied)
 			out.State = explain.Skipped
 			out.Why = "no guard has accepted the request yet"

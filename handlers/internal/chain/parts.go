@@ -46,7 +46,7 @@ func (s *Set) Try(field string, source resource.Step) error {
 			field+".guard", "", "cannot be true: with these options, %s admits anonymous clients", source.Policy,
 		)
 	}
-	if err == nil && source.Public && (onlyChecks(st.traits, source) || st.traits.Delivers) {
+	if err == nil && source.Public && (onlyChecks(st.traits, source) || st.traits.NeedsAdmission) {
 		return resource.Invalid(
 			field+".public", "", "has no effect on %s: set it on a step that responds, or on the route", source.Policy,
 		)

@@ -240,10 +240,10 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 
 // serve runs a policy.
 func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.State, next caddyhttp.Handler) error {
-	if !st.traits.Caches && !st.traits.Opaque {
+	if !st.traits.Caches && !st.traits.MayReachUpstream {
 		return st.handler.ServeHTTP(w, r, next)
 	}
-	if st.traits.Opaque {
+	if st.traits.MayReachUpstream {
 		defer state.KeepBodyIdleOff(r)()
 	}
 	return script.KeepHeaders(w, r, &state.Script, func(w http.ResponseWriter, r *http.Request) error {

@@ -89,7 +89,7 @@ func (s *Set) verifyAs(
 	limitFollows := false
 	for _, st := range slices.Backward(c.steps) {
 		missing := m.Route == nil || !m.Route.Runs(other.Route, st.index)
-		if !st.traits.Portable {
+		if !st.traits.RunsOnCopy {
 			continue
 		}
 		// Authentication that the matched route runs too is still needed here before a limit, which may count by user.

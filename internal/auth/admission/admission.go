@@ -37,14 +37,14 @@ type Route struct {
 
 // Step describes a step and its place in a chain.
 type Step struct {
-	Kind         Kind
-	Delivers     bool // it serves or copies admitted requests
-	Opaque       bool // it may reach an upstream by itself
-	Public       bool // the user lets it respond before the guards
-	GuardAhead   bool // a later step is a guard
-	GuardPending bool // this step or a later one is a guard that every request meets
-	Gated        bool // under strictGuards, its responses need a gate, or open that of an earlier step
-	Exempt       bool // strictGuards allows its own responses
+	Kind             Kind
+	NeedsAdmission   bool // it serves or copies admitted requests
+	MayReachUpstream bool // it may reach an upstream by itself
+	Public           bool // the user lets it respond before the guards
+	GuardAhead       bool // a later step is a guard
+	GuardPending     bool // this step or a later one is a guard that every request meets
+	Gated            bool // under strictGuards, its responses need a gate, or open that of an earlier step
+	Exempt           bool // strictGuards allows its own responses
 }
 
 // Verdict says what to do with a step that applies to a request.
@@ -77,9 +77,9 @@ func (s *State) BeginStep(route Route, step Step) Verdict {
 	s.withheld = route.StrictGuards && (step.GuardPending || denied)
 
 	switch {
-	case denied && step.Delivers:
+	case denied && step.NeedsAdmission:
 		return Skip
-	case denied && step.Opaque && !step.Public:
+	case denied && step.MayReachUpstream && !step.Public:
 		return Deny
 	case s.withheld && step.Gated:
 		return RunGated

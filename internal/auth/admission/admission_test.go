@@ -18,12 +18,14 @@ func TestVerdicts(t *testing.T) {
 		step          Step
 		before, after Verdict // a guard has accepted the request
 	}{
-		"open route":       {Route{}, Step{Delivers: true, Opaque: true, Gated: true, GuardPending: true}, Run, Run},
+		"open route": {
+			Route{}, Step{NeedsAdmission: true, MayReachUpstream: true, Gated: true, GuardPending: true}, Run, Run,
+		},
 		"policy":           {both, Step{GuardPending: true}, Run, Run},
-		"cache":            {deny, Step{Delivers: true}, Skip, Run},
-		"public cache":     {deny, Step{Delivers: true, Public: true}, Skip, Run},
-		"directive":        {deny, Step{Opaque: true}, Deny, Run},
-		"public directive": {deny, Step{Opaque: true, Public: true}, Run, Run},
+		"cache":            {deny, Step{NeedsAdmission: true}, Skip, Run},
+		"public cache":     {deny, Step{NeedsAdmission: true, Public: true}, Skip, Run},
+		"directive":        {deny, Step{MayReachUpstream: true}, Deny, Run},
+		"public directive": {deny, Step{MayReachUpstream: true, Public: true}, Run, Run},
 		"module":           {both, Step{Gated: true}, RunGated, Run},
 		"between guards":   {strict, Step{Gated: true, GuardPending: true}, RunGated, RunGated},
 		"no guard pending": {strict, Step{Gated: true, GuardAhead: true}, Run, Run},

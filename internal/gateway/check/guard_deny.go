@@ -40,7 +40,7 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 		case traits.Admits:
 			hasConditionalGuard = true
 		case traits.Guard != policyinfo.UnknownGuard, step.Public:
-		case !hasConditionalGuard && !d.all && (traits.Opaque || hasHandler(step.Module)):
+		case !hasConditionalGuard && !d.all && (traits.MayReachUpstream || hasHandler(step.Module)):
 			fix := "set guard: true on it if it is one"
 			if step.Module != "" && hasHook(program(route, step.Module), hook.Authenticate) {
 				fix = loginAdvice(step.Module)
@@ -106,7 +106,7 @@ func (c traitCache) skippedStep(p *router.Route) string {
 		if traits.Admits {
 			break
 		}
-		if traits.Delivers && p.NeedsGuard() {
+		if traits.NeedsAdmission && p.NeedsGuard() {
 			return g.String()
 		}
 	}

@@ -72,7 +72,7 @@ func (c traitCache) mayServe(route *router.Route, step resource.Step, beforeAnyG
 	}
 
 	traits := c.traitsOf(g)
-	denied := beforeAnyGuard && traits.Opaque
+	denied := beforeAnyGuard && traits.MayReachUpstream
 	return traits.Guard == policyinfo.UnknownGuard && !traits.NeverServes && !denied
 }
 

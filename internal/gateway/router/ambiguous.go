@@ -15,8 +15,8 @@ import (
 // Ambiguity says that an upstream may mistake a request for one that belongs to other routes, which have steps that the
 // request's own route lacks.
 type Ambiguity struct {
-	// Routes are those other routes. Their missing steps are all portable, so they can be run for this request. If
-	// Routes is empty, the request cannot proceed.
+	// Routes are those other routes. Their missing steps can all run on a copy of this request. If Routes is empty, the
+	// request cannot proceed.
 	Routes []*Route
 	// Err is the response to a request that does not pass the missing steps.
 	Err *httpmsg.StatusError
@@ -199,8 +199,8 @@ func (s *search) checkReading(m *Match, owner *Entry, method, path string) *http
 	return s.checkSpellings(m, method, path)
 }
 
-// require makes a request meet those steps of owner, which may be nil, that its own route lacks. If they are all
-// portable, it adds the route of owner to m.Ambiguity. Otherwise it returns a 400 error. reading is a path or a
+// require makes a request meet those steps of owner, which may be nil, that its own route lacks. If they can all
+// run on a copy, it adds the route of owner to m.Ambiguity. Otherwise it returns a 400 error. reading is a path or a
 // pattern.
 func (s *search) require(m *Match, owner *Entry, method, reading string) *httpmsg.StatusError {
 	if owner == nil || owner.Route == m.Route {
@@ -228,14 +228,14 @@ func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, rea
 			}
 
 			steps = slices.DeleteFunc(slices.Clone(steps), func(g Guard) bool {
-				return g.portable && slices.Contains(shareSteps, g) // passing it once is enough
+				return g.runsOnCopy && slices.Contains(shareSteps, g) // passing it once is enough
 			})
 		}
 		return nil
 	}
 
 	for _, g := range steps {
-		alreadyRequired := g.portable && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, owner.Route)
+		alreadyRequired := g.runsOnCopy && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, owner.Route)
 		if alreadyRequired || m.Route.Enforces(g) || s.gainsNothing(m, owner, g) {
 			continue
 		}
@@ -254,7 +254,7 @@ func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, rea
 			)
 		}
 
-		if !g.portable {
+		if !g.runsOnCopy {
 			return err
 		}
 		if m.Ambiguity == nil {

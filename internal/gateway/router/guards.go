@@ -19,8 +19,8 @@ type Guard struct {
 	header  string // set alone: an identity header that clients cannot forge; only in Route.Protections
 	Known   bool   // false for modules and caddy steps, which may admit everyone
 
-	counters resource.Key // the resource that lists a limit, unless its counters are shared
-	portable bool         // see [policyinfo.Traits.Portable]
+	counters   resource.Key // the resource that lists a limit, unless its counters are shared
+	runsOnCopy bool         // see [policyinfo.Traits.RunsOnCopy]
 }
 
 // String names the guard in messages.
@@ -42,8 +42,8 @@ func (g Guard) Header() string { return g.header }
 func (route *Route) setGuards(owners []resource.Key) {
 	var guards, headerGuards, defaultDeny, otherChecks []Guard
 	hasParams := slices.ContainsFunc(route.Resource.Paths, func(path string) bool {
-return strings.Contains(path, "{")
-})
+		return strings.Contains(path, "{")
+	})
 	for i, step := range route.Steps {
 		traits := step.Traits()
 		route.preflights = route.preflights || (traits.Preflights && step.When == "")
@@ -52,14 +52,15 @@ return strings.Contains(path, "{")
 			route.RewriteKey += string(step.Options) + step.When
 		}
 		for _, name := range traits.IdentityHeaders {
-			headerGuards = append(headerGuards, Guard{header: http.CanonicalHeaderKey(name), portable: traits.Portable})
+			header := http.CanonicalHeaderKey(name)
+			headerGuards = append(headerGuards, Guard{header: header, runsOnCopy: traits.RunsOnCopy})
 		}
 
 		g := guardOf(step)
 		g.Known = traits.Guard != policyinfo.UnknownGuard
-		g.portable = traits.Portable
+		g.runsOnCopy = traits.RunsOnCopy
 		if hasParams && traits.Reads.Params != nil { // a request of another route lacks their values
-			g.portable = false
+			g.runsOnCopy = false
 			route.judgesParams = route.judgesParams || !traits.NeverRejects
 		}
 		if traits.OwnCounters && owners != nil {

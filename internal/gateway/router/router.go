@@ -16,8 +16,8 @@
 //  4. It looks up each reading; the entry that would serve it is called its owner. A step of the owner is missing if it
 //     can reject requests, and the matched route does not have it with the same options ([Route.Enforces]).
 //
-// If no step is missing, the request proceeds. If all missing steps are portable, the match has an [Ambiguity].
-// Portable steps judge by the client alone, as key-auth, ip and rate-limit do. The router runs none of them: its caller
+// If no step is missing, the request proceeds. If all missing steps can run on a copy, the match has an [Ambiguity].
+// Such steps judge by the client alone, as key-auth, ip and rate-limit do. The router runs none of them: its caller
 // does, on a copy of the request, and turns their 401 or 403 into 400. Any other missing step, such as validation or a
 // module that may reject, means 400 at once, whatever credentials the request has.
 //

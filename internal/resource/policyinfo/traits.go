@@ -46,15 +46,16 @@ type Traits struct {
 	// Serves is true if the step is known to send a successful response to some requests.
 	Serves bool
 
-	// Portable is true if the step can judge a copy of another route's request.
-	Portable bool
+	// RunsOnCopy is true if the step can judge a copy of another route's request.
+	RunsOnCopy bool
 	// OwnCounters is true if equal steps of different resources count separately, so that one cannot replace the other.
 	OwnCounters bool
-	// Delivers is true if the step serves or copies admitted requests. Under denyByDefault, it is skipped before a
+	// NeedsAdmission is true if the step serves or copies admitted requests. Under denyByDefault, it is skipped before
+	// a guard.
+	NeedsAdmission bool
+	// MayReachUpstream is true if the step may reach an upstream by itself. Under denyByDefault, it fails before a
 	// guard.
-	Delivers bool
-	// Opaque is true if the step may reach an upstream by itself. Under denyByDefault, it fails before a guard.
-	Opaque bool
+	MayReachUpstream bool
 
 	// Access says which changes to the options of a guard are harmless.
 	Access Access
@@ -95,7 +96,7 @@ type Traits struct {
 func (t Traits) Declared(guard bool) Traits {
 	if guard && t.Guard == UnknownGuard {
 		t.Admits = true
-		t.Opaque = false
+		t.MayReachUpstream = false
 	}
 	return t
 }
