@@ -55,8 +55,8 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 	}
 	if match.Routing.Ambiguity != nil {
 		answer.Notes = append(
-answer.Notes, "the request is served if it passes the steps that its other readings require",
-)
+			answer.Notes, "the request is served if it passes the steps that its other readings require",
+		)
 	}
 
 	check.ExplainSplit(*match, r, answer, func(m gateway.Match, a *explain.Answer) {

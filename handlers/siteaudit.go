@@ -40,7 +40,7 @@ func auditInterceptions(ctx caddy.Context, report *audit.Report) {
 				return siteHides(server, host, &endpoint, hostsByNamespace[endpoint.Namespace])
 			}
 			mayNeedCaveat := len(endpoint.Guards) > 0 && !strings.HasSuffix(endpoint.Caveat, siteCaveat)
-if mayNeedCaveat && slices.ContainsFunc(hosts, hides) {
+			if mayNeedCaveat && slices.ContainsFunc(hosts, hides) {
 				report.Endpoints[i].Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+siteCaveat, "; ")
 			}
 		}

@@ -167,8 +167,8 @@ func (a *autopilot) collectCandidates(
 			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: known.report.Level,
 			reachProblem: reachNotChecked, downtime: known.downtime(),
 			storageProblem: known.report.Storage,
-unreachable: unreachableReason(queryErrs[id], known.calledFrom(), a.addressOf(server)),
-			reachesLeader: now.Sub(known.pulseAt) < pulseValidity,
+			unreachable:    unreachableReason(queryErrs[id], known.calledFrom(), a.addressOf(server)),
+			reachesLeader:  now.Sub(known.pulseAt) < pulseValidity,
 		}
 		if !known.followingSince.IsZero() {
 			c.contact = max(now.Sub(known.followingSince), 1) // never 0, which means "not following"

@@ -39,7 +39,7 @@ func TestPromotion(t *testing.T) {
 			problems: map[string]string{"b": "it has the log, but its state is 250 entries behind"},
 		},
 		"there, but apart": {
-			servers:  []candidate{
+			servers: []candidate{
 				leader, with(good("b"), func(c *candidate) { c.contact, c.unreachable = 0, "it calls" }),
 			},
 			target:   3,

@@ -70,7 +70,7 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	switch {
 	// A missing log entry is routine too: it was compacted, and raft sends a snapshot instead.
 	case slices.Contains(routineMessages, msg),
-msg == "failed to get log" && errors.Is(errorIn(args), raft.ErrLogNotFound):
+		msg == "failed to get log" && errors.Is(errorIn(args), raft.ErrLogNotFound):
 		zapLevel = zapcore.DebugLevel
 	case level >= hclog.Error:
 		zapLevel = zapcore.ErrorLevel
@@ -149,7 +149,7 @@ func (l *logger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args..
 func (l *logger) With(args ...any) hclog.Logger {
 	return &logger{
 		Logger: l.Logger, target: l.target, name: l.name, args: append(slices.Clip(l.args), args...),
-limiter: l.limiter,
+		limiter: l.limiter,
 	}
 }
 

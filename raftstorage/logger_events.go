@@ -60,7 +60,7 @@ func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error
 		var wentDown, cameBack bool
 		a.contacts.edit(string(server.ID), func(c *contact) {
 			wentDown = !c.loggedUnreachable && !c.silentSince.IsZero() &&
-time.Since(c.silentSince) >= a.timing.logUnreachable
+				time.Since(c.silentSince) >= a.timing.logUnreachable
 			cameBack = c.loggedUnreachable && c.silentSince.IsZero()
 			c.loggedUnreachable = (c.loggedUnreachable || wentDown) && !cameBack
 		})

@@ -201,7 +201,7 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res echo) {
 	case res.Gone && !wasRemoved:
 		ms.log().Warn(
 			"this server was removed from its cluster; serving its last known state",
-zap.String("cluster", res.Cluster),
+			zap.String("cluster", res.Cluster),
 		)
 	case firstReplacedBy:
 		// This is the first response to say that this process must give up its server ID. Ask again before stopping

@@ -113,7 +113,7 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 		case addresses[i] == ownAddress:
 			problems = append(problems, fmt.Sprintf(
 				"%s: this node advertises that address, but server %s responds there: set advertise",
-ownAddress, info.ID,
+				ownAddress, info.ID,
 			))
 		case info.Member && info.Cluster != "":
 			err := ms.requestJoin(ctx, info)

@@ -145,7 +145,7 @@ func (s *store) switchConfig(c *Cluster) error {
 	next, err := s.openEndpoint(c, old, oldEndpoint)
 	oldPortClosed := false
 	if err != nil && oldEndpoint.port != nil && c != nil &&
-portOf(oldEndpoint.port.Addr().String()) == portOf(c.Listen) {
+		portOf(oldEndpoint.port.Addr().String()) == portOf(c.Listen) {
 		// Our old listener still holds the port number, so close it and try again.
 		if err := s.stopRaft(); err != nil {
 			return err

@@ -133,7 +133,7 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 			result.running[stored.record.Namespace] = cand
 		}
 		until := stored.record.Ends.Add(replayGrace)
-if stored.record.Mode == candidate.Rehearsal && until.After(rewindUntil) {
+		if stored.record.Mode == candidate.Rehearsal && until.After(rewindUntil) {
 			rewindUntil = until
 		}
 	}

@@ -99,7 +99,7 @@ func (n *Namespace) service(ctx context.Context, namespace, name string) (*upstr
 		}
 		return nil, fmt.Errorf(
 			"there is no service %q in the namespace %s%s", name, namespace,
-resource.Hint(name, "available:", available),
+			resource.Hint(name, "available:", available),
 		)
 	}
 

@@ -10,7 +10,7 @@ import (
 // entryServices returns the services, other than the route's own, that the steps of users name in an entry of the
 // option models, as llm does.
 func (objs *namespaceObjects) entryServices(
-route *resource.Route, users []resource.PolicyHolder,
+	route *resource.Route, users []resource.PolicyHolder,
 ) (all []*resource.Service) {
 	for _, user := range users {
 		for _, ref := range resource.ServiceUses(user) {

@@ -19,7 +19,7 @@ func (rt *Route) moduleEffects() map[string]router.Effects {
 		if rt.Service == nil && rt.endsWith(step) {
 			effects = router.Effects{
 				OnlyResponds: hasOnlyHooks(step.Bundle, "requestHandler") &&
-!slices.ContainsFunc(step.Modules, maySend),
+					!slices.ContainsFunc(step.Modules, maySend),
 			}
 		}
 		all[step.Names.Module] = effects
@@ -57,7 +57,7 @@ func (rt *Route) proxiesElsewhere(than *router.Route) bool {
 // usesOnlyService reports whether the route has a service, and no hook that could choose another upstream.
 func (rt *Route) usesOnlyService() bool {
 	keepsUpstream := rt.Last == nil ||
-hasOnlyHooks(rt.Last.Bundle, "requestModifier", "responseModifier", "errorHandler")
+		hasOnlyHooks(rt.Last.Bundle, "requestModifier", "responseModifier", "errorHandler")
 	return rt.Service != nil && keepsUpstream && !rt.ChoosesUpstream(context.Background())
 }
 

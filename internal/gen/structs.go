@@ -191,7 +191,7 @@ func (s *structs) fields(name string) []field {
 		}
 		list = append(list, field{
 			name: key, doc: f.Doc.Text(), typ: typ, structName: structName,
-siteOnly: reflect.StructTag(tag).Get("use") == "-",
+			siteOnly: reflect.StructTag(tag).Get("use") == "-",
 		})
 	}
 	return list

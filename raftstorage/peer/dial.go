@@ -87,7 +87,7 @@ func (c *conn) clientHandshake(ctx context.Context, tlsConn *tls.Conn) error {
 	default:
 		return &refusal{
 			reason: reasonProtocol,
-			text:   fmt.Sprintf(
+			text: fmt.Sprintf(
 				"it responded to the handshake with %q, so it runs another version of DGate", status[0],
 			),
 		}

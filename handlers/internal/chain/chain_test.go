@@ -97,7 +97,7 @@ func follow(tb testing.TB, p gateway.Policies) func(...change.Change) {
 	})
 	tb.Cleanup(wg.Wait)
 
-	w := &change.Writer{Store: store, Code: check.Changes{Gateway: g}}
+	w := &change.Writer{Trusted: true, Store: store, Code: check.Changes{Gateway: g}}
 	apply := func(changes ...change.Change) {
 		for batch := range slices.Chunk(changes, 1000) {
 			if _, err := w.Apply(tb.Context(), batch...); err != nil {

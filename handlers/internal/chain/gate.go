@@ -37,7 +37,7 @@ func (run *run) serveGated(
 		// A proxy aborts with a panic if it cannot write a whole body. The client has received nothing, so the
 		// connection can stay open.
 		panicValue := recover()
-if panicValue != nil && panicValue != http.ErrAbortHandler { //nolint:errorlint // compared as it is thrown
+		if panicValue != nil && panicValue != http.ErrAbortHandler { //nolint:errorlint // compared as it is thrown
 			panic(panicValue)
 		}
 

@@ -95,7 +95,7 @@ func (d *decoder) decodeValue(field string, data json.RawMessage, t reflect.Type
 	}
 
 	decodesItself := reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) &&
-t.String() != stringListType
+		t.String() != stringListType
 	takesObject := t.Kind() == reflect.Struct || t.Kind() == reflect.Map
 	switch {
 	case !decodesItself && data[0] == '{' && takesObject:
@@ -197,7 +197,7 @@ func decodeStrict(field string, data json.RawMessage, to any) error {
 		}
 		return resource.Invalid(
 			strings.TrimSuffix(field+"."+typeErr.Field, "."), "",
-"must be %s, not %s", describeType(typeErr.Type), typeErr.Value,
+			"must be %s, not %s", describeType(typeErr.Type), typeErr.Value,
 		)
 	}
 	return resource.Invalid(field, "", "is invalid: %s", err)

@@ -70,8 +70,8 @@ func fastPathSupports(proxyJSON json.RawMessage) bool {
 	for name := range options {
 		switch name {
 		case "load_balancing", "health_checks", "transport":
-case "stream_timeout", "stream_buffer_size", "stream_close_delay":
-// These concern only upgrades, which use the reverse proxy.
+		case "stream_timeout", "stream_buffer_size", "stream_close_delay":
+			// These concern only upgrades, which use the reverse proxy.
 		default:
 			return false
 		}

@@ -55,10 +55,10 @@ func Server(ctx caddy.Context) error {
 	err = wrapField(app, "logger", redactingCore{}) // servers that are provisioned later derive their loggers from it
 	for _, server := range app.Servers {
 		err = cmp.Or(
-err,
-wrapField(server, "errorLogger", redactingCore{}),
-wrapField(server, "accessLogger", redactingCore{}),
-)
+			err,
+			wrapField(server, "errorLogger", redactingCore{}),
+			wrapField(server, "accessLogger", redactingCore{}),
+		)
 	}
 	return err
 }

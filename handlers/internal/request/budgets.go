@@ -93,8 +93,8 @@ func (s *State) Charge(ctx context.Context, count string, amount float64) {
 	budgets := s.Budgets()
 	for i, b := range budgets {
 		alreadyCharged := slices.ContainsFunc(budgets[:i], func(other Budget) bool {
-return other.Claim.Key == b.Claim.Key
-})
+			return other.Claim.Key == b.Claim.Key
+		})
 		if alreadyCharged || b.Count != count {
 			continue
 		}

@@ -177,7 +177,7 @@ func (u *Upload) settle(sending, streaming bool) {
 		case streaming: // the client may wait for the response before it sends the rest
 			// A write of unknown length may also be the whole response, which should not cost the connection.
 			u.duplex = u.written > bufferedBeforeHeader &&
-http.NewResponseController(u.ResponseWriter).EnableFullDuplex() == nil
+				http.NewResponseController(u.ResponseWriter).EnableFullDuplex() == nil
 			keepConn = u.duplex
 		default: // read the short body into memory
 			data, err := io.ReadAll(b.src)

@@ -51,8 +51,8 @@ func newSecretRedactor(secrets *sync.Map) *strings.Replacer {
 		}
 	}
 
-// The longest comes first, because one secret may begin with another.
-slices.SortFunc(values, func(a, b string) int { return len(b) - len(a) })
+	// The longest comes first, because one secret may begin with another.
+	slices.SortFunc(values, func(a, b string) int { return len(b) - len(a) })
 	for _, value := range values {
 		pairs = append(pairs, value, "[secret]")
 	}

@@ -55,7 +55,7 @@ type Request struct {
 // clients of a canary. The Request is nil if the candidate cannot affect r. r may get a new context.
 func Begin(
 	env Env, candidateTable *gateway.Candidate, namespace string, r *http.Request, state *request.State,
-live MatchResult,
+	live MatchResult,
 ) (MatchResult, *Request) {
 	var cand MatchResult
 	cand.Match, cand.Err = env.Gateway.MatchCandidate(candidateTable, namespace, r)

@@ -21,9 +21,9 @@ func (p *Place) Examined(r *http.Request) bool {
 	if p.personalizes || !p.forwardsAuth {
 		return p.personalizes
 	}
-	
-repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
-_, authServerAsked := repl.Get("http.reverse_proxy.status_code")
+
+	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
+	_, authServerAsked := repl.Get("http.reverse_proxy.status_code")
 	return authServerAsked
 }
 

@@ -48,8 +48,8 @@ func (s *search) gainsNothing(m *Match, owner *Entry, g Guard) bool {
 // declaresGuard reports whether a step of the route runs a module with guard: true.
 func (route *Route) declaresGuard(module string) bool {
 	return slices.ContainsFunc(route.Steps, func(step resource.Step) bool {
-return step.Module == module && step.Guard
-})
+		return step.Module == module && step.Guard
+	})
 }
 
 // surrounds reports whether an entry matches the request as it was sent, so that the matched route only takes

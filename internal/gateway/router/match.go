@@ -88,7 +88,7 @@ func (s *search) match(method, path string) (Match, error) {
 	if s.preflight && entry.Route.Resource.AnyMethod() {
 		// A route for all methods must not take the preflight of a request that another route will serve.
 		referenced := s.referencedMatch(path)
-if referenced.Route != nil && referenced.Route != entry.Route && referenced.Route.preflights {
+		if referenced.Route != nil && referenced.Route != entry.Route && referenced.Route.preflights {
 			referenced.Rejection = httpmsg.Errorf(http.StatusMethodNotAllowed, "no route for %s %s", method, path)
 			return referenced, nil
 		}

@@ -97,6 +97,6 @@ func (rt *Router) EntryOf(route *Route, r *http.Request, conditions Evaluator, m
 		}
 	}
 
-// A condition has changed its result since the match.
-return &Entry{Route: route, matcher: pathtree.Compile(route.Resource.Paths[0])}
+	// A condition has changed its result since the match.
+	return &Entry{Route: route, matcher: pathtree.Compile(route.Resource.Paths[0])}
 }

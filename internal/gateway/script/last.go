@@ -28,7 +28,7 @@ type Destination interface {
 
 // ServeLast runs the hooks as the last module of a route. An error is a *StatusError, or that of a later step.
 func (s *Step) ServeLast(
-w http.ResponseWriter, r *http.Request, info hook.Info, record *Record, dest Destination,
+	w http.ResponseWriter, r *http.Request, info hook.Info, record *Record, dest Destination,
 ) error {
 	info.Record = record
 	runner, err := s.start(w, r, info)

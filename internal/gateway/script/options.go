@@ -38,8 +38,8 @@ func FillOptions(prog *js.Program, options json.RawMessage) (json.RawMessage, er
 
 	var schemaValue, data any
 	schemaErr := unmarshalKeepingNumbers(schema, &schemaValue)
-optionsErr := unmarshalKeepingNumbers(options, &data)
-if err := errors.Join(schemaErr, optionsErr); err != nil {
+	optionsErr := unmarshalKeepingNumbers(options, &data)
+	if err := errors.Join(schemaErr, optionsErr); err != nil {
 		return nil, err
 	}
 	addDefaults(schemaValue, data)

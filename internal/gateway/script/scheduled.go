@@ -15,7 +15,7 @@ import (
 
 // RunScheduled runs the hook scheduled, and waits for its ctx.waitUntil tasks. It also logs its error.
 func (b *Bundle) RunScheduled(
-ctx context.Context, namespace *resource.Namespace, schedule string, due time.Time,
+	ctx context.Context, namespace *resource.Namespace, schedule string, due time.Time,
 ) (err error) {
 	b.runtime.tasks.add()
 	defer b.runtime.tasks.done()

@@ -173,7 +173,7 @@ func (rn *Runner) handleError(cause error) error {
 
 	rn.discardHeaders()
 	if !rn.prog.Has(hook.ErrorHandler) || rn.req.Context().Err() != nil ||
-statusErr.Status == http.StatusNotImplemented {
+		statusErr.Status == http.StatusNotImplemented {
 		statusErr.Logged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)
 		return statusErr
 	}

@@ -44,11 +44,11 @@ type SiteOptions struct {
 func (rt *Runtime) NewSite(ctx context.Context, opts SiteOptions) (*Site, error) {
 	namespace := cmp.Or(opts.Namespace, resource.DefaultNamespace)
 	s := &Site{
-runtime: rt,
-limits: opts.Limits,
-namespace: namespace,
-namespaceResource: &resource.Namespace{Name: namespace},
-}
+		runtime:           rt,
+		limits:            opts.Limits,
+		namespace:         namespace,
+		namespaceResource: &resource.Namespace{Name: namespace},
+	}
 	if err := s.Replace(ctx, opts.Modules); err != nil {
 		return nil, err
 	}
@@ -113,8 +113,8 @@ func FitsAround(prog *js.Program) error {
 	switch {
 	case !HasHooks(prog) && prog.Has(hook.Authenticate):
 		return unfitError(
-prog, "has only the hook authenticate, which needs the step authenticate: { module: NAME } in use",
-)
+			prog, "has only the hook authenticate, which needs the step authenticate: { module: NAME } in use",
+		)
 	case !HasHooks(prog):
 		return unfitError(
 			prog,

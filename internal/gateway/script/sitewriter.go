@@ -122,7 +122,7 @@ func (sw *siteWriter) callNext(next Next) error {
 			return
 		}
 		panicValue := recover()
-if panicValue != nil && panicValue != http.ErrAbortHandler { //nolint:errorlint // compared as it is thrown
+		if panicValue != nil && panicValue != http.ErrAbortHandler { //nolint:errorlint // compared as it is thrown
 			panic(panicValue)
 		}
 	}()
@@ -146,7 +146,7 @@ func (sw *siteWriter) WriteHeader(status int) {
 	case status >= 100 && status <= 199 && status != http.StatusSwitchingProtocols:
 		sw.w.WriteHeader(status) // informational: the final response follows
 	case !sw.modifies, sw.upgrades(status),
-status == httpmsg.StatusClientClosed && sw.runner.req.Context().Err() != nil:
+		status == httpmsg.StatusClientClosed && sw.runner.req.Context().Err() != nil:
 		sw.state = passing
 		sw.runner.releaseVM() // the rest can take long
 		sw.w.WriteHeader(status)

@@ -100,8 +100,8 @@ func (c *converter) newChain(r *route) *chain {
 	// The plugins that no converter claims are reported at the end.
 	unconverted := map[string]bool{}
 	generalNames := slices.Collect(maps.Keys(ch.generalPlugins))
-consumerNames := slices.Collect(maps.Keys(ch.consumerPlugins))
-for _, name := range slices.Concat(generalNames, consumerNames) {
+	consumerNames := slices.Collect(maps.Keys(ch.consumerPlugins))
+	for _, name := range slices.Concat(generalNames, consumerNames) {
 		unconverted[name] = !slices.Contains(beforeIdentity, name)
 	}
 

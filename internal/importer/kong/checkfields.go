@@ -67,7 +67,7 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 			}
 			o.blocks = append(o.blocks, o.conv.report(
 				Blocked, key.Line, "%s: %.64s is an unknown field and may restrict requests or responses",
-o.label, path,
+				o.label, path,
 			))
 		case f.record:
 			o.checkRecordFields(kind, record.child(key.Value), path+".")

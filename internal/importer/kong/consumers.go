@@ -82,8 +82,8 @@ func (cons *consumer) checkCredentialFields() {
 
 	if cons.blocks != nil {
 		cons.conv.report(
-Omitted, cons.start, "the credentials of %s are left out, because of an unknown field", cons.label,
-)
+			Omitted, cons.start, "the credentials of %s are left out, because of an unknown field", cons.label,
+		)
 		cons.credentials = map[string][]*object{aclList: cons.credentials[aclList]}
 	}
 }
@@ -161,7 +161,7 @@ func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines
 			c.report(
 				Differs, o.start,
 				"a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it",
-cons.name,
+				cons.name,
 			)
 		}
 		if resource.Unexpanded(key.text) {

@@ -111,7 +111,7 @@ func (m *match) readPath(path string) {
 			c.report(
 				Differs, r.line("paths"),
 				"%s: the path %.128s is a literal prefix, as in Kong; a regular expression begins with ~",
-r.label, path,
+				r.label, path,
 			)
 		}
 	}

@@ -205,8 +205,8 @@ func (o *object) scalars(name string) []*yaml.Node {
 	return slices.DeleteFunc(o.items(name), func(item *yaml.Node) bool {
 		if item.Kind != yaml.ScalarNode {
 			o.conv.fail(
-item.Line, "%s: %s must be a list of strings; put a value with a colon in quotes", o.label, name,
-)
+				item.Line, "%s: %s must be a list of strings; put a value with a colon in quotes", o.label, name,
+			)
 		}
 		return item.Kind != yaml.ScalarNode
 	})

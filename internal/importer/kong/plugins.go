@@ -22,12 +22,12 @@ func convertCorrelationID(p *plugin, result *conversion) {
 
 	p.config.reportDropped("header_name", name)
 	generate := directives("request_header " + name + " {http.request.uuid}")
-result.steps = []step{generate.onlyIf("{header." + name + "} == ''")}
+	result.steps = []step{generate.onlyIf("{header." + name + "} == ''")}
 	// Error responses get only the first directive. The second, which is deferred, replaces the upstream's value.
 	if echo {
 		result.steps = append(
-result.steps, directives("header "+name+" {header."+name+"}", "header >"+name+" {header."+name+"}"),
-)
+			result.steps, directives("header "+name+" {header."+name+"}", "header >"+name+" {header."+name+"}"),
+		)
 	}
 }
 
@@ -92,8 +92,8 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 	case kind != "consumer" && kind != "credential":
 		by = "{client_ip}"
 		p.conv.report(
-Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.label, kind,
-)
+			Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.label, kind,
+		)
 	case ch.identity.placeholder == headerPlaceholder,
 		ch.identity.placeholder != "" && p.route == nil && p.conv.identifiesByHeader:
 		by = headerPlaceholder

@@ -73,7 +73,7 @@ func (s *Script) guardBigInts(program *ast.Program) {
 		at := right.Idx0()
 		call := &ast.CallExpression{
 			Callee: runtimeFunc("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right},
-RightParenthesis: at,
+			RightParenthesis: at,
 		}
 
 		id, ok := right.(*ast.Identifier)

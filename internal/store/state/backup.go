@@ -45,7 +45,7 @@ func (db *DB) BackupWith(
 
 	err = writeFramed(w, backupMagic, &m, func(out *recordWriter) error {
 		isUserData := func(kind string) bool { return !slices.Contains(clusterKinds, kind) }
-if err := s.writeResources(out, isUserData); err != nil {
+		if err := s.writeResources(out, isUserData); err != nil {
 			return err
 		}
 		if err := s.writeHistory(out); err != nil || !withUsage {

@@ -66,7 +66,7 @@ func (b *Bootstrapper) Round(ctx context.Context, seen Sight) (string, error) {
 		return "", nil // the caller joins that cluster
 	case promised != nil && promised.Proposer == self.ID && seen.Exists != "" && seen.Exists != promised.Cluster:
 		why := fmt.Sprintf("cluster %s already exists; not bootstrapping another", seen.Exists)
-return why, b.withdraw(ctx, *promised)
+		return why, b.withdraw(ctx, *promised)
 	case promised == nil:
 		chosen, why := b.choose(seen)
 		if why != "" {
