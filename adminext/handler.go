@@ -139,7 +139,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		return nil, err
 	}
 
-	c.r = c.r.WithContext(change.Guarded(state.WithOrigin(c.r.Context(), c.origin()), c.authorizeChange))
+	c.r = c.r.WithContext(change.WithAuthorizer(state.WithOrigin(c.r.Context(), c.origin()), c.authorizeChange))
 	// This is a header because older servers warn about an unknown query parameter, and so fail in strict mode.
 	if c.r.Header.Get("X-DGate-Show-Values") == "true" {
 		c.r = c.r.WithContext(change.WithDetails(c.r.Context()))

@@ -62,7 +62,7 @@ func (c *call) eachDocument(key resource.Key, p page, visit func(state.Record) e
 		return err
 	}
 
-	prefix := resource.InThatCollection(c.kind.KeyValues(key)[1])
+	prefix := resource.DocumentNamePrefix(c.kind.KeyValues(key)[1])
 	remaining := p.limit
 	return c.db.View(func(r *state.Reader) error {
 		c.index = r.Index()

@@ -131,7 +131,7 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 	}
 
 	switch {
-	case resource.Passes(err): // a temporary error, so the load is retried below
+	case resource.IsTemporary(err): // a temporary error, so the load is retried below
 		log.Error("resource files are not stored yet", zap.Error(err))
 	case err != nil:
 		return err
@@ -177,7 +177,7 @@ func (a *App) loadWithRetries(ctx context.Context, mode change.LoadMode) (record
 	pause := time.NewTicker(retryPause)
 	defer pause.Stop()
 	for {
-		if recorded, err = a.load(ctx, mode); !resource.Passes(err) {
+		if recorded, err = a.load(ctx, mode); !resource.IsTemporary(err) {
 			return recorded, err
 		}
 		a.endFirstLoadEarly() // a new node may have received its cluster's routes by now
@@ -260,7 +260,7 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 	loaded, err := writer.Load(
 		state.WithOrigin(ctx, state.Origin{Source: "file"}), a.node.Store.Status().ID, files, mode,
 	)
-	if !resource.Passes(err) {
+	if !resource.IsTemporary(err) {
 		a.logSkipped(loaded.Skipped)
 	}
 	if err != nil {

@@ -182,7 +182,7 @@ func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 		defer upload.End()
 	}
 
-	if httpmsg.AsksPart(r) { // responseModifier may need the whole response as well
+	if httpmsg.MayGetPartialResponse(r) { // responseModifier may need the whole response as well
 		next = request.Repeatable(r, next)
 	}
 

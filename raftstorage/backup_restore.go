@@ -225,7 +225,7 @@ func (r *restorer) retryTransient(ctx context.Context, do func(context.Context) 
 
 	for {
 		err := do(ctx)
-		if !resource.Passes(err) {
+		if !resource.IsTemporary(err) {
 			return err
 		}
 

@@ -33,7 +33,7 @@ func (d *data) bootstrapAs(servers []raft.Server) error {
 	}
 
 	term, err := d.retrying.GetUint64(currentTermKey)
-	if err != nil && !disk.IsAnswer(err) {
+	if err != nil && !disk.IsNilOrNotFound(err) {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 	if term > 1 {

@@ -167,7 +167,7 @@ func (d *data) isFresh() (bool, error) {
 		return false, fmt.Errorf("list snapshots: %w", err)
 	}
 	term, err := d.retrying.GetUint64(currentTermKey)
-	if err != nil && !disk.IsAnswer(err) {
+	if err != nil && !disk.IsNilOrNotFound(err) {
 		return false, fmt.Errorf("read log: %w", err)
 	}
 	if len(snaps) > 0 && term >= snaps[0].Term {

@@ -73,7 +73,7 @@ func (d *data) appendSoleVoterConfig(address string) error {
 	}
 
 	storedTerm, err := d.retrying.GetUint64(currentTermKey)
-	if err != nil && !disk.IsAnswer(err) {
+	if err != nil && !disk.IsNilOrNotFound(err) {
 		return fmt.Errorf("read log: %w", err)
 	}
 	term = max(term, storedTerm) + 1

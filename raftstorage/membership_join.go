@@ -74,7 +74,7 @@ func (ms *membership) markJoined() {
 		return
 	}
 
-	if err := ms.pledge.Kept(); err != nil {
+	if err := ms.pledge.Clear(); err != nil {
 		ms.log().Warn("failed to delete this server's bootstrap pledge", zap.Error(err))
 	}
 }
@@ -136,7 +136,7 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 
 	// No cluster has admitted this server. With expect, it may bootstrap one together with the waiting servers.
 	if c.Expect > 0 && !c.Edge && ctx.Err() == nil {
-		why, err := ms.bootstrapper.Round(ctx, form.Sight{
+		why, err := ms.bootstrapper.Round(ctx, form.Survey{
 			Waiting: waiting, Exists: existingCluster, Listed: ms.countListed(c, addresses, infos, errs),
 		})
 		if err != nil {
@@ -216,7 +216,7 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	}
 
 	if c.Expect == 0 && promises.Joining != "" && promises.Joining != member.Cluster {
-		if err := ms.pledge.Refused(promises.Joining); err != nil { // the join list now points to another cluster
+		if err := ms.pledge.CancelJoin(promises.Joining); err != nil { // the join list now points to another cluster
 			return err
 		}
 	}
@@ -243,7 +243,7 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 		ms.mu.Lock()
 		ms.joinTarget = ""
 		ms.mu.Unlock()
-		if err := ms.pledge.Refused(member.Cluster); err != nil {
+		if err := ms.pledge.CancelJoin(member.Cluster); err != nil {
 			return err
 		}
 	}

@@ -154,5 +154,5 @@ func (s *store) finishRecovery(ctx context.Context) error {
 	if err := s.writeClusterID(); err != nil { // once the recovery is finished, an outdated file would prevent a start
 		return err
 	}
-	return s.pledge.Kept()
+	return s.pledge.Clear()
 }

@@ -159,7 +159,7 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 
 	now := time.Now()
 	version := k.domainVersion(domain)
-	if resource.Passes(err) {
+	if resource.IsTemporary(err) {
 		k.log.Refused(name, now, err.Error(), now.Add(storeRetryDelay), version)
 		return
 	}

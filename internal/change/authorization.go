@@ -8,12 +8,13 @@ import (
 // errNoAuthorizer is a mistake of the program, and not of its user.
 var errNoAuthorizer = errors.New("a change has no authorizer, and its writer is not trusted")
 
-// authorizerKey is the context key of the function that [Guarded] sets. Only requests to the admin API have one.
+// authorizerKey is the context key of the function that [WithAuthorizer] sets. Only requests to the admin API have one.
 type authorizerKey struct{}
 
-// Guarded returns a context in which allow authorizes each change, before the change is validated, planned or tried. An
-// error from allow rejects the whole set of changes. allow may also make the precondition of a change stricter.
-func Guarded(ctx context.Context, allow func(*Change) error) context.Context {
+// WithAuthorizer returns a context in which allow authorizes each change, before the change is validated, planned or
+// tried. An error from allow rejects the whole set of changes. allow may also make the precondition of a change
+// stricter.
+func WithAuthorizer(ctx context.Context, allow func(*Change) error) context.Context {
 	return context.WithValue(ctx, authorizerKey{}, allow)
 }
 
@@ -23,12 +24,12 @@ func Isolated(ctx context.Context) context.Context {
 	return context.WithValue(context.WithValue(ctx, authorizerKey{}, nil), strictKey{}, nil)
 }
 
-// isAdminRequest reports whether a user makes the changes through the admin API. All other callers are trusted: resource
-// files, modules, the canary's controller, and checks in a temporary store.
+// isAdminRequest reports whether a user makes the changes through the admin API. All other callers are trusted:
+// resource files, modules, the canary's controller, and checks in a temporary store.
 func isAdminRequest(ctx context.Context) bool { return ctx.Value(authorizerKey{}) != nil }
 
-// checkAllowed passes each change to the function that [Guarded] has put into the context. Without one, it allows them
-// only if the writer is trusted.
+// checkAllowed passes each change to the function that [WithAuthorizer] has put into the context. Without one, it
+// allows them only if the writer is trusted.
 func (w *Writer) checkAllowed(ctx context.Context, changes []Change) error {
 	allow, hasAuthorizer := ctx.Value(authorizerKey{}).(func(*Change) error)
 	if !hasAuthorizer {

@@ -26,7 +26,7 @@ func TestGuarded(t *testing.T) {
 	}
 	errForbidden := errors.New("forbidden")
 
-	ctx := change.Guarded(t.Context(), func(c *change.Change) error {
+	ctx := change.WithAuthorizer(t.Context(), func(c *change.Change) error {
 		if c.Target().Name == "a" {
 			return errForbidden
 		}
@@ -97,7 +97,7 @@ func TestChangeWithoutAuthorizerIsRefused(t *testing.T) {
 }
 
 func asAdmin(ctx context.Context) context.Context {
-	return change.Guarded(ctx, func(*change.Change) error { return nil })
+	return change.WithAuthorizer(ctx, func(*change.Change) error { return nil })
 }
 
 // An administrator's document stays in its project, with a warning. What a module writes leaves the project in silence.

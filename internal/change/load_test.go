@@ -94,7 +94,7 @@ func (f *fleet) command(words ...string) (warnings []string) {
 }
 
 func (f *fleet) admin() context.Context {
-	return change.Guarded(f.Context(), func(*change.Change) error { return nil })
+	return change.WithAuthorizer(f.Context(), func(*change.Change) error { return nil })
 }
 
 func fleetChanges(words []string) (changes []change.Change) {

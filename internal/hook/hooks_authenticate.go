@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Verdict is the result of the authenticate hook. One of its fields is set.
-type Verdict struct {
+// AuthResult is the result of the authenticate hook. One of its fields is set.
+type AuthResult struct {
 	Claims    identity.Claims // of the user
 	Responded bool            // the hook has sent a response
 	Rejection error           // why there is no user
@@ -25,8 +25,8 @@ type Verdict struct {
 var ErrNoCredentials = errors.New("authenticate returned nothing")
 
 // Authenticate runs the authenticate hook.
-func (s *Scope) Authenticate(vm *js.VM) (Verdict, error) {
-	result := Verdict{Rejection: ErrNoCredentials}
+func (s *Scope) Authenticate(vm *js.VM) (AuthResult, error) {
+	result := AuthResult{Rejection: ErrNoCredentials}
 	err := s.call(vm, Authenticate, func(f *frame, v goja.Value) (err error) {
 		if err := f.respond(v); err != nil || s.wrote || s.status != 0 {
 			return err
@@ -37,7 +37,7 @@ func (s *Scope) Authenticate(vm *js.VM) (Verdict, error) {
 	})
 
 	if err != nil || s.sendPendingStatus(0) {
-		return Verdict{Responded: s.wrote}, err
+		return AuthResult{Responded: s.wrote}, err
 	}
 	return result, nil
 }
@@ -47,20 +47,20 @@ func (f *frame) decidesAdmission() bool { return f.hook == RequestModifier || f.
 
 // authResultOf interprets a return value of authenticate that is not a Response. Rejections do not quote the value,
 // because it may be a credential.
-func authResultOf(vm *js.VM, v goja.Value) (Verdict, error) {
+func authResultOf(vm *js.VM, v goja.Value) (AuthResult, error) {
 	if goja.IsNull(v) {
-		return Verdict{Rejection: ErrNoCredentials}, nil
+		return AuthResult{Rejection: ErrNoCredentials}, nil
 	}
 	if v.StrictEquals(vm.Runtime().ToValue(false)) {
-		return Verdict{Rejection: errors.New("authenticate rejected the credentials")}, nil
+		return AuthResult{Rejection: errors.New("authenticate rejected the credentials")}, nil
 	}
 	if obj, ok := v.(*goja.Object); !ok || obj.ClassName() != "Object" {
-		return Verdict{Rejection: fmt.Errorf("authenticate returned %s, not a user", native.TypeName(v))}, nil
+		return AuthResult{Rejection: fmt.Errorf("authenticate returned %s, not a user", native.TypeName(v))}, nil
 	}
 
 	data, err := vm.Stringify(v)
 	if err != nil {
-		return Verdict{}, err
+		return AuthResult{}, err
 	}
 
 	var claims map[string]any
@@ -73,9 +73,9 @@ func authResultOf(vm *js.VM, v goja.Value) (Verdict, error) {
 		claims["sub"] = string(number)
 	}
 	if _, ok := claims["sub"].(string); !ok || identity.Claims(claims).Text("sub") == "" {
-		return Verdict{Rejection: errors.New(
+		return AuthResult{Rejection: errors.New(
 			"authenticate returned an object without a valid sub: a number, or a nonempty string of one line",
 		)}, nil
 	}
-	return Verdict{Claims: claims}, nil
+	return AuthResult{Claims: claims}, nil
 }

@@ -42,7 +42,7 @@ func (f *frame) webRequest() *goja.Object {
 		Leaves: f.background.onDisconnect,
 	}
 
-	if httpmsg.Connects(r) {
+	if httpmsg.IsWebSocketConnect(r) {
 		init.Header = handshakeHeader(r.Header)
 	} else if r.Body != nil && r.Body != http.NoBody {
 		f.scope.upload = newUpload(r)

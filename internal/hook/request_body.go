@@ -35,7 +35,7 @@ var errBodySent = &js.TypeError{
 func (s *Scope) PassBody() {
 	r := s.r
 	mayBeSmall := r.ContentLength != 0 && r.ContentLength <= smallUpload && r.Body != nil // an unknown length is -1
-	if mayBeSmall && !s.body.loaded && !httpmsg.Connects(r) {
+	if mayBeSmall && !s.body.loaded && !httpmsg.IsWebSocketConnect(r) {
 		s.upload = newUpload(r)
 		r.Body = s.upload
 	}
@@ -118,7 +118,7 @@ func (b *requestBody) load(f *frame) {
 // receive reads the body from the client.
 func (b *requestBody) receive(f *frame) {
 	r := f.scope.r
-	if r.Body == nil || r.Body == http.NoBody || httpmsg.Connects(r) {
+	if r.Body == nil || r.Body == http.NoBody || httpmsg.IsWebSocketConnect(r) {
 		b.loaded = true
 		return
 	}

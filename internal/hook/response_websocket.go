@@ -18,7 +18,7 @@ func (f *frame) MayUpgrade() bool {
 		return false
 	}
 	r := f.scope.r
-	return httpmsg.Connects(r) || (r.ProtoMajor == 1 && strings.EqualFold(r.Header.Get("Upgrade"), "websocket"))
+	return httpmsg.IsWebSocketConnect(r) || (r.ProtoMajor == 1 && strings.EqualFold(r.Header.Get("Upgrade"), "websocket"))
 }
 
 // handshakeHeader converts the headers of an HTTP/2 or HTTP/3 WebSocket handshake (extended CONNECT) to those of an
@@ -61,7 +61,7 @@ func (s *Scope) upgrade() (from io.ReadCloser, to io.Writer, _ error) {
 	h := s.w.Header()
 	control := http.NewResponseController(s.w)
 
-	if httpmsg.Connects(s.r) {
+	if httpmsg.IsWebSocketConnect(s.r) {
 		h.Del("Sec-WebSocket-Accept")
 		s.writeHeaderWithLength(http.StatusOK, -1)
 		return s.r.Body, Flushing{s.w}, control.Flush()

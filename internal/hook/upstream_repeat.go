@@ -18,8 +18,8 @@ type Repeater struct {
 	omit    []string
 }
 
-// NewRepeater returns a Repeater for a request for which [httpmsg.AsksPart] is true. Call it before next gets r, which
-// it may modify. omit names the response headers that earlier hooks have overridden.
+// NewRepeater returns a Repeater for a request for which [httpmsg.MayGetPartialResponse] is true. Call it before next
+// gets r, which it may modify. omit names the response headers that earlier hooks have overridden.
 func NewRepeater(r *http.Request, next func(http.ResponseWriter, *http.Request) error, omit []string) *Repeater {
 	return &Repeater{request: r.Clone(r.Context()), next: next, omit: omit}
 }

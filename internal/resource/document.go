@@ -50,8 +50,8 @@ func NewDocument(key Key, data []byte) (*Document, error) {
 	return d, nil
 }
 
-// InThatCollection returns the prefix that the key names of all documents in a collection share.
-func InThatCollection(collection string) string { return collection + "/" }
+// DocumentNamePrefix returns the prefix that the key names of all documents in a collection share.
+func DocumentNamePrefix(collection string) string { return collection + "/" }
 
 // Key implements [Object]. The name in the key is the collection, a slash and the ID.
 func (d *Document) Key() Key {
@@ -96,7 +96,7 @@ func documentName(collection, id string) string {
 	if strings.Contains(collection, "/") {
 		collection = ""
 	}
-	return InThatCollection(collection) + id
+	return DocumentNamePrefix(collection) + id
 }
 
 func splitDocumentName(name string) (collection, id string) {

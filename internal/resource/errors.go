@@ -74,8 +74,8 @@ func CodeOf(err error) Code {
 	return Internal
 }
 
-// Passes reports whether an error is temporary, so that the same request may succeed later.
-func Passes(err error) bool {
+// IsTemporary reports whether an error is temporary, so that the same request may succeed later.
+func IsTemporary(err error) bool {
 	switch CodeOf(err) {
 	case NoLeader, Overloaded, OutcomeUnknown, IndexTimeout:
 		return true

@@ -357,5 +357,5 @@ func retryTransient(ctx context.Context, try func() error) error {
 
 // isTransient reports whether err is transient, such as a missing leader.
 func isTransient(err error) bool {
-	return resource.Passes(err) && !errors.Is(err, raftstorage.ErrClosed)
+	return resource.IsTemporary(err) && !errors.Is(err, raftstorage.ErrClosed)
 }

@@ -188,7 +188,7 @@ func (c *Condition) LiveInput() string { return c.liveInput }
 
 // Match evaluates the condition. A WebSocket is a GET in every version of HTTP.
 func (c *Condition) Match(r *http.Request) (bool, error) {
-	if httpmsg.Connects(r) {
+	if httpmsg.IsWebSocketConnect(r) {
 		r = r.WithContext(r.Context())
 		r.Method = http.MethodGet
 	}

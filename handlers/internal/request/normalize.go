@@ -54,7 +54,7 @@ func NormalizeHost(r *http.Request) {
 // modules that check it. It removes an offer such as h2c: if the upstream accepted it, the client's later requests
 // would pass through the tunnel without routing or policies.
 func setUpgrade(r *http.Request) {
-	if httpmsg.Connects(r) {
+	if httpmsg.IsWebSocketConnect(r) {
 		r.Header.Set("Upgrade", "websocket")
 	} else if slices.ContainsFunc(r.Header["Upgrade"], offersHTTP.MatchString) {
 		delete(r.Header, "Upgrade")

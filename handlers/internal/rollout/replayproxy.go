@@ -28,7 +28,7 @@ type replayProxy struct {
 
 // Forward implements [upstream.Forwarder].
 func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
-	if first := p.outcome.head; first != nil && httpmsg.AsksPart(first) {
+	if first := p.outcome.head; first != nil && httpmsg.MayGetPartialResponse(first) {
 		p.run.Undecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
 		return errStopped
 	}

@@ -270,7 +270,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	body := r.Body
 	return h.handler.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		request.RestoreEscapes(r)
-		if httpmsg.Connects(r) {
+		if httpmsg.IsWebSocketConnect(r) {
 			r.Body = body // a limit on request bodies must not apply to a WebSocket's messages
 		}
 		return next.ServeHTTP(w, r)

@@ -104,7 +104,7 @@ func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 // checkBody validates the body, and puts it back for later handlers. It rejects bodies that the upstream could parse
 // differently. status is that of the response if there are violations, and zero means 400.
 func (v *Validate) checkBody(r *http.Request) (status int, violations []violation, _ error) {
-	if httpmsg.Connects(r) {
+	if httpmsg.IsWebSocketConnect(r) {
 		return 0, nil, nil
 	}
 

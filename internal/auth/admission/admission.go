@@ -47,14 +47,14 @@ type Step struct {
 	Exempt           bool // strictGuards allows its own responses
 }
 
-// Verdict says what to do with a step that applies to a request.
-type Verdict uint8
+// Decision says what to do with a step that applies to a request.
+type Decision uint8
 
 // The results of [State.BeginStep].
 const (
-	Deny     Verdict = iota // respond with 403
-	Skip                    // continue with the next step
-	RunGated                // run it, and ask [State.MaySend] before it responds
+	Deny     Decision = iota // respond with 403
+	Skip                     // continue with the next step
+	RunGated                 // run it, and ask [State.MaySend] before it responds
 	Run
 )
 
@@ -70,7 +70,7 @@ type State struct {
 func (s *State) BeginRoute() { s.accepted = false }
 
 // BeginStep reports that the request has reached a step, and returns what to do if the step's condition holds.
-func (s *State) BeginStep(route Route, step Step) Verdict {
+func (s *State) BeginStep(route Route, step Step) Decision {
 	denied := s.Denied(route)
 	s.current = step.Kind
 	s.guardAhead = step.GuardAhead || denied

@@ -16,7 +16,7 @@ func TestVerdicts(t *testing.T) {
 	for name, c := range map[string]struct {
 		route         Route
 		step          Step
-		before, after Verdict // a guard has accepted the request
+		before, after Decision // a guard has accepted the request
 	}{
 		"open route": {
 			Route{}, Step{NeedsAdmission: true, MayReachUpstream: true, Gated: true, GuardPending: true}, Run, Run,
@@ -31,12 +31,12 @@ func TestVerdicts(t *testing.T) {
 		"no guard pending": {strict, Step{Gated: true, GuardAhead: true}, Run, Run},
 	} {
 		var s State
-		got := []Verdict{s.BeginStep(c.route, c.step)}
+		got := []Decision{s.BeginStep(c.route, c.step)}
 		s.Accept()
 		got = append(got, s.BeginStep(c.route, c.step))
 		s.BeginRoute()
 		got = append(got, s.BeginStep(c.route, c.step))
-		if want := []Verdict{c.before, c.after, c.before}; !slices.Equal(got, want) {
+		if want := []Decision{c.before, c.after, c.before}; !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
 	}

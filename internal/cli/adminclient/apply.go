@@ -118,7 +118,7 @@ func (c *Client) apply(ctx context.Context, endpoint string, ops []Operation, qu
 }
 
 // fetchEffects sends a call that applies or plans changes, and decodes its results.
-func (c *Client) fetchEffects(ctx context.Context, call Call) (*Effects, *Answer, error) {
+func (c *Client) fetchEffects(ctx context.Context, call Call) (*Effects, *Response, error) {
 	body, response, err := c.fetchEnvelope(ctx, call)
 	if err != nil {
 		return nil, nil, err

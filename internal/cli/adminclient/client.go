@@ -156,8 +156,8 @@ func Post(body any, path ...string) Call {
 	return Call{Method: http.MethodPost, Path: path, JSON: body}
 }
 
-// Answer is a successful response.
-type Answer struct {
+// Response is a successful response.
+type Response struct {
 	Status int
 	Header http.Header
 	Body   []byte
@@ -168,7 +168,7 @@ const indexHeader = "X-DGate-Index"
 
 // Do sends a request and reads the response. A status of 400 and up is an [*Error]. A response that is not from DGate
 // is an error whatever its status.
-func (c *Client) Do(ctx context.Context, call Call) (*Answer, error) {
+func (c *Client) Do(ctx context.Context, call Call) (*Response, error) {
 	var err error
 	if call.JSON != nil {
 		if call.Body, err = resource.PlainJSON(call.JSON); err != nil { // HTML escapes could exceed a size limit
@@ -200,7 +200,7 @@ func (c *Client) Do(ctx context.Context, call Call) (*Answer, error) {
 // doOnce sends a request to target without following a redirect. For a redirect, it returns only the next URL.
 func (c *Client) doOnce(
 	ctx context.Context, call Call, target *url.URL, withCredentials bool,
-) (response *Answer, next *url.URL, err error) {
+) (response *Response, next *url.URL, err error) {
 	req, err := c.newRequest(ctx, call, target, bytes.NewReader(call.Body), withCredentials)
 	if err != nil {
 		return nil, nil, err
@@ -231,7 +231,7 @@ func (c *Client) doOnce(
 		return nil, nil, err
 	}
 
-	return &Answer{Status: resp.StatusCode, Header: resp.Header, Body: body}, nil, nil
+	return &Response{Status: resp.StatusCode, Header: resp.Header, Body: body}, nil, nil
 }
 
 // send sends a request and traces it.

@@ -66,7 +66,7 @@ func (c *Client) strictQuery(ctx context.Context, query url.Values) (url.Values,
 }
 
 // Findings returns the warnings in the body of a response.
-func (a *Answer) Findings() lint.Findings {
+func (a *Response) Findings() lint.Findings {
 	var body envelope
 	_ = json.Unmarshal(a.Body, &body) // a body of another form has no warnings
 	return printableFindings(body.Warnings, body.Messages)

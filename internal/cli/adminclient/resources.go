@@ -155,7 +155,7 @@ type envelope struct {
 }
 
 // fetchEnvelope sends a call and decodes the response.
-func (c *Client) fetchEnvelope(ctx context.Context, call Call) (body envelope, response *Answer, err error) {
+func (c *Client) fetchEnvelope(ctx context.Context, call Call) (body envelope, response *Response, err error) {
 	if response, err = c.Do(ctx, call); err != nil {
 		return body, nil, err
 	}
@@ -184,7 +184,7 @@ func itemPath(key resource.Key) ([]string, error) {
 }
 
 // unexpectedResponse returns the error for a response that cannot be decoded.
-func unexpectedResponse(response *Answer) error {
+func unexpectedResponse(response *Response) error {
 	mediaType, _, _ := strings.Cut(response.Header.Get("Content-Type"), ";")
 	return fmt.Errorf("unexpected response (%d, %s); is --admin right?", response.Status, text.Printable(mediaType))
 }

@@ -35,7 +35,7 @@ func Reveal[T any](send func(method string) (T, error)) (T, error) {
 
 // Upload sends a body of any length, and reads the response. It follows no redirects. If reading body fails, the server
 // sees a truncated request.
-func (c *Client) Upload(ctx context.Context, call Call, body io.Reader) (*Answer, error) {
+func (c *Client) Upload(ctx context.Context, call Call, body io.Reader) (*Response, error) {
 	source := &errorRecorder{Reader: body}
 	resp, err := c.stream(ctx, call, source)
 	if source.err != nil {
@@ -50,7 +50,7 @@ func (c *Client) Upload(ctx context.Context, call Call, body io.Reader) (*Answer
 	if err != nil {
 		return nil, fmt.Errorf("read response: %w", err)
 	}
-	return &Answer{Status: resp.StatusCode, Header: resp.Header, Body: data}, nil
+	return &Response{Status: resp.StatusCode, Header: resp.Header, Body: data}, nil
 }
 
 // errorRecorder is a reader that remembers why reading failed.

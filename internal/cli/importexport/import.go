@@ -266,7 +266,7 @@ func eachGroup[T any, K comparable](items []T, group func(T) K, show func(first 
 // skipGroup returns a key that is equal for the documents of a collection that are skipped for the same reason.
 func skipGroup(u original.Unread) original.Unread {
 	if kind := resource.MustKind(u.Key.Kind); kind.Scope == resource.InCollection {
-		u.Key.Name = resource.InThatCollection(kind.KeyValues(u.Key)[1])
+		u.Key.Name = resource.DocumentNamePrefix(kind.KeyValues(u.Key)[1])
 	}
 	return u
 }

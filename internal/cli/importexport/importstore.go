@@ -82,7 +82,7 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 		effects, err := client.Apply(cmd.Context(), p.Ops)
 		status.Clear()
 		if err != nil {
-			return fmt.Errorf("batch %d of %d, after %d were stored: %w", i+1, len(plans), i, p.Refused(err))
+			return fmt.Errorf("batch %d of %d, after %d were stored: %w", i+1, len(plans), i, p.ApplyError(err))
 		}
 		im.session.Warn(effects.Warnings...)
 	}

@@ -203,7 +203,7 @@ func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, in
 		}
 		for i, n := range batch.Ops {
 			if e := current.Each[i]; e.Version != p.Effects.Each[n].Version {
-				return p.Refused(resource.Errorf(
+				return p.ApplyError(resource.Errorf(
 					resource.PreconditionFailed, "%s has version %d", NameOf(e.Kind, e.Key), e.Version,
 				))
 			}
@@ -221,7 +221,7 @@ func (p *Plan) Apply(
 		return nil, err
 	}
 
-	ops := p.Guarded()
+	ops := p.ConditionalOps()
 	for i, part := range p.Parts {
 		p.status.Set("applying batch %d of %d", i+1, len(p.Parts))
 		effects, err := client.Apply(ctx, divide.Pick(ops, part))
@@ -229,11 +229,11 @@ func (p *Plan) Apply(
 		if err != nil && i > 0 {
 			return indexes, fmt.Errorf(
 				"%w; this was batch %d of %d, and earlier batches were applied: apply the files again for the rest",
-				p.Refused(err), i+1, len(p.Parts),
+				p.ApplyError(err), i+1, len(p.Parts),
 			)
 		}
 		if err != nil {
-			return nil, p.Refused(err)
+			return nil, p.ApplyError(err)
 		}
 
 		warn(effects.Warnings...)

@@ -43,9 +43,9 @@ func (p *Plan) RecordCopies(ctx context.Context, client *adminclient.Client) (er
 	return err
 }
 
-// Guarded returns the operations, each conditional on the version that the plan saw. Unchanged resources are
+// ConditionalOps returns the operations, each conditional on the version that the plan saw. Unchanged resources are
 // included, because they must still be unchanged.
-func (p *Plan) Guarded() []adminclient.Operation {
+func (p *Plan) ConditionalOps() []adminclient.Operation {
 	ops := make([]adminclient.Operation, len(p.Ops))
 	for i, op := range p.Ops {
 		op.Version = cmp.Or(op.Version, &p.Effects.Each[i].Version)
@@ -54,9 +54,9 @@ func (p *Plan) Guarded() []adminclient.Operation {
 	return ops
 }
 
-// Refused returns the error for a plan that the server had accepted, but failed to apply. It adds the places in the
+// ApplyError returns the error for a plan that the server had accepted, but failed to apply. It adds the places in the
 // files, and advice if the plan is outdated.
-func (p *Plan) Refused(err error) error {
+func (p *Plan) ApplyError(err error) error {
 	located := p.Files.Resources.Locate(err)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		return fmt.Errorf(

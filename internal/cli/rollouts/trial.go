@@ -244,10 +244,10 @@ func startCandidate(
 		return nil, err
 	}
 
-	ops := divide.Pick(p.Guarded(), slices.Sorted(slices.Values(p.Parts[0])))
+	ops := divide.Pick(p.ConditionalOps(), slices.Sorted(slices.Values(p.Parts[0])))
 	report, err := client.Try(ctx, ops, query)
 	if code := resource.CodeOf(err); err == nil || code == resource.BadRequest || code == resource.Conflict {
 		return report, err // such an error is about the candidate, and not about a resource
 	}
-	return nil, p.Refused(err)
+	return nil, p.ApplyError(err)
 }

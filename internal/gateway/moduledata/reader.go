@@ -59,7 +59,7 @@ func (r reader) replayed(selected func(resource.Key) bool) map[resource.Key]*sta
 
 // page lists the documents of a collection by id, without the first offset ones.
 func (r reader) page(ctx context.Context, collection resource.Key, offset int) iter.Seq2[state.Record, error] {
-	prefix := resource.InThatCollection(collection.Name)
+	prefix := resource.DocumentNamePrefix(collection.Name)
 	patches, err := r.patches(collection, prefix)
 	if len(patches) == 0 && err == nil {
 		return r.stored.Page(ctx, "document", collection.Namespace, prefix, offset)

@@ -10,7 +10,7 @@ import (
 )
 
 // Authenticate runs the hook authenticate, and no other. An error is a *StatusError, and nothing has been written to w.
-func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.Info) (result hook.Verdict, _ error) {
+func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.Info) (result hook.AuthResult, _ error) {
 	runner, err := s.start(w, r, info)
 	if err != nil {
 		return result, err

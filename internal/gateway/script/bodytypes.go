@@ -78,7 +78,9 @@ func (p *program) readsResponseBody() bool {
 
 // MayRepeat reports whether responseModifier may need more of the response than the client asks for. If so, the caller
 // must call RepeatWith.
-func (rn *Runner) MayRepeat() bool { return rn.readsResponseBody() && httpmsg.AsksPart(rn.req) }
+func (rn *Runner) MayRepeat() bool {
+	return rn.readsResponseBody() && httpmsg.MayGetPartialResponse(rn.req)
+}
 
 // RepeatWith sets the handler that gets the request a second time, if the hook turns out to need that.
 func (rn *Runner) RepeatWith(next Next) {

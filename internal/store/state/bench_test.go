@@ -105,7 +105,7 @@ func BenchmarkDocuments(b *testing.B) {
 		s.must(ops...)
 	}
 
-	prefix := resource.InThatCollection("c")
+	prefix := resource.DocumentNamePrefix("c")
 	page := func(r *Reader, offset int) error {
 		n := 0
 		for _, err := range r.Page(b.Context(), "document", "default", prefix, offset) {

@@ -146,7 +146,7 @@ func (r *Reader) Filter(kind, namespace string, mayMatch func(stored []byte) boo
 }
 
 // Page is like List for names that begin with prefix, and skips the first offset of them. For the documents of a
-// collection, prefix is [resource.InThatCollection]. Skipping takes linear time, and stops with ctx's error if ctx is
+// collection, prefix is [resource.DocumentNamePrefix]. Skipping takes linear time, and stops with ctx's error if ctx is
 // done.
 func (r *Reader) Page(ctx context.Context, kind, namespace, prefix string, offset int) iter.Seq2[Record, error] {
 	keyPrefix := joinKey(namespace, prefix)

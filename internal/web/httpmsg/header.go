@@ -51,9 +51,9 @@ func ContentLength(h http.Header) int64 {
 	return n
 }
 
-// Connects reports whether a request opens a WebSocket over HTTP/2 or HTTP/3: a CONNECT whose body is the client's side
-// of the WebSocket.
-func Connects(r *http.Request) bool {
+// IsWebSocketConnect reports whether a request opens a WebSocket over HTTP/2 or HTTP/3: a CONNECT whose body is the
+// client's side of the WebSocket.
+func IsWebSocketConnect(r *http.Request) bool {
 	if r.Method != http.MethodConnect {
 		return false
 	}
@@ -65,7 +65,7 @@ func Connects(r *http.Request) bool {
 // Method returns the method of a request as routes, policies and modules see it: a WebSocket is a GET in every version
 // of HTTP.
 func Method(r *http.Request) string {
-	if Connects(r) {
+	if IsWebSocketConnect(r) {
 		return http.MethodGet
 	}
 	return r.Method

@@ -195,7 +195,7 @@ func (s *RetryingStore) call(operation string, op func() error) error {
 	var result error
 	completed := s.Retry(operation, func() error {
 		result = op()
-		if IsAnswer(result) {
+		if IsNilOrNotFound(result) {
 			return nil
 		}
 		return result
@@ -206,8 +206,8 @@ func (s *RetryingStore) call(operation string, op func() error) error {
 	return result
 }
 
-// IsAnswer reports whether err is nil or a not-found result that raft expects, rather than a disk failure.
-func IsAnswer(err error) bool {
+// IsNilOrNotFound reports whether err is nil or a not-found result that raft expects, rather than a disk failure.
+func IsNilOrNotFound(err error) bool {
 	return err == nil || errors.Is(err, raft.ErrLogNotFound) || strings.EqualFold(err.Error(), "not found")
 }
 

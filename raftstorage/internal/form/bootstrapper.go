@@ -33,8 +33,8 @@ type Bootstrapper struct {
 // New returns a Bootstrapper for host, whose promises are kept in pledge.
 func New(host Host, pledge *Pledge) *Bootstrapper { return &Bootstrapper{host: host, pledge: pledge} }
 
-// Sight is what this server learned by querying the servers in its join list.
-type Sight struct {
+// Survey is what this server learned by querying the servers in its join list.
+type Survey struct {
 	Waiting []Server // servers without a cluster
 	Exists  string   // a cluster that another server is in, or ""
 	Listed  int      // how many servers the join list has, this one included
@@ -58,7 +58,7 @@ const (
 
 // Round runs one step of the bootstrap protocol. It returns the reason why this server must keep waiting, or "" if
 // there is a cluster to join or the bootstrap has begun. Round is not safe for concurrent use.
-func (b *Bootstrapper) Round(ctx context.Context, seen Sight) (string, error) {
+func (b *Bootstrapper) Round(ctx context.Context, seen Survey) (string, error) {
 	promised := b.pledge.Promises().Promised
 	self, _ := b.host.Self()
 	switch {
@@ -87,7 +87,7 @@ func (b *Bootstrapper) Round(ctx context.Context, seen Sight) (string, error) {
 
 // choose picks the members of a new cluster: the reachable servers with the lowest IDs. Only the server with the lowest
 // ID may propose. If this server must wait, why gives the reason.
-func (b *Bootstrapper) choose(seen Sight) (chosen []Server, why string) {
+func (b *Bootstrapper) choose(seen Survey) (chosen []Server, why string) {
 	self, expect := b.host.Self()
 	all := append([]Server{self}, seen.Waiting...)
 	// A server without an address is still starting.

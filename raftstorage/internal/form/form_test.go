@@ -126,7 +126,7 @@ func (g *gathering) step(t *testing.T, address string) {
 		}
 	}
 
-	if _, err := s.Round(t.Context(), Sight{Waiting: waiting}); err != nil {
+	if _, err := s.Round(t.Context(), Survey{Waiting: waiting}); err != nil {
 		t.Error(err)
 	}
 }
@@ -205,9 +205,9 @@ func TestPromises(t *testing.T) {
 		t.Errorf("a promise while joining: %v", err)
 	}
 
-	must(t, p.Refused("c9"))
+	must(t, p.CancelJoin("c9"))
 	must(t, p.promise(one))
-	must(t, p.Kept())
+	must(t, p.Clear())
 	if got := p.Promises().Cluster(); got != "" {
 		t.Errorf("in the cluster it is bound to %q", got)
 	}

@@ -222,8 +222,8 @@ func (p *Pledge) Join(cluster string) error {
 	})
 }
 
-// Refused undoes Join after the cluster has rejected this server.
-func (p *Pledge) Refused(cluster string) error {
+// CancelJoin undoes Join after the cluster has rejected this server.
+func (p *Pledge) CancelJoin(cluster string) error {
 	if p.Promises().Joining != cluster {
 		return nil
 	}
@@ -240,8 +240,8 @@ func (p *Pledge) ForgetRecovery() error {
 	return err
 }
 
-// Kept clears all promises once the server is in its cluster.
-func (p *Pledge) Kept() error {
+// Clear clears all promises once the server is in its cluster.
+func (p *Pledge) Clear() error {
 	if v := p.Promises(); v.Cluster() == "" {
 		return nil
 	}

@@ -26,7 +26,7 @@ func Globals() []js.Global {
 // classes holds the Request and Response classes of one VM. Each is nil until first used.
 type classes struct {
 	vm                *js.VM
-	request, response *native.Made
+	request, response *native.VMClass
 	incoming          incomingHost
 }
 
@@ -36,7 +36,7 @@ func classesOf(vm *js.VM) *classes {
 	return vm.Value(classesKey{}, func(vm *js.VM) any { return &classes{vm: vm} }).(*classes)
 }
 
-func (c *classes) requestClass() *native.Made {
+func (c *classes) requestClass() *native.VMClass {
 	if c.request == nil {
 		class := native.Class[*classes]{
 			Name: "Request", Arity: 1, Methods: methods, Properties: append([]string{"body", "signal"}, requestKeys...),
@@ -55,7 +55,7 @@ func (c *classes) requestClass() *native.Made {
 	return c.request
 }
 
-func (c *classes) responseClass() *native.Made {
+func (c *classes) responseClass() *native.VMClass {
 	if c.response == nil {
 		class := native.Class[*classes]{
 			Name: "Response", Methods: methods, Static: responseStatic,

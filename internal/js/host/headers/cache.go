@@ -24,8 +24,8 @@ type cache struct {
 	names   map[string]string // maps header names as scripts spell them to their canonical form
 	lowered map[string]string // maps canonical names to lower case
 	empty   goja.Value
-	class   *native.Made // nil until Headers is first used
-	last    *View        // the View on which a method was last looked up; a fast path for cache.viewOf
+	class   *native.VMClass // nil until Headers is first used
+	last    *View           // the View on which a method was last looked up; a fast path for cache.viewOf
 }
 
 type cacheKey struct{}

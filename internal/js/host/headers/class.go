@@ -29,7 +29,7 @@ func (v *View) Web(vm *js.VM, h http.Header) *goja.Object {
 }
 
 // headersClass returns the VM's Headers class, which is created on first use.
-func (c *cache) headersClass() *native.Made {
+func (c *cache) headersClass() *native.VMClass {
 	if c.class == nil {
 		class := native.Class[*cache]{
 			Name: "Headers", Methods: webMethods, Iterator: "entries",

@@ -26,8 +26,8 @@ type Class[C any] struct {
 	Iterator string
 }
 
-// Made is the JavaScript class that [Class.Make] has created on one VM.
-type Made struct {
+// VMClass is the JavaScript class that [Class.Make] has created on one VM.
+type VMClass struct {
 	// Constructor is the class's constructor function.
 	Constructor *goja.Object
 	proto       *goja.Object
@@ -35,7 +35,7 @@ type Made struct {
 }
 
 // Make instantiates the class on a VM. Its methods are created on first use.
-func (class *Class[C]) Make(vm *js.VM, c C) *Made {
+func (class *Class[C]) Make(vm *js.VM, c C) *VMClass {
 	rt := vm.Runtime()
 	var ctor *goja.Object
 	ctor = rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
@@ -56,14 +56,14 @@ func (class *Class[C]) Make(vm *js.VM, c C) *Made {
 	if class.Iterator != "" {
 		defineSymbol(vm, proto, goja.SymIterator, methods.Get(class.Iterator))
 	}
-	return &Made{Constructor: ctor, proto: proto, vm: vm}
+	return &VMClass{Constructor: ctor, proto: proto, vm: vm}
 }
 
 // Prototype returns the prototype of the instances.
-func (m *Made) Prototype() *goja.Object { return m.proto }
+func (m *VMClass) Prototype() *goja.Object { return m.proto }
 
 // Object returns a new instance backed by data.
-func (m *Made) Object(data goja.DynamicObject) *goja.Object {
+func (m *VMClass) Object(data goja.DynamicObject) *goja.Object {
 	return m.vm.NewInstance(data, m.proto)
 }
 
