@@ -36,10 +36,10 @@ type Auth struct {
 	// Admit requests without credentials as anonymous. Invalid credentials are still rejected. Default: false.
 	Optional bool `json:"optional,omitempty"`
 
-	env       *policy.Env
-	methods   []configuredMethod
-	traits    policy.Traits
-	resources []*protectedResource
+	env            *policy.Env
+	methods        []configuredMethod
+	traits         policy.Traits
+	oauthResources []*protectedResource
 }
 
 // method is a policy that can check a request without setting its identity.
@@ -128,47 +128,47 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 	moduleCount := 0
 	for _, m := range a.methods {
 		m.AdjustTraits(&a.traits)
-		if scripted, ok := m.method.(*authenticate); ok {
-			scripted.position = moduleCount
+		if moduleMethod, ok := m.method.(*authenticate); ok {
+			moduleMethod.moduleIndex = moduleCount
 			moduleCount++
 		}
 
 		if err := m.Provision(ctx); err != nil {
 			return resource.Invalid(m.field, "", "is invalid: %s", err)
 		}
-		if j, ok := m.method.(*JWT); ok && j.metadata != nil {
-			a.resources = mergeResource(a.resources, j.metadata)
+		if j, ok := m.method.(*JWT); ok && j.oauthResource != nil {
+			a.oauthResources = mergeResource(a.oauthResources, j.oauthResource)
 		}
 	}
 
 	if len(a.methods) > 1 {
-		a.separateMethods(moduleCount > 0)
+		a.isolateMethods(moduleCount > 0)
 	}
 	return nil
 }
 
-// separateMethods makes sure that users of different methods have different identities, and keeps an API key from
+// isolateMethods makes sure that users of different methods have different identities, and keeps an API key from
 // overriding a token that another method would verify.
-func (a *Auth) separateMethods(hasModule bool) {
+func (a *Auth) isolateMethods(hasModule bool) {
 	hasJWT := false
 	hasInlineKey := false
 	for _, m := range a.methods {
 		switch method := m.method.(type) {
 		case *KeyAuth:
-			method.forOtherMethod = func(token string) bool {
+			method.isForOtherMethod = func(token string) bool {
 				// A module may accept any token. A JWT has at least two dots.
 				return hasModule || (hasJWT && strings.Count(token, ".") >= 2)
 			}
 
 		case *JWT:
 			hasJWT = true
-			method.method.Label = cmp.Or(method.Issuer, m.field)
+			method.identityMethod.Label = cmp.Or(method.Issuer, m.field)
 
 			// Inline keys all have the same signer, so each one after the first is identified by its position.
-			if method.method.Signer == inlineSigner && hasInlineKey {
-				method.method.Signer = m.field
+			if method.identityMethod.Signer == inlineSigner && hasInlineKey {
+				method.identityMethod.Signer = m.field
 			}
-			hasInlineKey = hasInlineKey || method.method.Signer == inlineSigner
+			hasInlineKey = hasInlineKey || method.identityMethod.Signer == inlineSigner
 		}
 	}
 }
@@ -211,9 +211,9 @@ func (a *Auth) Findings(where policy.LintContext) lint.Findings {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.StateOf(r).MarkPersonal()
-	for _, p := range a.resources {
-		if p.isRequested(r) {
-			return p.serve(w, r)
+	for _, p := range a.oauthResources {
+		if p.isMetadataRequest(r) {
+			return p.serveMetadata(w, r)
 		}
 	}
 
@@ -254,7 +254,7 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 	challenges := map[int][]string{}
 	errs := map[int]error{}
 	for i, m := range a.methods {
-		logOwner(r, failures[i])
+		logKeyOwner(r, failures[i])
 		// Only the challenges for the final status are sent, so each method sets its own on a separate writer.
 		recorder := request.Discard()
 		err := m.reject(recorder, failures[i])
@@ -279,16 +279,16 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 
 // hasCredentials implements [method].
 func (j *JWT) hasCredentials(r *http.Request, _ error) bool {
-	token, several := j.token(r)
+	findToken, several := j.token(r)
 	// The cookie counts even if the token is read from the header, because an anonymous request would forward it.
-	return token != "" || several || (j.Cookie != "" && strings.Join(cookieValues(r, j.Cookie), "") != "")
+	return findToken != "" || several || (j.Cookie != "" && strings.Join(cookieValues(r, j.Cookie), "") != "")
 }
 
 // verify implements [method].
 func (j *JWT) verify(_ http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (caddyhttp.HandlerFunc, error) {
-	claims, err := j.check(r)
+	claims, err := j.verifyToken(r)
 	return func(w http.ResponseWriter, r *http.Request) error {
-		j.accept(r, claims)
+		j.setIdentity(r, claims)
 		return next.ServeHTTP(w, r)
 	}, err
 }
@@ -320,16 +320,16 @@ func (k *KeyAuth) verify(
 // key_auth and jwt can be repeated. Their blocks are those of dgate_key_auth and dgate_jwt.
 func (a *Auth) UnmarshalCaddyfile(d *caddyfile.Dispenser) (err error) {
 	var steps []map[string]caddyfile.Unmarshaler
-	read := map[string]func() error{"optional": options.Flag(&a.Optional)}
+	optionReaders := map[string]func() error{"optional": options.Flag(&a.Optional)}
 	for _, name := range []string{"jwt", "key-auth"} {
-		read[strings.ReplaceAll(name, "-", "_")] = func() error {
+		optionReaders[strings.ReplaceAll(name, "-", "_")] = func() error {
 			m := methodSpecs[name]().New(nil).(caddyfile.Unmarshaler)
 			steps = append(steps, map[string]caddyfile.Unmarshaler{name: m})
 			return m.UnmarshalCaddyfile(d.NewFromNextSegment())
 		}
 	}
 
-	if err := options.Block(d, read, "key_auth", "jwt"); err != nil {
+	if err := options.Block(d, optionReaders, "key_auth", "jwt"); err != nil {
 		return err
 	}
 

@@ -47,10 +47,10 @@ type authenticate struct {
 	// Request headers to set from claims, such as `X-User: sub`. The client's own values are removed.
 	Headers map[string]string `json:"headers,omitempty"`
 
-	env      *policy.Env
-	required claimRules
-	method   identity.Method
-	position int // its index among the methods of the step that run a module
+	env            *policy.Env
+	requiredClaims claimRules
+	identityMethod identity.Method
+	moduleIndex    int // its index among the methods of the step that run a module
 }
 
 // AuthenticateSpec describes the policy authenticate.
@@ -75,14 +75,14 @@ func (a *authenticate) Provision(caddy.Context) (err error) {
 		return policy.OptionError("module", "is required: the name of a module that exports authenticate")
 	}
 
-	if a.required, err = compileClaims(a.Claims); err != nil {
+	if a.requiredClaims, err = compileClaims(a.Claims); err != nil {
 		return err
 	}
 	if len(a.Plans) > 0 {
-		a.required = append(a.required, claimRule{name: "plan", values: a.Plans})
+		a.requiredClaims = append(a.requiredClaims, claimRule{name: "plan", values: a.Plans})
 	}
 
-	a.method = identity.Method{Signer: "module:" + a.Module, Label: "module:" + a.Module}
+	a.identityMethod = identity.Method{Signer: "module:" + a.Module, Label: "module:" + a.Module}
 	return checkClaimHeaders(a.Headers)
 }
 
@@ -111,7 +111,7 @@ func (a *authenticate) verify(
 ) (caddyhttp.HandlerFunc, error) {
 	s := request.StateOf(r)
 	// Namespaces share this handler, so the script belongs to the route.
-	script := s.Chain.Source.Authenticators[int(s.Index)][a.position]
+	script := s.Chain.Source.Authenticators[int(s.Index)][a.moduleIndex]
 
 	headerBefore := r.Header.Clone()
 	result, err := script.Authenticate(w, r, s.Chain.Match.HookInfo(request.ClientIP(r), &s.Trace))
@@ -130,14 +130,14 @@ func (a *authenticate) verify(
 	if !a.TrustUnverifiedEmail {
 		claims = withoutUnverifiedEmail(claims)
 	}
-	if claim := a.required.describeUnmet(claims); claim != "" {
+	if claim := a.requiredClaims.describeUnmet(claims); claim != "" {
 		return nil, fmt.Errorf("%w %s", errLacksClaim, claim)
 	}
 
 	return func(w http.ResponseWriter, r *http.Request) error {
 		user := identity.OfUser(claims)
-		user.Issuer = cmp.Or(user.Issuer, a.method.Label)
-		user.Method = &a.method
+		user.Issuer = cmp.Or(user.Issuer, a.identityMethod.Label)
+		user.Method = &a.identityMethod
 		request.SetIdentity(r, a, user)
 		setClaimHeaders(r, claims, a.Headers)
 		return next.ServeHTTP(w, r)

@@ -67,7 +67,7 @@ func (rules claimRules) describeUnmet(claims identity.Claims) string {
 	for _, rule := range rules {
 		claim := claims.Lookup(rule.name)
 		if slices.ContainsFunc(rule.values, func(want string) bool {
-			return hasValue(claim, want) || (isScope(rule.name) && hasScopes(claim, want))
+			return hasValue(claim, want) || (isScopeClaim(rule.name) && hasScopes(claim, want))
 		}) {
 			continue
 		}
@@ -80,8 +80,8 @@ func (rules claimRules) describeUnmet(claims identity.Claims) string {
 	return ""
 }
 
-// isScope reports whether a claim is a space-separated list (RFC 8693, 4.2).
-func isScope(name string) bool { return name == "scope" || name == "scp" }
+// isScopeClaim reports whether a claim is a space-separated list (RFC 8693, 4.2).
+func isScopeClaim(name string) bool { return name == "scope" || name == "scp" }
 
 // hasValue reports whether a claim equals want, or is a list that contains it.
 func hasValue(claim any, want string) bool {

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 )
 
-// checkHeaders validates the names of identity headers.
-func checkHeaders(headers map[string]string) error {
+// checkIdentityHeaderNames validates the names of identity headers.
+func checkIdentityHeaderNames(headers map[string]string) error {
 	for header := range headers {
 		if err := request.CheckGlobalHeader(header, "x"); err != nil {
 			return errors.New(strings.Replace(err.Error(), "global_headers", "headers", 1))
@@ -34,7 +34,7 @@ func checkClaimHeaders(headers map[string]string) error {
 			return fmt.Errorf("headers: %s: %w", header, err)
 		}
 	}
-	return checkHeaders(headers)
+	return checkIdentityHeaderNames(headers)
 }
 
 // checkClaimName rejects names that [identity.Claims.Lookup] can never find.

@@ -33,7 +33,7 @@ func (j *JWT) UnmarshalJSON(data []byte) error {
 	}
 
 	splitClaims(&j.Claims, j.ClaimValues)
-	j.level = featureLevel(data, j.ClaimValues)
+	j.minFeatureLevel = requiredFeatureLevel(data, j.ClaimValues)
 
 	// Decode again, to distinguish options that are present but empty from absent ones.
 	var present struct {
@@ -44,10 +44,10 @@ func (j *JWT) UnmarshalJSON(data []byte) error {
 		j.Leeway = cmp.Or(j.Leeway, noLeeway)
 	}
 	if present.Resource != nil {
-		j.level = max(j.level, state.LevelTokens)
+		j.minFeatureLevel = max(j.minFeatureLevel, state.LevelTokens)
 	}
 	if present.Scopes != nil {
-		j.level = max(j.level, state.LevelDeny)
+		j.minFeatureLevel = max(j.minFeatureLevel, state.LevelDeny)
 	}
 	return nil
 }
@@ -67,13 +67,13 @@ func (o *OIDC) UnmarshalJSON(data []byte) error {
 	type fields OIDC
 	err := resource.StrictJSON(data, (*fields)(o))
 	splitClaims(&o.Claims, o.ClaimValues)
-	o.level = featureLevel(data, o.ClaimValues)
+	o.level = requiredFeatureLevel(data, o.ClaimValues)
 	return err
 }
 
-// featureLevel returns the feature level that a node needs to load the options in data. An older node rejects a new
-// option even if it is empty.
-func featureLevel(data []byte, nonStringClaims map[string]json.RawMessage) int {
+// requiredFeatureLevel returns the feature level that a node needs to load the options in data. An older node rejects a
+// new option even if it is empty.
+func requiredFeatureLevel(data []byte, nonStringClaims map[string]json.RawMessage) int {
 	var present struct {
 		Tenants, CA, Hints json.RawMessage
 		TrustEmail         json.RawMessage `json:"trust_unverified_email"`
@@ -147,7 +147,7 @@ func claimOption(
 		}
 		var value any = values
 		// Several values are alternatives, except for scopes, which are all required.
-		if len(values) == 1 || isScope(name) {
+		if len(values) == 1 || isScopeClaim(name) {
 			value = strings.Join(values, " ")
 		}
 

@@ -50,7 +50,7 @@ func (ref *issuerRef) acquire(env *policy.Env, key issuerKey) (_ *issuerState, e
 		if !strings.HasPrefix(strings.ToLower(cmp.Or(key.jwks, key.issuer)), "https:") {
 			return nil, errors.New("ca requires an https URL")
 		}
-		if key.ca, err = replaceOnSite(env, key.ca); err != nil {
+		if key.ca, err = expandIfOnSite(env, key.ca); err != nil {
 			return nil, fmt.Errorf("ca: %w", err)
 		}
 		if roots, err = parseRoots(key.ca); err != nil {
@@ -110,17 +110,17 @@ func parseRoots(text string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// replaceOnSite replaces the placeholders in text, but only on a site, because the author of a resource may not read
+// expandIfOnSite replaces the placeholders in text, but only on a site, because the author of a resource may not read
 // files or the environment.
-func replaceOnSite(env *policy.Env, text string) (string, error) {
+func expandIfOnSite(env *policy.Env, text string) (string, error) {
 	if !env.Site {
 		return text, nil
 	}
 	return caddy.NewReplacer().ReplaceOrErr(text, true, true)
 }
 
-// siteSecret replaces the placeholders in a secret option of a site, and warns if the result could be guessed.
-func siteSecret(ctx caddy.Context, option, text string) (string, error) {
+// expandSiteSecret replaces the placeholders in a secret option of a site, and warns if the result could be guessed.
+func expandSiteSecret(ctx caddy.Context, option, text string) (string, error) {
 	text, err := caddy.NewReplacer().ReplaceOrErr(text, true, true)
 	if err == nil && resource.Unexpanded(text) {
 		ctx.Logger().Warn(

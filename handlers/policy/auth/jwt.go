@@ -94,16 +94,16 @@ type JWT struct {
 	// Allowed clock skew. Default: 1m.
 	Leeway caddy.Duration `json:"leeway,omitempty"`
 
-	env      *policy.Env
-	required claimRules
-	level    int // see featureLevel
+	env             *policy.Env
+	requiredClaims  claimRules
+	minFeatureLevel int // see requiredFeatureLevel
 
-	issuerRef issuerRef
-	events    *request.Reporter
-	keys      jwt.Keys // nil if Secret is set
-	cache     *jwt.Cache
-	metadata  *protectedResource // nil without Resource
-	method    identity.Method
+	issuerRef      issuerRef
+	events         *request.Reporter
+	keys           jwt.Keys // nil if Secret is set
+	cache          *jwt.Cache
+	oauthResource  *protectedResource // nil without Resource
+	identityMethod identity.Method
 }
 
 // JWTSpec describes the policy jwt.
@@ -138,14 +138,14 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 		return errors.New("leeway must not be negative")
 	}
 
-	if j.required, err = compileClaims(mergeClaims(j.Claims, j.ClaimValues)); err != nil {
+	if j.requiredClaims, err = compileClaims(mergeClaims(j.Claims, j.ClaimValues)); err != nil {
 		return err
 	}
 	if err := cmp.Or(checkClaimHeaders(j.Headers), jwt.CheckTenants(j.Issuer, j.Tenants)); err != nil {
 		return err
 	}
 
-	if j.metadata, err = newProtectedResource(j); err != nil {
+	if j.oauthResource, err = newProtectedResource(j); err != nil {
 		return err
 	}
 	if j.Resource != "" && len(j.Audience) == 0 {
@@ -153,7 +153,7 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 	}
 
 	j.cache = jwt.NewCache()
-	j.method.Signer = j.signer()
+	j.identityMethod.Signer = j.signer()
 	return j.provisionKeys(ctx)
 }
 
@@ -180,40 +180,40 @@ func (j *JWT) Cleanup() error { return j.issuerRef.release() }
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.StateOf(r).MarkPersonal()
-	if j.metadata.isRequested(r) {
-		return j.metadata.serve(w, r)
+	if j.oauthResource.isMetadataRequest(r) {
+		return j.oauthResource.serveMetadata(w, r)
 	}
 
-	claims, err := j.check(r)
+	claims, err := j.verifyToken(r)
 	if err != nil {
 		return j.reject(w, err)
 	}
-	j.accept(r, claims)
+	j.setIdentity(r, claims)
 	return next.ServeHTTP(w, r)
 }
 
 // reject sets the challenge for an error of check, and returns it with its status.
 func (j *JWT) reject(w http.ResponseWriter, err error) error {
 	if rejected, ok := errors.AsType[*bearerError](err); ok {
-		w.Header().Add("WWW-Authenticate", j.metadata.extendChallenge(rejected.challenge()))
+		w.Header().Add("WWW-Authenticate", j.oauthResource.extendChallenge(rejected.challenge()))
 		return caddyhttp.Error(rejected.status, err)
 	}
 	return caddyhttp.Error(http.StatusServiceUnavailable, err)
 }
 
-// accept sets the identity of a request whose token was verified.
-func (j *JWT) accept(r *http.Request, claims map[string]any) {
+// setIdentity sets the identity of a request whose token was verified.
+func (j *JWT) setIdentity(r *http.Request, claims map[string]any) {
 	if j.Cookie != "" {
 		// Only the cookie that was verified may reach the upstream.
 		verifiedCookies := 0
-		if j.inCookie(r) {
+		if j.readsCookie(r) {
 			verifiedCookies = 1
 		}
 		dropCookies(r, verifiedCookies, func(name string) bool { return name == j.Cookie })
 	}
 
 	user := identity.OfUser(claims)
-	user.Method = &j.method
+	user.Method = &j.identityMethod
 	request.SetIdentity(r, j, user)
 	setClaimHeaders(r, claims, j.Headers)
 }
@@ -237,8 +237,8 @@ func (e *bearerError) challenge() string {
 	return fmt.Sprintf(`Bearer error="%s", error_description="%s"`, e.code, quotedStringEscaper.Replace(e.description))
 }
 
-// check verifies the token of a request and returns its claims. It does not change the request.
-func (j *JWT) check(r *http.Request) (map[string]any, error) {
+// verifyToken verifies the token of a request and returns its claims. It does not change the request.
+func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 	text, several := j.token(r)
 	switch {
 	case several: // the upstream could read the unverified one
@@ -283,7 +283,7 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 	if !j.TrustUnverifiedEmail {
 		claims = withoutUnverifiedEmail(claims)
 	}
-	if claim := j.required.describeUnmet(claims); claim != "" {
+	if claim := j.requiredClaims.describeUnmet(claims); claim != "" {
 		return nil, &bearerError{
 			status: http.StatusForbidden, code: "insufficient_scope", description: "the token lacks " + claim,
 		}
@@ -293,7 +293,7 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 
 // token returns the token of a request or "", and reports whether the request has more than one.
 func (j *JWT) token(r *http.Request) (text string, several bool) {
-	if !j.inCookie(r) {
+	if !j.readsCookie(r) {
 		lines := r.Header[authorization]
 		return bearerToken(strings.Join(lines, "")), len(lines) > 1
 	}
@@ -304,14 +304,14 @@ func (j *JWT) token(r *http.Request) (text string, several bool) {
 	return text, false
 }
 
-// inCookie reports whether the token is read from the cookie.
-func (j *JWT) inCookie(r *http.Request) bool {
+// readsCookie reports whether the token is read from the cookie.
+func (j *JWT) readsCookie(r *http.Request) bool {
 	return j.Cookie != "" && strings.Join(r.Header[authorization], "") == ""
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (j *JWT) AdjustTraits(t *policy.Traits) {
-	t.Level = max(t.Level, j.level)
+	t.Level = max(t.Level, j.minFeatureLevel)
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(j.Headers))
 	t.CredentialHeaders = append(t.CredentialHeaders, authorization)
 

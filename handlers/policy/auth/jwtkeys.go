@@ -31,7 +31,7 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 		return fmt.Errorf("ca has no effect with %s, because no keys are fetched: remove it", sources[0])
 
 	case j.Key != "":
-		text, err := replaceOnSite(j.env, j.Key)
+		text, err := expandIfOnSite(j.env, j.Key)
 		if err != nil {
 			return fmt.Errorf("key: %w", err)
 		}
@@ -50,7 +50,7 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 			"shared_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret",
 		)
 	case j.SharedSecret != "":
-		text, err := siteSecret(ctx, "shared_secret", j.SharedSecret)
+		text, err := expandSiteSecret(ctx, "shared_secret", j.SharedSecret)
 		if err != nil {
 			return fmt.Errorf("shared_secret: %w", err)
 		}

@@ -71,8 +71,8 @@ type KeyAuth struct {
 	bareKeys     bool   // whether Authorization may have a key without a scheme
 	watches      *sync.Pool
 
-	// forOtherMethod reports whether another method of auth decides about a bearer token. It may be nil.
-	forOtherMethod func(token string) bool
+	// isForOtherMethod reports whether another method of auth decides about a bearer token. It may be nil.
+	isForOtherMethod func(token string) bool
 }
 
 const requestsCounter = "consumer_requests_total"
@@ -144,7 +144,7 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 		}
 	}
 
-	if err := checkHeaders(k.Headers); err != nil {
+	if err := checkIdentityHeaderNames(k.Headers); err != nil {
 		return err
 	}
 	for header, name := range k.Headers {
@@ -183,15 +183,15 @@ func (k *KeyAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	if consumer != nil {
 		k.setConsumer(r, consumer) // the log of a 403 names it
 	} else {
-		logOwner(r, err)
+		logKeyOwner(r, err)
 	}
 	request.StateOf(r).Reason = err.Error()
 	return k.reject(w, err)
 }
 
-// logOwner attributes a rejected request to the owner of its key, if err names one. It does not authenticate the
+// logKeyOwner attributes a rejected request to the owner of its key, if err names one. It does not authenticate the
 // request.
-func logOwner(r *http.Request, err error) {
+func logKeyOwner(r *http.Request, err error) {
 	if rejected, ok := errors.AsType[*moduledata.RejectedKeyError](err); ok {
 		policy.Log(r, request.KeyOwnerField, rejected.Owner.Name)
 	}
@@ -225,7 +225,7 @@ func severalKeysError() error {
 // checkApplicationToken checks a bearer token that comes with a key, and would be forwarded to the upstream. It rejects
 // the token if it is a credential for the gateway, even an expired one.
 func (k *KeyAuth) checkApplicationToken(r *http.Request, token string) error {
-	if k.forOtherMethod != nil && k.forOtherMethod(token) {
+	if k.isForOtherMethod != nil && k.isForOtherMethod(token) {
 		return resource.Errorf(resource.Unauthorized, "the request also has a token for another method")
 	}
 

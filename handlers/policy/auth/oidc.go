@@ -103,7 +103,7 @@ type OIDC struct {
 
 	env       *policy.Env
 	required  claimRules
-	level     int // see featureLevel
+	level     int // see requiredFeatureLevel
 	issuerRef issuerRef
 	provider  *provider
 	assurance assurance
@@ -227,7 +227,7 @@ func (o *OIDC) provisionSecret(ctx caddy.Context) (err error) {
 		return errors.New("client_secret is required, such as {env.CLIENT_SECRET}")
 	}
 
-	if o.ClientSecret, err = siteSecret(ctx, "client_secret", o.ClientSecret); err != nil {
+	if o.ClientSecret, err = expandSiteSecret(ctx, "client_secret", o.ClientSecret); err != nil {
 		return fmt.Errorf("client_secret: %w", err)
 	}
 	return checkSecretLength(o.ClientSecret)

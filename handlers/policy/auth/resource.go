@@ -56,13 +56,13 @@ func newProtectedResource(j *JWT) (*protectedResource, error) {
 	return p, nil
 }
 
-// isRequested reports whether r asks for the metadata. p may be nil.
-func (p *protectedResource) isRequested(r *http.Request) bool {
+// isMetadataRequest reports whether r asks for the metadata. p may be nil.
+func (p *protectedResource) isMetadataRequest(r *http.Request) bool {
 	return p != nil && strings.TrimSuffix(r.URL.Path, "/") == p.path
 }
 
-// serve responds with the metadata, which is public.
-func (p *protectedResource) serve(w http.ResponseWriter, r *http.Request) error {
+// serveMetadata responds with the metadata, which is public.
+func (p *protectedResource) serveMetadata(w http.ResponseWriter, r *http.Request) error {
 	h := w.Header()
 	if h["Access-Control-Allow-Origin"] == nil {
 		h.Set("Access-Control-Allow-Origin", "*")

@@ -92,11 +92,11 @@ func TestAdvertisedScopes(t *testing.T) {
 	}
 
 	j := newJWT(t, new(policy.Env), options, `, "scopes": "api://shop/tools"`)
-	if got := j.metadata.extendChallenge("Bearer"); !strings.HasSuffix(got, `scope="api://shop/tools"`) ||
+	if got := j.oauthResource.extendChallenge("Bearer"); !strings.HasSuffix(got, `scope="api://shop/tools"`) ||
 		j.Lint(policy.LintContext{}) != nil {
 		t.Errorf("the challenge is %s, with the warnings %q", got, j.Lint(policy.LintContext{}))
 	}
-	if claim := j.required.describeUnmet(map[string]any{"scp": "tools"}); claim != "" {
+	if claim := j.requiredClaims.describeUnmet(map[string]any{"scp": "tools"}); claim != "" {
 		t.Errorf("a token with the short name lacks %s", claim)
 	}
 	if _, err := provisionJWT(t, new(policy.Env), `{"secret": "k", "scopes": "a"}`); err == nil {
