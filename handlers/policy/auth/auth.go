@@ -39,7 +39,7 @@ type Auth struct {
 	env            *policy.Env
 	methods        []configuredMethod
 	traits         policy.Traits
-	oauthResources []*protectedResource
+	oauthResources []*protectedResource // the APIs whose OAuth metadata (RFC 9728) is served
 }
 
 // method is a policy that can check a request without setting its identity.
@@ -119,7 +119,8 @@ func (a *Auth) decodeMethods() (methods []configuredMethod, _ error) {
 	return methods, nil
 }
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. It sets up each method, and collects their traits and the OAuth metadata
+// that the policy must serve.
 func (a *Auth) Provision(ctx caddy.Context) (err error) {
 	if a.methods, err = a.decodeMethods(); err != nil {
 		return err
@@ -148,7 +149,7 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 }
 
 // isolateMethods makes sure that users of different methods have different identities, and keeps an API key from
-// overriding a token that another method would verify.
+// overriding a token that another method would verify. hasModule says whether one of the methods is authenticate.
 func (a *Auth) isolateMethods(hasModule bool) {
 	hasJWT := false
 	hasInlineKey := false
@@ -208,9 +209,10 @@ func (a *Auth) Findings(where policy.LintContext) lint.Findings {
 	return found
 }
 
-// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+// ServeHTTP implements [caddyhttp.MiddlewareHandler]. It tries the methods in order. If the policy is optional, a
+// request in which no method finds credentials continues as anonymous.
 func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).MarkPersonal()
+	request.StateOf(r).MarkPersonal() // the response depends on the user, so caches must not share it
 	for _, p := range a.oauthResources {
 		if p.isMetadataRequest(r) {
 			return p.serveMetadata(w, r)
@@ -329,6 +331,7 @@ func (a *Auth) UnmarshalCaddyfile(d *caddyfile.Dispenser) (err error) {
 		}
 	}
 
+	// The trailing names are the options that may be repeated.
 	if err := options.Block(d, optionReaders, "key_auth", "jwt"); err != nil {
 		return err
 	}

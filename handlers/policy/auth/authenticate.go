@@ -95,7 +95,7 @@ func (a *authenticate) AdjustTraits(t *policy.Traits) {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (a *authenticate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).MarkPersonal()
+	request.StateOf(r).MarkPersonal() // the response depends on the user, so caches must not share it
 	proceed, err := a.verify(w, r, next)
 	if err != nil {
 		return a.reject(w, err)
@@ -110,7 +110,7 @@ func (a *authenticate) verify(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
 ) (caddyhttp.HandlerFunc, error) {
 	s := request.StateOf(r)
-	// Namespaces share this handler, so the script belongs to the route.
+	// Namespaces share this handler, so the script is looked up in the route's chain, by the index of the current step.
 	script := s.Chain.Source.Authenticators[int(s.Index)][a.moduleIndex]
 
 	headerBefore := r.Header.Clone()

@@ -15,6 +15,7 @@ import (
 // checkIdentityHeaderNames validates the names of identity headers.
 func checkIdentityHeaderNames(headers map[string]string) error {
 	for header := range headers {
+		// Only the name matters, so the value is a dummy. The error is reworded to name this option.
 		if err := request.CheckGlobalHeader(header, "x"); err != nil {
 			return errors.New(strings.Replace(err.Error(), "global_headers", "headers", 1))
 		}

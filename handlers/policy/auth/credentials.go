@@ -43,7 +43,8 @@ func cookieName(part string) string {
 	return strings.TrimSpace(name)
 }
 
-// dropCookies removes the matching cookies from a request, except for the first keep of them.
+// dropCookies removes the cookies whose names match from a request. keep is the number of matching cookies, counted
+// from the first, that stay.
 func dropCookies(r *http.Request, keep int, matches func(name string) bool) {
 	var remaining []string
 	for _, line := range r.Header["Cookie"] {

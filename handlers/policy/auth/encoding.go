@@ -25,7 +25,8 @@ func (j JWT) MarshalJSON() ([]byte, error) {
 	return json.Marshal(fields(j))
 }
 
-// UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
+// UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields, and records the feature level that the
+// options need: see [requiredFeatureLevel].
 func (j *JWT) UnmarshalJSON(data []byte) error {
 	type fields JWT
 	if err := resource.StrictJSON(data, (*fields)(j)); err != nil {
@@ -71,8 +72,8 @@ func (o *OIDC) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// requiredFeatureLevel returns the feature level that a node needs to load the options in data. An older node rejects a
-// new option even if it is empty.
+// requiredFeatureLevel returns the feature level that a node needs to load the options in data, or 0 if any node can. A
+// feature level numbers what a version of DGate understands. An older node rejects a new option even if it is empty.
 func requiredFeatureLevel(data []byte, nonStringClaims map[string]json.RawMessage) int {
 	var present struct {
 		Tenants, CA, Hints json.RawMessage
@@ -119,7 +120,8 @@ func splitClaims(stringClaims *map[string]string, all map[string]json.RawMessage
 	}
 }
 
-// claimOption reads the Caddyfile option `claim <name> <values...>`.
+// claimOption returns the reader of the Caddyfile option `claim <name> <values...>`. The reader stores a single string
+// in stringClaims, and a list of alternatives in otherClaims.
 func claimOption(
 	d *caddyfile.Dispenser, stringClaims *map[string]string, otherClaims *map[string]json.RawMessage,
 ) func() error {

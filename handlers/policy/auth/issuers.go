@@ -57,6 +57,8 @@ func (ref *issuerRef) acquire(env *policy.Env, key issuerKey) (_ *issuerState, e
 			return nil, fmt.Errorf("ca %w", err)
 		}
 	}
+
+	// The pool is shared by all handlers of the environment, which find it by this type.
 	type poolKey struct{}
 	ref.pool = policy.Shared(env, poolKey{}, caddy.NewUsagePool)
 	ref.key = key

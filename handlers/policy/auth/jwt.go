@@ -96,7 +96,7 @@ type JWT struct {
 
 	env             *policy.Env
 	requiredClaims  claimRules
-	minFeatureLevel int // see requiredFeatureLevel
+	minFeatureLevel int // what a node must support to load these options: see requiredFeatureLevel
 
 	issuerRef      issuerRef
 	events         *request.Reporter
@@ -125,7 +125,8 @@ func (*JWT) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_jwt", New: func() caddy.Module { return new(JWT) }}
 }
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. It validates the options, fills in their defaults, and sets up the source
+// of keys.
 func (j *JWT) Provision(ctx caddy.Context) (err error) {
 	j.env.LogWarnings(ctx, j)
 	j.env = cmp.Or(j.env, policy.SiteEnv())
@@ -161,7 +162,8 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 // keep their rate limit counts when the key is rotated.
 const inlineSigner = "key"
 
-// signer returns the [identity.Method.Signer] of the step.
+// signer returns the [identity.Method.Signer] of the step, which keeps apart users who have the same subject but come
+// from different sources of keys. It is empty if an issuer is required.
 func (j *JWT) signer() string {
 	switch {
 	case j.Issuer != "":
@@ -179,7 +181,7 @@ func (j *JWT) Cleanup() error { return j.issuerRef.release() }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).MarkPersonal()
+	request.StateOf(r).MarkPersonal() // the response depends on the user, so caches must not share it
 	if j.oauthResource.isMetadataRequest(r) {
 		return j.oauthResource.serveMetadata(w, r)
 	}
@@ -192,7 +194,8 @@ func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	return next.ServeHTTP(w, r)
 }
 
-// reject sets the challenge for an error of check, and returns it with its status.
+// reject sets the challenge for an error of verifyToken, and returns the error with its status. An error that is not
+// the token's fault, such as unavailable keys, gets 503.
 func (j *JWT) reject(w http.ResponseWriter, err error) error {
 	if rejected, ok := errors.AsType[*bearerError](err); ok {
 		w.Header().Add("WWW-Authenticate", j.oauthResource.extendChallenge(rejected.challenge()))
@@ -257,7 +260,7 @@ func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 		Leeway:   time.Duration(j.Leeway),
 		Cache:    j.cache,
 	}
-	if rules.Keys == nil {
+	if rules.Keys == nil { // the key is a DGate secret, which may change at any time
 		var err error
 		if rules.Keys, err = j.secretKeys(r); err != nil {
 			return nil, err
@@ -269,7 +272,8 @@ func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 	if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
 		rejected := &bearerError{status: http.StatusUnauthorized, code: "invalid_token", description: invalid.Reason}
 		if refreshErr != nil && errors.Is(err, jwt.ErrSignature) {
-			// The details are for the operator. The client gets only the challenge of rejected.
+			// The token may be signed with a new key that could not be fetched. The details are for the operator: the
+			// client gets only the challenge of rejected.
 			subject := request.SubjectOf(r.Context(), "JWT", request.StateOf(r).Route)
 			j.events.Warn(r.Context(), subject, "a token got 401 while the issuer's keys are stale", "")
 			return nil, fmt.Errorf("%w, which are stale: %s", rejected, traffic.Redact(refreshErr.Error(), "", nil))
@@ -315,6 +319,7 @@ func (j *JWT) AdjustTraits(t *policy.Traits) {
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(j.Headers))
 	t.CredentialHeaders = append(t.CredentialHeaders, authorization)
 
+	// Record the defaults of the options that decide who is admitted: the resource as the audience, and no tenants.
 	if j.Resource != "" {
 		t.Access = policyinfo.WithDefault(t.Access, "audience", j.Resource)
 	}
