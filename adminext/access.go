@@ -33,8 +33,8 @@ type siteCredentials struct {
 	bearer string
 	// hasOuterAuth is true if an authentication handler runs before the site, so the bearer token may be meant for it.
 	hasOuterAuth bool
-	// granted is what [Site.Roles] gives the user, or nil if that option does not apply.
-	granted *rights
+	// userRights is what [Site.Roles] gives the user, or nil if that option does not apply.
+	userRights *rights
 }
 
 type siteCredentialsKey struct{}
@@ -50,18 +50,18 @@ func siteCredentialsOf(r *http.Request) (creds siteCredentials, viaSite bool) {
 	return creds, viaSite
 }
 
-// identify sets c.rights to the caller's permissions. A caller whose bearer token matches a token resource gets that
-// token's role and namespaces. An expired token is rejected. So is an unknown one, unless it was meant for an
+// identifyCaller sets c.rights to the caller's permissions. A caller whose bearer token matches a token resource gets
+// that token's role and namespaces. An expired token is rejected. So is an unknown one, unless it was meant for an
 // authentication handler that runs before the [Site]. A user gets what [Site.Roles] grants. Any other caller gets full
 // access, because either it has already been authenticated or no authentication is required.
-func (c *call) identify() error {
-	c.rights = rights{Author: author(c.r), Role: resource.RoleAdmin, Namespaces: []string{resource.Everywhere}}
+func (c *call) identifyCaller() error {
+	c.rights = rights{Author: authorName(c.r), Role: resource.RoleAdmin, Namespaces: []string{resource.Everywhere}}
 	creds, _ := siteCredentialsOf(c.r)
-	if creds.granted != nil {
-		c.rights = *creds.granted
+	if creds.userRights != nil {
+		c.rights = *creds.userRights
 	}
 
-	if claims := claimsOf(c.r); claims != nil && !creds.hasStaticToken {
+	if claims := verifiedClaimsOf(c.r); claims != nil && !creds.hasStaticToken {
 		// dgate_oidc has removed an email address that the provider marks as unverified.
 		c.rights.Person = cmp.Or(claims.Text("email"), claims.Text("preferred_username"))
 	}
@@ -76,13 +76,13 @@ func (c *call) identify() error {
 		return err
 	}
 
-	token, err := storedToken(db, creds.bearer)
+	token, err := findStoredToken(db, creds.bearer)
 	if app, ok := c.app.(dgateapp.Clustered); ok && token != nil {
 		// A node that is still catching up may hold a token that the cluster has since deleted.
 		if err := app.AwaitResources(ctx); err != nil {
 			return resource.Errorf(resource.Overloaded, "stored tokens cannot be verified: %v", err)
 		}
-		token, err = storedToken(db, creds.bearer) // the node may have caught up meanwhile
+		token, err = findStoredToken(db, creds.bearer) // the node may have caught up meanwhile
 	}
 
 	switch {
@@ -108,7 +108,7 @@ func (c *call) recheckToken() error {
 		return nil
 	}
 
-	if err := c.identify(); err != nil {
+	if err := c.identifyCaller(); err != nil {
 		return err
 	}
 	if current := c.rights.token; current == nil || current.Version != before.Version {
@@ -118,10 +118,10 @@ func (c *call) recheckToken() error {
 	return nil
 }
 
-// storedToken returns the stored token that matches a bearer token, or nil. It looks the token up by hash to prevent
-// timing attacks.
-func storedToken(db *state.DB, text string) (token *resource.Token, err error) {
-	hash := resource.HashKey(text)
+// findStoredToken returns the stored token that matches a bearer token, or nil. It looks the token up by hash to
+// prevent timing attacks.
+func findStoredToken(db *state.DB, bearer string) (token *resource.Token, err error) {
+	hash := resource.HashKey(bearer)
 	err = db.View(func(r *state.Reader) error {
 		record, found, err := r.Claimant("token", "", hex.EncodeToString(hash[:]))
 		if err != nil || !found {
@@ -146,10 +146,10 @@ func (c *call) origin() state.Origin {
 	return o
 }
 
-// author returns the name that the history records for a caller without a token resource. In order of preference, that
-// is "token" for a static token, the user ID set by an authentication handler, or the subject of the client
+// authorName returns the name that the history records for a caller without a token resource. In order of preference,
+// that is "token" for a static token, the user ID set by an authentication handler, or the subject of the client
 // certificate. It returns "" for unauthenticated requests.
-func author(r *http.Request) string {
+func authorName(r *http.Request) string {
 	if creds, _ := siteCredentialsOf(r); creds.hasStaticToken {
 		return staticTokenAuthor
 	}

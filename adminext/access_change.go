@@ -10,10 +10,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// checkAccess returns an error unless the caller has the permission e.need. For a dry run, the lower permission
-// e.dryRun is enough. If the caller is admitted only because of e.dryRun, checkAccess sets c.readerDryRun. It rejects a
-// dry run that the endpoint would execute as a real change.
-func (c *call) checkAccess(e endpoint) error {
+// authorizeEndpoint returns an error unless the caller has the permission e.need. For a dry run, the lower permission
+// e.dryRun is enough. If the caller is admitted only because of e.dryRun, authorizeEndpoint sets c.isDryRunByReader. It
+// rejects a dry run that the endpoint would execute as a real change.
+func (c *call) authorizeEndpoint(e endpoint) error {
 	err := c.rights.require(e.need)
 	if e.admitsKeysRole && c.rights.Role == resource.RoleKeys {
 		err = nil
@@ -21,7 +21,7 @@ func (c *call) checkAccess(e endpoint) error {
 
 	dryRun, flagErr := c.boolParam("dryRun")
 	wantsDryRun := dryRun || flagErr != nil
-	wouldChange := e.dryRun == 0 && !c.readOnly(e)
+	wouldChange := e.dryRun == 0 && !c.isReadOnly(e)
 	if err == nil && wantsDryRun && wouldChange {
 		return resource.Errorf(
 			resource.BadRequest,
@@ -33,18 +33,18 @@ func (c *call) checkAccess(e endpoint) error {
 		return err
 	}
 
-	c.readerDryRun = true
+	c.isDryRunByReader = true
 	return c.rights.require(e.dryRun)
 }
 
-// readOnly reports whether the call changes nothing, even without dryRun.
-func (c *call) readOnly(e endpoint) bool {
+// isReadOnly reports whether the call changes nothing, even without dryRun.
+func (c *call) isReadOnly(e endpoint) bool {
 	return c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.need == permRead
 }
 
 // plan reports the effects of changes without applying them.
 func (c *call) plan(changes []change.Change) (change.Plan, error) {
-	if c.readerDryRun {
+	if c.isDryRunByReader {
 		return c.writer().Preview(c.r.Context(), changes...)
 	}
 	return c.writer().Plan(c.r.Context(), changes...)
@@ -58,14 +58,14 @@ func (c *call) plan(changes []change.Change) (change.Plan, error) {
 // In a dry run, a read token counts as a write token for the same namespaces.
 func (c *call) authorizeChange(requested *change.Change) error {
 	effective := c.rights
-	if c.readerDryRun && permissionFor(requested.Target().Kind, true) != permAdmin {
+	if c.isDryRunByReader && permissionFor(requested.Target().Kind, true) != permAdmin {
 		effective.Role = resource.RoleWrite
 	}
 	requested.Confined = !effective.coversAllNamespaces()
 
 	err := effective.checkResource(requested.Target(), true)
-	submitsReadOnly := err != nil && requested.Object != nil && effective.checkRead(requested.Target()) == nil
-	if submitsReadOnly && c.pinIfUnchanged(requested) {
+	mayOnlyRead := err != nil && requested.Object != nil && effective.checkRead(requested.Target()) == nil
+	if mayOnlyRead && c.pinIfUnchanged(requested) {
 		return effective.require(permWrite)
 	}
 
@@ -85,7 +85,7 @@ func (c *call) pinIfUnchanged(requested *change.Change) bool {
 	// Redact a domain's private key, so that the comparison below ignores it. Validate checks that the key matches the
 	// certificate, so comparing the certificates is enough. In a dry run by a read-only token, skip that
 	// validation, because the caller must not learn whether the key is valid.
-	if d, ok := obj.(*resource.Domain); ok && d.PrivateKey != "" && (c.readerDryRun || d.Validate() == nil) {
+	if d, ok := obj.(*resource.Domain); ok && d.PrivateKey != "" && (c.isDryRunByReader || d.Validate() == nil) {
 		d.PrivateKey = resource.Redacted
 	}
 	if c.db == nil || obj.Validate() != nil {
@@ -111,7 +111,7 @@ func (c *call) pinIfUnchanged(requested *change.Change) bool {
 
 	// In a dry run by a read token, leave requested.Object unredacted. Writer.Preview redacts the private key itself,
 	// and tells the caller that the key was not compared.
-	if !c.readerDryRun {
+	if !c.isDryRunByReader {
 		requested.Object = obj
 	}
 	requested.Object = resource.InProject(requested.Object, before.Metadata().Project)

@@ -9,11 +9,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// managedByKeys reports whether [resource.RoleKeys] may read and change resources of a kind.
-func managedByKeys(kind string) bool { return kind == "consumer" || kind == "key" }
+// isManagedByKeysRole reports whether [resource.RoleKeys] may read and change resources of a kind.
+func isManagedByKeysRole(kind string) bool { return kind == "consumer" || kind == "key" }
 
-// forKeys returns a copy of m whose endpoints also admit [resource.RoleKeys].
-func (m methods) forKeys() methods {
+// admittingKeysRole returns a copy of m whose endpoints also admit [resource.RoleKeys].
+func (m methods) admittingKeysRole() methods {
 	all := methods{}
 	for method, e := range m {
 		e.admitsKeysRole = true

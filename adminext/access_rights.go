@@ -131,7 +131,7 @@ func (r *rights) checkRead(key resource.Key) error { return r.checkResource(key,
 
 // checkResource returns an error if the caller may not read a resource or, if isChange is true, may not change it.
 func (r *rights) checkResource(key resource.Key, isChange bool) error {
-	if r.Role == resource.RoleKeys && managedByKeys(key.Kind) {
+	if r.Role == resource.RoleKeys && isManagedByKeysRole(key.Kind) {
 		return r.checkNamespace(key.Namespace)
 	}
 

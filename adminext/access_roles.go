@@ -79,7 +79,7 @@ func (s *Site) checkRoles() error {
 // rightsOfUser returns the highest role that the user's claims match. The namespaces of lower roles do not count,
 // because the higher role would then apply to them.
 func (s *Site) rightsOfUser(r *http.Request) (*rights, error) {
-	claims := claimsOf(r)
+	claims := verifiedClaimsOf(r)
 	if claims == nil {
 		return nil, resource.Errorf(
 			resource.Unauthorized,
@@ -111,9 +111,9 @@ func (s *Site) rightsOfUser(r *http.Request) (*rights, error) {
 	)
 }
 
-// claimsOf returns the claims that an earlier handler has verified, or nil. Placeholders cannot serve here: they join
-// lists with spaces, so the group "Billing Admins" would look like two.
-func claimsOf(r *http.Request) identity.Claims {
+// verifiedClaimsOf returns the claims that an earlier handler has verified, or nil. Placeholders cannot serve here:
+// they join lists with spaces, so the group "Billing Admins" would look like two.
+func verifiedClaimsOf(r *http.Request) identity.Claims {
 	if state, ok := caddyhttp.GetVar(r.Context(), "dgate.trace").(identity.ClaimsHolder); ok {
 		return state.VerifiedClaims()
 	}

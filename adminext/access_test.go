@@ -53,7 +53,7 @@ func TestOrigin(t *testing.T) {
 					httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/dgate/api/v1/namespace", http.NoBody),
 				),
 			}
-			if err := c.identify(); err != nil {
+			if err := c.identifyCaller(); err != nil {
 				t.Fatal(err)
 			}
 			if got := c.origin(); got != tt.want {

@@ -13,7 +13,7 @@ import (
 // is not meant to read secrets.
 func (c *call) requireTrusted(action string) error {
 	switch {
-	case c.rights.token == nil && !mayHaveSecrets(c.r):
+	case c.rights.token == nil && !isAuthenticatedOrLocal(c.r):
 		c.audit("refusing " + action + ": the request is neither authenticated nor from this machine")
 		return errorWithStatus(
 			http.StatusForbidden, resource.Unauthorized,
@@ -54,9 +54,9 @@ func clusterToken(c *call) (*reply, error) {
 	return rep, nil
 }
 
-// mayHaveSecrets reports whether a request was authenticated, or reached Caddy's admin endpoint from this machine:
-// over loopback or a Unix socket, and without proxy headers.
-func mayHaveSecrets(r *http.Request) bool {
+// isAuthenticatedOrLocal reports whether a request was authenticated, or reached Caddy's admin endpoint from this
+// machine: over loopback or a Unix socket, and without proxy headers.
+func isAuthenticatedOrLocal(r *http.Request) bool {
 	if hasClientCertificate(r) {
 		return true
 	}

@@ -45,7 +45,7 @@ func TestMayHaveSecrets(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if got := mayHaveSecrets(tt.request); got != tt.want {
+			if got := isAuthenticatedOrLocal(tt.request); got != tt.want {
 				t.Errorf("%t, want %t", got, tt.want)
 			}
 		})

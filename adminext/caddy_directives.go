@@ -50,7 +50,7 @@ func (s *Site) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		switch d.Val() {
 		case "token":
-			tokens := listArgs(d)
+			tokens := commaSeparatedArgs(d)
 			if len(tokens) == 0 {
 				return d.ArgErr()
 			}
@@ -73,8 +73,8 @@ func (s *Site) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return nil
 }
 
-// listArgs returns the remaining arguments. Commas may separate them, as they do site addresses.
-func listArgs(d *caddyfile.Dispenser) (list []string) {
+// commaSeparatedArgs returns the remaining arguments. Commas may separate them, as they do site addresses.
+func commaSeparatedArgs(d *caddyfile.Dispenser) (list []string) {
 	for d.NextArg() {
 		if d.Token().Quoted() {
 			list = append(list, d.Val())
@@ -100,9 +100,9 @@ func parseRole(d *caddyfile.Dispenser) (g RoleGrant, err error) {
 			if !d.Args(&g.Claim) {
 				return g, d.ArgErr()
 			}
-			g.Values = listArgs(d)
+			g.Values = commaSeparatedArgs(d)
 		case "namespaces":
-			names := listArgs(d)
+			names := commaSeparatedArgs(d)
 			if len(names) == 0 {
 				return g, d.ArgErr()
 			}

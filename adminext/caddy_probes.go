@@ -61,17 +61,17 @@ func (p *Probes) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 		return next.ServeHTTP(w, r)
 	}
 
-	code, status := p.run(probe, r)
+	code, status := p.runRedacted(probe, r)
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(code)
 	return json.NewEncoder(w).Encode(health{Status: status})
 }
 
-// run calls probe and returns only its HTTP status code and status text. It drops the rest of the response, which could
-// reveal addresses and error messages to unauthenticated clients.
-func (p *Probes) run(probe func(*call) (*reply, error), r *http.Request) (code int, status string) {
-	app, err := p.handler.lookup()
+// runRedacted calls probe and returns only its HTTP status code and status text. It drops the rest of the response,
+// which could reveal addresses and error messages to unauthenticated clients.
+func (p *Probes) runRedacted(probe func(*call) (*reply, error), r *http.Request) (code int, status string) {
+	app, err := p.handler.lookupApp()
 	if err != nil {
 		return http.StatusServiceUnavailable, statusNotReady
 	}

@@ -102,7 +102,7 @@ func (s *Site) Provision(ctx caddy.Context) error {
 // warnIfOpen logs who on other machines can use a site that requires no token.
 func warnIfOpen(ctx caddy.Context, server *caddyhttp.Server) {
 	addresses := publicAddresses(server.Listen)
-	switch login := loginBefore(ctx, server); {
+	switch login := precedingOIDCLogin(ctx, server); {
 	case len(addresses) == 0:
 	case login == nil:
 		ctx.Logger().Warn(
@@ -143,7 +143,7 @@ func (s *Site) requiresCredentials() bool {
 }
 
 // admit returns the credentials in r, or an error if r must not reach the API. It verifies only the static tokens in
-// s.Tokens. Any other bearer token is verified later, by [call.identify].
+// s.Tokens. Any other bearer token is verified later, by [call.identifyCaller].
 func (s *Site) admit(r *http.Request) (siteCredentials, error) {
 	// Caddy's matchers see the decoded, cleaned path. With dot segments, a request could be authenticated for a
 	// different path than the one served here.
@@ -173,7 +173,7 @@ func (s *Site) admit(r *http.Request) (siteCredentials, error) {
 		return siteCredentials{bearer: token, hasOuterAuth: s.hasOuterAuth}, nil
 	case len(s.Roles) > 0:
 		granted, err := s.rightsOfUser(r)
-		return siteCredentials{granted: granted}, err
+		return siteCredentials{userRights: granted}, err
 	case s.RequireToken:
 		return siteCredentials{}, resource.Errorf(
 			resource.Unauthorized,
@@ -219,7 +219,7 @@ func (s *Site) isStaticToken(token string) bool {
 
 // isPublicRequest reports whether a request needs no token.
 func isPublicRequest(r *http.Request) bool {
-	e, err := (&call{r: r}).route()
+	e, err := (&call{r: r}).findEndpoint()
 	return (err == nil && e.need == permPublic) || isConsolePageRequest(r)
 }
 

@@ -13,9 +13,9 @@ type oidcLogin struct {
 	Claims  map[string]json.RawMessage
 }
 
-// loginBefore returns a dgate_oidc handler that every request passes before the dgate_admin handler that is being
-// provisioned, or nil. It only selects a warning: access depends on the identity of each request.
-func loginBefore(ctx caddy.Context, server *caddyhttp.Server) *oidcLogin {
+// precedingOIDCLogin returns a dgate_oidc handler that every request passes before the dgate_admin handler that is
+// being provisioned, or nil. It only selects a warning: access depends on the identity of each request.
+func precedingOIDCLogin(ctx caddy.Context, server *caddyhttp.Server) *oidcLogin {
 	for _, routes := range enclosingRoutes(ctx, server) {
 		for _, route := range routes {
 			isCurrent := len(route.HandlersRaw) > 0 // see hasAuthenticator

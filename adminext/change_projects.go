@@ -70,7 +70,7 @@ func compare(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan, err := c.writer().Compare(c.r.Context(), c.readerDryRun, changes...)
+	plan, err := c.writer().Compare(c.r.Context(), c.isDryRunByReader, changes...)
 	return okReply(c.planBody(changes, plan), err)
 }
 

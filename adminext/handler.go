@@ -25,7 +25,7 @@ const maxWait = 5 * time.Second
 
 // Handler is the admin API.
 type Handler struct {
-	lookup      func() (App, error)
+	lookupApp   func() (App, error)
 	log         *zap.Logger
 	crossOrigin *http.CrossOriginProtection
 }
@@ -33,7 +33,7 @@ type Handler struct {
 // New returns the admin API handler. The handler calls lookup on each request to get the current app. It uses the app's
 // logger, or log if no app is available.
 func New(lookup func() (App, error), log *zap.Logger) *Handler {
-	return &Handler{lookup: lookup, log: log, crossOrigin: http.NewCrossOriginProtection()}
+	return &Handler{lookupApp: lookup, log: log, crossOrigin: http.NewCrossOriginProtection()}
 }
 
 // call holds the state of one request.
@@ -49,9 +49,9 @@ type call struct {
 	// instead of the index field above, which may also cover later changes by other clients.
 	written uint64
 
-	rights       rights       // the caller's permissions
-	lintOptions  lint.Options // what to do about warnings
-	readerDryRun bool         // true in a dry run by a read-only token
+	rights           rights       // the caller's permissions
+	lintOptions      lint.Options // what to do about warnings
+	isDryRunByReader bool         // true in a dry run by a read-only token
 
 	kind *resource.Kind // the kind in the path; nil for other endpoints
 	key  []string       // decoded path parameters, such as namespace and name
@@ -119,23 +119,23 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	}
 
 	// A request with an unverified bearer token learns of a routing error only after the token has been checked.
-	e, err := c.route()
+	e, err := c.findEndpoint()
 	if creds, _ := siteCredentialsOf(c.r); err != nil && creds.bearer == "" {
 		h.loadIndex(c)
 		return nil, err
 	}
 	routeErr := err
 
-	if c.app, err = h.lookup(); err != nil {
+	if c.app, err = h.lookupApp(); err != nil {
 		return nil, err
 	}
 	c.log = c.app.Logger()
 
-	if err := c.identify(); err != nil {
+	if err := c.identifyCaller(); err != nil {
 		return nil, err // leave c.index at 0, so that X-DGate-Index reveals nothing to an unauthenticated caller
 	}
 	c.index = c.app.Index()
-	if err := cmp.Or(routeErr, c.checkAccess(e)); err != nil {
+	if err := cmp.Or(routeErr, c.authorizeEndpoint(e)); err != nil {
 		return nil, err
 	}
 
@@ -171,7 +171,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 
 // loadIndex sets c.index for an error response that is sent before the app has been looked up.
 func (h *Handler) loadIndex(c *call) {
-	if app, err := h.lookup(); err == nil {
+	if app, err := h.lookupApp(); err == nil {
 		c.index = app.Index()
 	}
 }
@@ -279,8 +279,8 @@ func secretEndpoints(run func(*call) (*reply, error), action string) methods {
 // methods holds the endpoints of one path, keyed by HTTP method.
 type methods map[string]endpoint
 
-// route finds the endpoint of the request.
-func (c *call) route() (endpoint, error) {
+// findEndpoint finds the endpoint of the request.
+func (c *call) findEndpoint() (endpoint, error) {
 	segments, ok := splitPath(c.r.URL)
 	if !ok {
 		return endpoint{}, pageNotFound()
@@ -342,8 +342,8 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	c.key = segments[3:]
 	found, err := c.methodsOfKind(kind)
 	isSubresource := len(c.key) > len(kind.KeyFields())
-	if managedByKeys(kind.Name) && !isSubresource {
-		found = found.forKeys()
+	if isManagedByKeysRole(kind.Name) && !isSubresource {
+		found = found.admittingKeysRole()
 	}
 	return found.restrictedFor(kind.Name), err
 }

@@ -30,7 +30,7 @@ func (c *call) readsData(e endpoint) bool {
 	switch segments[0] {
 	case "api", "history", "candidate", "candidates":
 		dryRun, _ := c.boolParam("dryRun") // ignore an invalid value here; the endpoint's handler reports it
-		return c.readOnly(e) || dryRun
+		return c.isReadOnly(e) || dryRun
 	}
 	return pathEquals(segments, "cluster", "backup")
 }

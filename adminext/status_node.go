@@ -64,7 +64,7 @@ var nodePaths = []struct {
 	{[]string{"stats", "services"}, statsEndpoint(statsServices, "since", "until", "sort", "limit")},
 	{[]string{"stats", "instances"}, statsEndpoint(statsInstances, "since", "until", "service", "sort", "limit")},
 	{[]string{"stats", "consumers"}, statsEndpoint(statsConsumers, "since", "until", "route", "service")},
-	{[]string{"stats", "keys"}, statsEndpoint(statsKeys, "consumer", "key").forKeys()},
+	{[]string{"stats", "keys"}, statsEndpoint(statsKeys, "consumer", "key").admittingKeysRole()},
 	{
 		[]string{"stats", "failures"},
 		statsEndpoint(statsFailures, "since", "until", "route", "service", "status", "consumer", "limit"),
