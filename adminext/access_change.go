@@ -57,13 +57,14 @@ func (c *call) plan(changes []change.Change) (change.Plan, error) {
 //
 // In a dry run, a read token counts as a write token for the same namespaces.
 func (c *call) authorizeChange(requested *change.Change) error {
+	const isChange = true
 	effective := c.rights
-	if c.isDryRunByReader && permissionFor(requested.Target().Kind, true) != permAdmin {
+	if c.isDryRunByReader && permissionFor(requested.Target().Kind, isChange) != permAdmin {
 		effective.Role = resource.RoleWrite
 	}
 	requested.Confined = !effective.coversAllNamespaces()
 
-	err := effective.checkResource(requested.Target(), true)
+	err := effective.checkResource(requested.Target(), isChange)
 	mayOnlyRead := err != nil && requested.Object != nil && effective.checkRead(requested.Target()) == nil
 	if mayOnlyRead && c.pinIfUnchanged(requested) {
 		return effective.require(permWrite)

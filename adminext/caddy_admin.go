@@ -47,7 +47,8 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 			}
 		})
 
-		a.handler.serveUntil(a.closing, false, w, r)
+		const viaSite = false
+		a.handler.serveUntil(a.closing, viaSite, w, r)
 		return nil
 	})
 

@@ -133,7 +133,8 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		return nil
 	}
 
-	s.handler.serveUntil(s.closing, true, w, withSiteCredentials(r, creds))
+	const viaSite = true
+	s.handler.serveUntil(s.closing, viaSite, w, withSiteCredentials(r, creds))
 	return nil
 }
 
