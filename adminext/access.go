@@ -39,7 +39,7 @@ type siteCredentials struct {
 
 type siteCredentialsKey struct{}
 
-// withSiteCredentials returns a copy of r whose context holds v, which marks the request as received by a [Site].
+// withSiteCredentials returns a copy of r whose context holds creds, which marks the request as received by a [Site].
 func withSiteCredentials(r *http.Request, creds siteCredentials) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), siteCredentialsKey{}, creds))
 }
@@ -123,6 +123,7 @@ func (c *call) recheckToken() error {
 func findStoredToken(db *state.DB, bearer string) (token *resource.Token, err error) {
 	hash := resource.HashKey(bearer)
 	err = db.View(func(r *state.Reader) error {
+		// Each token claims the hash of its text as a unique value, outside any namespace.
 		record, found, err := r.Claimant("token", "", hex.EncodeToString(hash[:]))
 		if err != nil || !found {
 			return err

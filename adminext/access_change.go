@@ -11,8 +11,8 @@ import (
 )
 
 // authorizeEndpoint returns an error unless the caller has the permission e.need. For a dry run, the lower permission
-// e.dryRun is enough. If the caller is admitted only because of e.dryRun, authorizeEndpoint sets c.isDryRunByReader. It
-// rejects a dry run that the endpoint would execute as a real change.
+// e.dryRun is enough, which is zero if the endpoint has no dry run. If the caller is admitted only because of e.dryRun,
+// authorizeEndpoint sets c.isDryRunByReader. It rejects a dry run that the endpoint would execute as a real change.
 func (c *call) authorizeEndpoint(e endpoint) error {
 	err := c.rights.require(e.need)
 	if e.admitsKeysRole && c.rights.Role == resource.RoleKeys {
@@ -20,7 +20,7 @@ func (c *call) authorizeEndpoint(e endpoint) error {
 	}
 
 	dryRun, flagErr := c.boolParam("dryRun")
-	wantsDryRun := dryRun || flagErr != nil
+	wantsDryRun := dryRun || flagErr != nil // an invalid value must not cause a real change
 	wouldChange := e.dryRun == 0 && !c.isReadOnly(e)
 	if err == nil && wantsDryRun && wouldChange {
 		return resource.Errorf(
@@ -33,6 +33,7 @@ func (c *call) authorizeEndpoint(e endpoint) error {
 		return err
 	}
 
+	// The caller may not make the change, but asks only for a dry run.
 	c.isDryRunByReader = true
 	return c.rights.require(e.dryRun)
 }
@@ -50,7 +51,8 @@ func (c *call) plan(changes []change.Change) (change.Plan, error) {
 	return c.writer().Plan(c.r.Context(), changes...)
 }
 
-// authorizeChange returns an error if the caller is not allowed to make a change.
+// authorizeChange returns an error if the caller is not allowed to make a change. It also sets requested.Confined if
+// the caller is limited to some namespaces, and may add a precondition (see [call.pinIfUnchanged]).
 //
 // Resource files usually include their namespace and domains, which the caller may have no permission to modify. A
 // caller with the write role may therefore submit any resource that it can read, as long as the resource is unchanged.
@@ -116,6 +118,7 @@ func (c *call) pinIfUnchanged(requested *change.Change) bool {
 		requested.Object = obj
 	}
 	requested.Object = resource.InProject(requested.Object, before.Metadata().Project)
+	// A change that requires absence or a version already has a precondition.
 	if requested.If.Mode != state.Absent && requested.If.Mode != state.AtVersion {
 		requested.If = state.Condition{Mode: state.AtVersion, Version: record.Version}
 	}

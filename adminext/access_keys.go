@@ -22,8 +22,8 @@ func (m methods) admittingKeysRole() methods {
 	return all
 }
 
-// checkOutsideProjects keeps [resource.RoleKeys] from changing members of a project. That includes all keys
-// of a member, because a new key would let the caller act as that consumer.
+// checkOutsideProjects keeps [resource.RoleKeys] from changing resources that a project owns. That includes all keys of
+// a consumer that a project owns, because a new key would let the caller act as that consumer.
 func (c *call) checkOutsideProjects(requested *change.Change) error {
 	target := requested.Target()
 	stored, _, err := c.db.Get(target)

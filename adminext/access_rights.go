@@ -53,7 +53,7 @@ func permissionFor(kind string, isChange bool) permission {
 func (m methods) restrictedFor(kind string) methods {
 	all := methods{}
 	for method, e := range m {
-		if e.need != 0 {
+		if e.need != 0 { // zero denies every request, and must stay so
 			e.need = max(e.need, permissionFor(kind, e.need >= permWrite))
 		}
 		all[method] = e
@@ -97,6 +97,7 @@ func (r *rights) requireFor(action string, perm permission) error {
 	switch {
 	case perm == permPublic:
 		return nil
+		// resource.Roles is ordered from the lowest role to the highest.
 	case minimum.Role == "" || slices.Index(resource.Roles, r.Role) < slices.Index(resource.Roles, minimum.Role):
 		return forbidden("%s needs the role %s, and %s has the role %s", action, minimum.Role, r.Author, r.Role)
 	case minimum.Everywhere && !r.coversAllNamespaces():
@@ -154,6 +155,7 @@ func (r *rights) checkResource(key resource.Key, isChange bool) error {
 
 // showAccess responds with the caller's rights.
 func showAccess(c *call) (*reply, error) {
+	// dgate_oidc sets this variable.
 	if path, ok := caddyhttp.GetVar(c.r.Context(), "dgate.logout").(*string); ok {
 		c.rights.Logout = *path
 	}

@@ -76,8 +76,8 @@ func (s *Site) checkRoles() error {
 	return errors.Join(errs...)
 }
 
-// rightsOfUser returns the highest role that the user's claims match. The namespaces of lower roles do not count,
-// because the higher role would then apply to them.
+// rightsOfUser returns the rights of the highest role that the user's claims match. The namespaces of lower roles do
+// not count, because the higher role would then apply to them.
 func (s *Site) rightsOfUser(r *http.Request) (*rights, error) {
 	claims := verifiedClaimsOf(r)
 	if claims == nil {

@@ -64,6 +64,7 @@ func isAuthenticatedOrLocal(r *http.Request) bool {
 		return creds.hasStaticToken || authenticatedUser(r) != ""
 	}
 
+	// A proxy on this machine would make a remote client look local.
 	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "Via", "X-Real-Ip"} {
 		if r.Header.Get(name) != "" {
 			return false

@@ -59,6 +59,8 @@ func (*Site) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_admin", New: func() caddy.Module { return new(Site) }}
 }
 
+// Provision validates the roles, hashes the static tokens, and warns if the API is open to other machines.
+//
 // Provision implements [caddy.Provisioner]. If a placeholder in a token expands to nothing, the error names the
 // placeholder. Errors never include a token's value.
 func (s *Site) Provision(ctx caddy.Context) error {
@@ -72,6 +74,7 @@ func (s *Site) Provision(ctx caddy.Context) error {
 		if err != nil {
 			return fmt.Errorf("token: %w", err)
 		}
+		// Remove any spaces, quotes and byte-order mark around the token, as bearerToken does for requests.
 		token = text.Word(token)
 		if token == "" || strings.ContainsAny(token, " \t\r\n") {
 			return errors.New("a token must not be empty or contain spaces")
@@ -103,7 +106,7 @@ func (s *Site) Provision(ctx caddy.Context) error {
 func warnIfOpen(ctx caddy.Context, server *caddyhttp.Server) {
 	addresses := publicAddresses(server.Listen)
 	switch login := precedingOIDCLogin(ctx, server); {
-	case len(addresses) == 0:
+	case len(addresses) == 0: // only this machine can reach the site
 	case login == nil:
 		ctx.Logger().Warn(
 			"ANYBODY WHO REACHES THIS SERVER CAN CHANGE ITS RESOURCES: dgate_admin has no token, and no "+
