@@ -78,7 +78,7 @@ func parseNamespaceOption(d *caddyfile.Dispenser, namespace *string) error {
 // parseScript reads the directive dgate_js. A matcher that is probably meant to be a file is an error.
 func parseScript(h httpcaddyfile.Helper) ([]httpcaddyfile.ConfigValue, error) {
 	h.Next()
-	if h.NextArg() && isScript(h.Val()) && (h.Val()[0] == '/' || h.Val()[0] == '@') {
+	if h.NextArg() && hasModuleExt(h.Val()) && (h.Val()[0] == '/' || h.Val()[0] == '@') {
 		return nil, h.Errf("%s is read as a matcher; for the file of that name write: dgate_js * %[1]s", h.Val())
 	}
 
@@ -160,7 +160,7 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		}
 	}
 
-	modules, err := readScript(h.Files)
+	modules, err := readScriptFiles(h.Files)
 	if err != nil {
 		return d.WrapErr(err)
 	}

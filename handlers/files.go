@@ -35,14 +35,16 @@ var moduleTypeByExt = map[string]string{
 	".json": resource.JavaScript, // data that other modules import
 }
 
-// isScript reports whether a file has the extension of a module.
-func isScript(file string) bool { return moduleTypeByExt[strings.ToLower(filepath.Ext(file))] != "" }
+// hasModuleExt reports whether a file has the extension of a module.
+func hasModuleExt(file string) bool {
+	return moduleTypeByExt[strings.ToLower(filepath.Ext(file))] != ""
+}
 
-// readScript reads the files of a script, of which the first is the entry.
-func readScript(files []string) ([]ScriptModule, error) {
+// readScriptFiles reads the files of a script, of which the first is the entry.
+func readScriptFiles(files []string) ([]ScriptModule, error) {
 	modules := make([]ScriptModule, len(files))
 	for i, file := range files {
-		if !isScript(file) {
+		if !hasModuleExt(file) {
 			return nil, fmt.Errorf(
 				"%s is not a script: its name must end in .ts, .mts, .cts, .tsx, .js, .mjs, .cjs, .jsx or, for data, .json",
 				file,
@@ -79,7 +81,7 @@ func readScript(files []string) ([]ScriptModule, error) {
 func importsSibling(file string, files []string) func(string) bool {
 	return func(path string) bool {
 		path = filepath.Join(filepath.Dir(file), path)
-		if isScript(path) {
+		if hasModuleExt(path) {
 			path = strings.TrimSuffix(path, filepath.Ext(path))
 		}
 		return slices.ContainsFunc(files, func(other string) bool {

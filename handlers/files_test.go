@@ -23,7 +23,7 @@ func TestReadScript(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		modules, err := readScript([]string{file})
+		modules, err := readScriptFiles([]string{file})
 		var got string
 		if err != nil {
 			got = strings.TrimPrefix(err.Error(), dir+string(filepath.Separator))

@@ -82,8 +82,8 @@ func isEventSource(r *http.Request) bool {
 	return len(accept) == 1 && accept[0] == "text/event-stream" && r.Method == http.MethodGet
 }
 
-// limitEventSource arranges for a subscription to end when Caddy exits. A reload does not end it.
-func limitEventSource(
+// endEventSourceOnExit arranges for a subscription to end when Caddy exits. A reload does not end it.
+func endEventSourceOnExit(
 	closing context.Context, w http.ResponseWriter, r *http.Request,
 ) (limited *http.Request, release func()) {
 	return drain.Limit(closing, w, r, eventSourceGrace, caddy.Exiting)

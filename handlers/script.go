@@ -77,7 +77,7 @@ func (h *Script) Provision(ctx caddy.Context) error {
 	if err != nil {
 		return fmt.Errorf("dgate app: %w", err)
 	}
-	if err := h.check(); err != nil {
+	if err := h.validateOptions(); err != nil {
 		return err
 	}
 	app.(App).PrepareServer(ctx)
@@ -100,8 +100,8 @@ func (h *Script) Provision(ctx caddy.Context) error {
 	return nil
 }
 
-// check validates the options.
-func (h *Script) check() error {
+// validateOptions validates the options.
+func (h *Script) validateOptions() error {
 	switch {
 	case len(h.Modules) == 0 && len(h.Files) == 0:
 		return errors.New("modules or files is required")
@@ -122,7 +122,7 @@ func (h *Script) readModules() ([]*resource.Module, error) {
 	if len(h.Files) == 0 {
 		return toModuleResources(h.Modules, h.Edition)
 	}
-	modules, err := readScript(h.Files)
+	modules, err := readScriptFiles(h.Files)
 	if err != nil {
 		return nil, err
 	}

@@ -36,11 +36,11 @@ func auditInterceptions(ctx caddy.Context, report *audit.Report) {
 		}
 
 		for i, endpoint := range report.Endpoints {
-			hides := func(host string) bool {
-				return siteHides(server, host, &endpoint, hostsByNamespace[endpoint.Namespace])
+			hidesEndpoint := func(host string) bool {
+				return siteHidesEndpoint(server, host, &endpoint, hostsByNamespace[endpoint.Namespace])
 			}
 			mayNeedCaveat := len(endpoint.Guards) > 0 && !strings.HasSuffix(endpoint.Caveat, siteCaveat)
-			if mayNeedCaveat && slices.ContainsFunc(hosts, hides) {
+			if mayNeedCaveat && slices.ContainsFunc(hosts, hidesEndpoint) {
 				report.Endpoints[i].Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+siteCaveat, "; ")
 			}
 		}
@@ -49,22 +49,22 @@ func auditInterceptions(ctx caddy.Context, report *audit.Report) {
 
 func isGateway(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == "dgate" }
 
-// siteHides reports whether the site of a host would serve an endpoint, were it not for an earlier directive that
-// responds first. The endpoint's pattern is used as the request path, so a block that takes only some of its paths,
-// such as static files, does not count.
-func siteHides(server *caddyhttp.Server, host string, endpoint *audit.Endpoint, domains []string) bool {
+// siteHidesEndpoint reports whether the site of a host would serve an endpoint, were it not for an earlier directive
+// that responds first. The endpoint's pattern is used as the request path, so a block that takes only some of its
+// paths, such as static files, does not count.
+func siteHidesEndpoint(server *caddyhttp.Server, host string, endpoint *audit.Endpoint, domains []string) bool {
 	method := http.MethodGet
 	if len(endpoint.Methods) > 0 && endpoint.Methods[0] != "*" {
 		method = endpoint.Methods[0]
 	}
 
 	overlaps := func(pattern string) bool { return matchesHost(pattern, host) || matchesHost(host, pattern) }
-	hidden, ok := site.Intercepted(server, isGateway, method, host, endpoint.Path).(*Gateway)
+	hiddenGateway, ok := site.Intercepted(server, isGateway, method, host, endpoint.Path).(*Gateway)
 	switch {
 	case !ok, len(endpoint.Hosts) > 0 && !slices.ContainsFunc(endpoint.Hosts, overlaps):
 		return false
-	case hidden.Namespace != "":
-		return hidden.Namespace == endpoint.Namespace
+	case hiddenGateway.Namespace != "":
+		return hiddenGateway.Namespace == endpoint.Namespace
 	default:
 		return slices.ContainsFunc(domains, overlaps)
 	}
