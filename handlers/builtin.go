@@ -52,6 +52,7 @@ func init() {
 	slices.SortStableFunc(builtin, func(a, b policy.Spec) int { return cmp.Compare(a.Traits.Phase, b.Traits.Phase) })
 	for _, spec := range builtin {
 		policy.Register(spec)
+		// An empty instance shows whether the policy is a Caddy module.
 		if module, ok := spec.New(new(policy.Env)).(caddy.Module); ok {
 			registerDirective(spec, module)
 		}
@@ -68,6 +69,7 @@ func registerDirective(spec policy.Spec, module caddy.Module) {
 		return handler, handler.(caddyfile.Unmarshaler).UnmarshalCaddyfile(h.Dispenser)
 	})
 
+	// Policies for admitted requests (cache and mirror) run after encode. The others run before basic_auth.
 	if spec.Traits.Phase == policy.PhaseDelivery {
 		httpcaddyfile.RegisterDirectiveOrder(name, httpcaddyfile.After, "encode")
 	} else {

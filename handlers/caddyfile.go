@@ -139,6 +139,7 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 				return d.ArgErr()
 			}
 			h.Limits = new(Limits)
+			// The text lists the valid names, for the error about an unknown one.
 			if err := EachLimit(
 				d,
 				h.Limits.Set,

@@ -55,10 +55,12 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 	}
 	if match.Routing.Ambiguity != nil {
 		answer.Notes = append(
+			// A reading is one way in which an upstream may interpret the path, for example with %2F as a slash.
 			answer.Notes, "the request is served if it passes the steps that its other readings require",
 		)
 	}
 
+	// The function is called for each way of serving the route, if the route splits its traffic.
 	check.ExplainSplit(*match, r, answer, func(m gateway.Match, a *explain.Answer) {
 		request.StateOf(r).Names = m.Names()
 		if err := app.Policies().chains.Explain(m, r, a.Steps); err != nil {

@@ -63,6 +63,8 @@ func readScriptFiles(files []string) ([]ScriptModule, error) {
 			Name: filepath.ToSlash(name), Type: moduleTypeByExt[strings.ToLower(filepath.Ext(file))], Source: source,
 		}
 
+		// A file that imports npm packages is replaced by a JavaScript bundle. Imports of the script's own files remain
+		// imports.
 		code, bundled, err := npm.File{
 			Path: file, Code: []byte(source), Module: importsSibling(file, files), Limit: resource.MaxModuleSize,
 		}.Bundle()
@@ -112,7 +114,7 @@ func readSource(file string) (string, error) {
 	return string(data), nil
 }
 
-// toModuleResources converts script modules to module resources.
+// toModuleResources validates the names and types of script modules, and converts them to module resources.
 func toModuleResources(modules []ScriptModule, edition int) ([]*resource.Module, error) {
 	out := make([]*resource.Module, len(modules))
 	seen := map[string]bool{}

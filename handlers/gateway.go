@@ -1,11 +1,16 @@
 // Package handlers provides the HTTP handlers that DGate adds to Caddy, and registers the built-in policies. Routing
 // and hooks are in internal/gateway.
 //
-// The handler dgate is in gateway.go, and serves requests in serve.go, with lifecycle.go and byport.go. The handler
-// dgate_js is in script.go, with files.go and limits.go. caddyfile.go parses both directives. upstreams.go provides
-// services to Caddy's reverse_proxy, builtin.go registers the policies, and policies.go runs them. explain.go and
-// unservedhost.go explain how a request would be routed. The files site*.go warn about sites whose directives let
-// requests bypass a guard or a rule.
+//   - The directive dgate: gateway.go has its options. serve.go routes a request, falls through, answers errors and
+//     records the outcome. lifecycle.go holds requests until the routes are loaded, and ends event streams on exit.
+//     byport.go finds the local port for by_port.
+//   - The directive dgate_js: script.go runs and reloads the modules, files.go reads them, and limits.go has their limits.
+//   - caddyfile.go parses both directives, and upstreams.go provides services to Caddy's reverse_proxy.
+//   - builtin.go registers the policies, and policies.go runs them. Each policy is a package below policy.
+//   - explain.go and unservedhost.go explain how a request would be routed.
+//   - The files site*.go warn about sites whose directives let requests bypass a guard or a rule.
+//
+// Proxying is in internal/proxy, the order of steps in internal/chain, and canaries and rehearsals in internal/rollout.
 package handlers
 
 import (
@@ -86,7 +91,7 @@ type Gateway struct {
 	debug   bool
 	closing context.Context    // see serverClosing
 	place   func() *site.Place // the handler's position in its site; nil if offline
-	offline bool               // outside a Caddy server, which would log errors
+	offline bool               // whether it runs outside a Caddy server, and must log errors itself
 
 	firstLoadDone <-chan struct{} // see FileLoader
 }

@@ -16,7 +16,8 @@ import (
 // readyTimeout is how long a request waits for the store to open, and then for the resource files.
 const readyTimeout = 10 * time.Second
 
-// awaitResources returns nil if requests can be routed.
+// awaitResources waits until the node has resources to route requests with, and returns an error if it has none in
+// time.
 func awaitResources(ctx context.Context, app App) error {
 	if app.Gateway().Table() == nil {
 		ctx, cancel := context.WithTimeout(ctx, readyTimeout)
@@ -45,7 +46,7 @@ func (h *Gateway) awaitRoutes(ctx context.Context) error {
 		return err
 	}
 
-	// Only the first requests of a node need a timer.
+	// Checking first saves a timer for all but the first requests of a node.
 	select {
 	case <-h.firstLoadDone:
 		return nil

@@ -82,6 +82,7 @@ func (h *Script) Provision(ctx caddy.Context) error {
 	}
 	app.(App).PrepareServer(ctx)
 
+	// The watcher compares the files with these stamps to detect edits.
 	stamps := watch.Files(h.Files) // before reading, so that no change is missed
 	modules, err := h.readModules()
 	if err != nil {
@@ -176,6 +177,7 @@ func (h *Script) Cleanup() error {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.Normalize(r)
+	// true: scripts run for this request. upload is nil if the body needs no guarding; Cause accepts that.
 	upload := request.GuardUpload(w, r, true)
 	if upload != nil {
 		w = upload
