@@ -9,9 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
-// capJoin replaces the join method of o with a version that limits the size of its result. The length function returns
-// the number of elements in the method's receiver.
-func (vm *VM) capJoin(o *goja.Object, length func(*goja.Object) goja.Value) error {
+// limitJoin replaces the join method of o with a version that limits the size of its result. The length function
+// returns the number of elements in the method's receiver.
+func (vm *VM) limitJoin(o *goja.Object, length func(*goja.Object) goja.Value) error {
 	return vm.defineMethod(o, "join", 1, func(call goja.FunctionCall) goja.Value {
 		this := call.This.ToObject(vm.rt)
 		return vm.join(this, length(this), call.Argument(0))
@@ -23,7 +23,7 @@ func lengthProperty(o *goja.Object) goja.Value { return o.Get("length") }
 // checkedLength converts the length of an array-like object, and throws if it has too many elements.
 func (vm *VM) checkedLength(what string, length goja.Value) int64 {
 	n := jsval.OrUndefined(length).ToInteger()
-	vm.capCount(what, float64(n))
+	vm.checkElementCount(what, float64(n))
 	return max(n, 0)
 }
 
@@ -48,7 +48,7 @@ func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 	var b goja.StringBuilder
 	size := 0
 	for i := range n {
-		vm.checkpoint()
+		vm.stopIfInterrupted()
 		if i > 0 {
 			b.WriteString(sep)
 			size += sep.Length()
@@ -68,7 +68,9 @@ func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 }
 
 // checkElements throws if the receiver has too many elements.
-func (vm *VM) checkElements(name string, call *goja.FunctionCall) { vm.capLength(name, call.This) }
+func (vm *VM) checkElements(name string, call *goja.FunctionCall) {
+	vm.checkLengthProperty(name, call.This)
+}
 
 // keepSortStable wraps the comparator of a sort. goja reads the result -0, as from -1 * (a - b), as "less", which would
 // reverse equal elements.
@@ -89,18 +91,18 @@ func (vm *VM) keepSortStable(_ string, call *goja.FunctionCall) {
 // checkRaw throws if the template passed to String.raw has too many parts.
 func (vm *VM) checkRaw(name string, call *goja.FunctionCall) {
 	if template, ok := call.Argument(0).(*goja.Object); ok {
-		vm.capLength(name, template.Get("raw"))
+		vm.checkLengthProperty(name, template.Get("raw"))
 	}
 }
 
 // checkConcat bounds the result of Array.prototype.concat and String.prototype.concat.
 func (vm *VM) checkConcat(name string, call *goja.FunctionCall) {
 	elements := 0.0
-	units := 0
+	codeUnits := 0
 	for _, v := range append([]goja.Value{call.This}, call.Arguments...) {
 		switch v := v.(type) {
 		case goja.String:
-			units += v.Length()
+			codeUnits += v.Length()
 		case *goja.Object:
 			if n := v.Get("length"); n != nil {
 				elements += n.ToFloat()
@@ -108,10 +110,10 @@ func (vm *VM) checkConcat(name string, call *goja.FunctionCall) {
 		}
 	}
 
-	if units > 2*maxString {
+	if codeUnits > 2*maxString {
 		vm.Throw(tooLong(name, 2*maxString))
 	}
-	vm.capCount(name, elements)
+	vm.checkElementCount(name, elements)
 }
 
 // flat implements Array.prototype.flat. goja's version recurses forever on a cyclic array and crashes the process. The
@@ -147,8 +149,8 @@ func (vm *VM) flatten(result []any, o *goja.Object, n, depth int64, level int) [
 			result = append(result, v)
 		}
 
-		vm.checkpoint()
-		vm.capCount("flat", float64(len(result)))
+		vm.stopIfInterrupted()
+		vm.checkElementCount("flat", float64(len(result)))
 	}
 	return result
 }

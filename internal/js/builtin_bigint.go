@@ -62,15 +62,16 @@ func (vm *VM) toNumeric(v goja.Value) goja.Value {
 	return v.ToNumber()
 }
 
-// shift returns the right operand of a shift operator, after checking that it cannot produce an oversized BigInt.
-func (vm *VM) shift(call goja.FunctionCall) goja.Value {
+// checkShiftOperand returns the right operand of a shift operator, after checking that it cannot produce an oversized
+// BigInt.
+func (vm *VM) checkShiftOperand(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	// Converting an object can run script code, and JavaScript converts the left operand first. To keep that order,
 	// return a wrapper whose valueOf converts and checks v when the operator needs it.
 	if jsval.IsObject(v) {
 		wrapper := vm.rt.CreateObject(nil)
 		_ = wrapper.Set("valueOf", func(goja.FunctionCall) goja.Value {
-			return vm.shift(goja.FunctionCall{Arguments: []goja.Value{vm.toPrimitive(v)}})
+			return vm.checkShiftOperand(goja.FunctionCall{Arguments: []goja.Value{vm.toPrimitive(v)}})
 		})
 		return wrapper
 	}

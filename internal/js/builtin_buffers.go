@@ -17,29 +17,29 @@ var bufferNames = []string{
 
 // newBuffer returns a function that creates a size-limited version of the named buffer constructor.
 func newBuffer(name string) func(*VM) goja.Value {
-	return func(vm *VM) goja.Value { return vm.capBuffer(name) }
+	return func(vm *VM) goja.Value { return vm.limitedBufferConstructor(name) }
 }
 
-// capBuffer returns the named buffer constructor, wrapped so that it refuses excessive sizes.
-func (vm *VM) capBuffer(name string) goja.Value {
+// limitedBufferConstructor returns the named buffer constructor, wrapped so that it refuses excessive sizes.
+func (vm *VM) limitedBufferConstructor(name string) goja.Value {
 	elementSize := 1.0
-	vm.capTransfer()
+	vm.limitTransfer()
 	if strings.HasPrefix(name, "Big") {
 		vm.rt.Get("BigInt") // initializes the lazy global, whose methods the elements can reach
 	}
 
 	if w := vm.builtin(name).Get("BYTES_PER_ELEMENT"); w != nil {
 		elementSize = w.ToFloat()
-		vm.capTypedArrays(vm.builtin(name))
+		vm.limitTypedArrayMethods(vm.builtin(name))
 	}
 
-	return vm.capConstructor(name, func(call *goja.ConstructorCall) {
+	return vm.checkedConstructor(name, func(call *goja.ConstructorCall) {
 		n := vm.requestedElements(call.Argument(0))
 		if n*elementSize > float64(vm.limits.Heap) {
 			vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d bytes", name, vm.limits.Heap)})
 		}
 		if n > shortIteration {
-			vm.watchArrayIterators()
+			vm.makeArrayIteratorsInterruptible()
 		}
 		if n > maxElements {
 			vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", name, maxElements)})
@@ -47,15 +47,15 @@ func (vm *VM) capBuffer(name string) goja.Value {
 	})
 }
 
-// cappedTransfer is the [VM.Value] key that records that capTransfer has run.
-type cappedTransfer struct{}
+// transferLimitedKey is the [VM.Value] key that records that limitTransfer has run.
+type transferLimitedKey struct{}
 
-// capTransfer bounds the size of the ArrayBuffer that transfer and transferToFixedLength create.
-func (vm *VM) capTransfer() {
-	vm.Value(cappedTransfer{}, func(*VM) any {
+// limitTransfer bounds the size of the ArrayBuffer that transfer and transferToFixedLength create.
+func (vm *VM) limitTransfer() {
+	vm.Value(transferLimitedKey{}, func(*VM) any {
 		proto := vm.builtin("ArrayBuffer").Get("prototype").(*goja.Object)
 		for _, name := range [...]string{"transfer", "transferToFixedLength"} {
-			_ = vm.limit(proto, name, func(name string, call *goja.FunctionCall) {
+			_ = vm.addCheck(proto, name, func(name string, call *goja.FunctionCall) {
 				if goja.IsUndefined(call.Argument(0)) {
 					return
 				}
@@ -74,9 +74,9 @@ func (vm *VM) capTransfer() {
 // maxElements is the maximum length of a new typed array. Several built-ins allocate a key or a value per element.
 const maxElements = 32 << 20
 
-// capTypedArrays adds limits to the methods that all typed arrays inherit from %TypedArray%. That class has no global
-// name, so it is reached through the argument, which may be any typed array constructor.
-func (vm *VM) capTypedArrays(constructor *goja.Object) {
+// limitTypedArrayMethods adds limits to the methods that all typed arrays inherit from %TypedArray%. That class has no
+// global name, so it is reached through the argument, which may be any typed array constructor.
+func (vm *VM) limitTypedArrayMethods(constructor *goja.Object) {
 	sharedProto := constructor.Get("prototype").(*goja.Object).Prototype()
 	if vm.typedArraysCapped {
 		return
@@ -87,21 +87,21 @@ func (vm *VM) capTypedArrays(constructor *goja.Object) {
 	descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{sharedProto, vm.rt.ToValue("length")}})
 	length := jsval.Native(descriptor.(*goja.Object).Get("get"))
 
-	_ = vm.capJoin(sharedProto, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })
-	_ = vm.limit(sharedProto, "sort", vm.keepSortStable)
-	_ = vm.limit(sharedProto, "toSorted", vm.keepSortStable)
-	_ = vm.limit(constructor.Prototype(), "from", func(_ string, call *goja.FunctionCall) {
+	_ = vm.limitJoin(sharedProto, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })
+	_ = vm.addCheck(sharedProto, "sort", vm.keepSortStable)
+	_ = vm.addCheck(sharedProto, "toSorted", vm.keepSortStable)
+	_ = vm.addCheck(constructor.Prototype(), "from", func(_ string, call *goja.FunctionCall) {
 		if s, ok := call.Argument(0).(goja.String); ok { // goja cannot create a typed array from a primitive string
 			call.Arguments = append([]goja.Value{s.ToObject(vm.rt)}, call.Arguments[1:]...)
 		}
 	})
 }
 
-// capConstructor wraps a constructor so that check runs first. check may modify the arguments.
-func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *goja.Object {
+// checkedConstructor wraps a constructor so that check runs first. check may modify the arguments.
+func (vm *VM) checkedConstructor(name string, check func(*goja.ConstructorCall)) *goja.Object {
 	original := vm.builtin(name)
 	construct, _ := goja.AssertConstructor(original)
-	capped := vm.rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
+	wrapper := vm.rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
 		check(&call)
 		obj, err := construct(call.NewTarget, call.Arguments...)
 		if err != nil {
@@ -111,7 +111,7 @@ func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *go
 	}).(*goja.Object)
 
 	// capped and its prototype property are ordinary objects, so the calls below cannot fail.
-	_ = capped.SetPrototype(original.Prototype()) // inheriting from original would expose it to scripts
+	_ = wrapper.SetPrototype(original.Prototype()) // inheriting from original would expose it to scripts
 	for _, static := range original.GetOwnPropertyNames() {
 		writable := goja.FLAG_TRUE
 		configurable := goja.FLAG_TRUE
@@ -122,17 +122,17 @@ func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *go
 		case "name", "length":
 			writable = goja.FLAG_FALSE
 		}
-		_ = capped.DefineDataProperty(static, original.Get(static), writable, configurable, goja.FLAG_FALSE)
+		_ = wrapper.DefineDataProperty(static, original.Get(static), writable, configurable, goja.FLAG_FALSE)
 	}
 
-	if capped.GetSymbol(goja.SymSpecies) == nil { // typed arrays inherit Symbol.species
+	if wrapper.GetSymbol(goja.SymSpecies) == nil { // typed arrays inherit Symbol.species
 		species := vm.Func("get [Symbol.species]", 0, func(call goja.FunctionCall) goja.Value { return call.This })
-		_ = capped.DefineAccessorPropertySymbol(goja.SymSpecies, species, nil, goja.FLAG_TRUE, goja.FLAG_FALSE)
+		_ = wrapper.DefineAccessorPropertySymbol(goja.SymSpecies, species, nil, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	}
 
 	proto := original.Get("prototype").(*goja.Object)
-	_ = proto.DefineDataProperty("constructor", capped, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
-	return capped
+	_ = proto.DefineDataProperty("constructor", wrapper, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+	return wrapper
 }
 
 // requestedElements returns the number of elements that a buffer constructor's argument specifies.
@@ -145,7 +145,7 @@ func (vm *VM) requestedElements(v goja.Value) float64 {
 		return length.ToFloat()
 	}
 	if size := obj.Get("byteLength"); size != nil && size.ToFloat() > shortIteration {
-		vm.watchArrayIterators()
+		vm.makeArrayIteratorsInterruptible()
 	}
 	return 0
 }

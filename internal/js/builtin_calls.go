@@ -36,17 +36,17 @@ func (vm *VM) checkApply(name string, call *goja.FunctionCall) {
 // newReflect creates Reflect, with the same checks as its counterparts on Function.prototype and Object.
 func newReflect(vm *VM) goja.Value {
 	obj := vm.builtin("Reflect")
-	_ = vm.limitDepth(obj, "apply", func(_ string, call *goja.FunctionCall) {
+	_ = vm.limitRecursion(obj, "apply", func(_ string, call *goja.FunctionCall) {
 		vm.checkReceiver(call.Argument(0), call.Argument(1))
 		vm.checkArguments(call.Argument(2))
 	})
-	_ = vm.limit(obj, "setPrototypeOf", func(_ string, call *goja.FunctionCall) {
+	_ = vm.addCheck(obj, "setPrototypeOf", func(_ string, call *goja.FunctionCall) {
 		vm.checkPrototype(call.Argument(0), call.Argument(1))
 	})
-	_ = vm.limit(obj, "ownKeys", vm.revealAll)
-	_ = vm.limit(obj, "getOwnPropertyDescriptor", vm.revealOne)
+	_ = vm.addCheck(obj, "ownKeys", vm.revealAll)
+	_ = vm.addCheck(obj, "getOwnPropertyDescriptor", vm.revealOne)
 	_ = vm.skipLazyBuiltins(obj, "getPrototypeOf")
-	_ = vm.limit(obj, "construct", func(_ string, call *goja.FunctionCall) { vm.checkArguments(call.Argument(1)) })
+	_ = vm.addCheck(obj, "construct", func(_ string, call *goja.FunctionCall) { vm.checkArguments(call.Argument(1)) })
 	return obj
 }
 
@@ -68,27 +68,28 @@ func (vm *VM) checkReceiver(fn, this goja.Value) {
 
 	if f, ok := fn.(*goja.Object); ok {
 		if name := f.Get("name"); name != nil && arrayMethods[name.String()] {
-			vm.capLength(name.String(), obj)
+			vm.checkLengthProperty(name.String(), obj)
 		}
 	}
 }
 
 // newProxy returns the global Proxy, after it has installed the check for prototype cycles that proxies make necessary.
 func newProxy(vm *VM) goja.Value {
-	if err := vm.capPrototypes(); err != nil {
+	if err := vm.rejectProxyPrototypeCycles(); err != nil {
 		panic(err) // only possible with an incompatible version of goja
 	}
 	return vm.builtin("Proxy")
 }
 
-// capPrototypes makes assignments to __proto__ reject prototype cycles that pass through a proxy; see checkPrototype.
-func (vm *VM) capPrototypes() error {
+// rejectProxyPrototypeCycles makes assignments to __proto__ reject prototype cycles that pass through a proxy; see
+// checkPrototype.
+func (vm *VM) rejectProxyPrototypeCycles() error {
 	object := vm.builtin("Object")
 	proto := object.Get("prototype").(*goja.Object)
 	describe := jsval.Native(object.Get("getOwnPropertyDescriptor"))
 	accessor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue("__proto__")}}).(*goja.Object)
 
-	if err := vm.limit(accessor, "set", func(_ string, call *goja.FunctionCall) {
+	if err := vm.addCheck(accessor, "set", func(_ string, call *goja.FunctionCall) {
 		vm.checkPrototype(call.This, call.Argument(0))
 	}); err != nil {
 		return err
@@ -117,7 +118,7 @@ func (vm *VM) checkPrototype(v, proto goja.Value) {
 	seen := map[*goja.Object]bool{}
 	for queue := []*goja.Object{firstProxy}; len(queue) > 0; queue = queue[1:] {
 		obj := queue[0]
-		vm.checkpoint()
+		vm.stopIfInterrupted()
 		if obj == nil || seen[obj] {
 			continue
 		}

@@ -12,9 +12,9 @@ type interruptPanic struct{ stack []goja.StackFrame }
 
 func (*interruptPanic) Error() string { return "interrupted" }
 
-// checkpoint stops the script if the watchdog has interrupted it. Long-running native functions call it. It costs one
-// atomic load.
-func (vm *VM) checkpoint() {
+// stopIfInterrupted stops the script if the watchdog has interrupted it. Long-running native functions call it. It
+// costs one atomic load.
+func (vm *VM) stopIfInterrupted() {
 	if vm.halt.Load() {
 		panic(&interruptPanic{vm.rt.CaptureCallStack(0, nil)})
 	}

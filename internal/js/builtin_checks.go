@@ -30,9 +30,9 @@ func tooLong(what string, n int) error {
 	return &RangeError{fmt.Sprintf("%s: result is longer than %d", what, n)}
 }
 
-// limit wraps the named method of o so that the check function runs first. The check function may throw or modify the
-// arguments.
-func (vm *VM) limit(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
+// addCheck wraps the named method of o so that the check function runs first. The check function may throw or modify
+// the arguments.
+func (vm *VM) addCheck(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
 	return vm.defineChecked(o, name, int(fn.Get("length").ToInteger()), jsval.Native(fn), check)
 }
@@ -51,10 +51,10 @@ func (vm *VM) defineChecked(
 	})
 }
 
-// limitDepth is like [VM.limit], but also limits recursion through the method. goja's own stack limit counts only
+// limitRecursion is like [VM.limit], but also limits recursion through the method. goja's own stack limit counts only
 // JavaScript frames. All wrapped methods share one depth counter, so indirect recursion is covered too. check may be
 // nil.
-func (vm *VM) limitDepth(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
+func (vm *VM) limitRecursion(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
 	original := jsval.Native(fn)
 	return vm.defineMethod(o, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
@@ -88,15 +88,15 @@ func (vm *VM) thisString(method string, call goja.FunctionCall) goja.String {
 	return vm.toString(call.This)
 }
 
-// capLength throws if the length property of v is too large.
-func (vm *VM) capLength(what string, v goja.Value) {
+// checkLengthProperty throws if the length property of v is too large.
+func (vm *VM) checkLengthProperty(what string, v goja.Value) {
 	if obj, ok := v.(*goja.Object); ok {
-		vm.capCount(what, jsval.OrUndefined(obj.Get("length")).ToFloat())
+		vm.checkElementCount(what, jsval.OrUndefined(obj.Get("length")).ToFloat())
 	}
 }
 
-// capCount throws if n elements are too many for one call of a built-in.
-func (vm *VM) capCount(what string, n float64) {
+// checkElementCount throws if n elements are too many for one call of a built-in.
+func (vm *VM) checkElementCount(what string, n float64) {
 	if limit := vm.slot.arrayLimit(); n > float64(limit) {
 		vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", what, limit)})
 	}

@@ -17,31 +17,31 @@ import (
 // interrupt.
 const shortIteration = 1 << 16
 
-// watchIterator makes the iterator's next method check for interrupts. It changes the prototype, so it affects all
-// iterators of the same class.
-func (vm *VM) watchIterator(iterator goja.Value) {
+// makeIteratorInterruptible makes the iterator's next method check for interrupts. It changes the prototype, so it
+// affects all iterators of the same class.
+func (vm *VM) makeIteratorInterruptible(iterator goja.Value) {
 	obj, ok := iterator.(*goja.Object)
 	if !ok || obj.Prototype() == nil {
 		return
 	}
 
 	proto := obj.Prototype()
-	vm.Value(watchedIterators{proto}, func(*VM) any {
+	vm.Value(interruptibleIteratorKey{proto}, func(*VM) any {
 		if !isFunction(proto.Get("next")) {
 			return nil
 		}
-		return vm.limit(proto, "next", func(string, *goja.FunctionCall) { vm.checkpoint() })
+		return vm.addCheck(proto, "next", func(string, *goja.FunctionCall) { vm.stopIfInterrupted() })
 	})
 }
 
-// watchedIterators is the [VM.Value] key that records that watchIterator has changed a prototype.
-type watchedIterators struct{ proto *goja.Object }
+// interruptibleIteratorKey is the [VM.Value] key that records that makeIteratorInterruptible has changed a prototype.
+type interruptibleIteratorKey struct{ proto *goja.Object }
 
-// watchArrayIterators makes iteration over arrays, array-like objects and typed arrays interruptible.
-func (vm *VM) watchArrayIterators() {
+// makeArrayIteratorsInterruptible makes iteration over arrays, array-like objects and typed arrays interruptible.
+func (vm *VM) makeArrayIteratorsInterruptible() {
 	list := vm.rt.NewArray()
 	if values, ok := goja.AssertFunction(jsval.OrUndefined(list.GetSymbol(goja.SymIterator))); ok {
-		vm.watchIterator(jsval.Must(values(list)))
+		vm.makeIteratorInterruptible(jsval.Must(values(list)))
 	}
 }
 
@@ -51,7 +51,7 @@ func (vm *VM) watchArrayIterators() {
 func (vm *VM) checkKeys(_ string, call *goja.FunctionCall) {
 	obj, ok := call.This.(*goja.Object)
 	if !ok || !isPlainArray(obj) || obj.Get("length").ToInteger() > shortIteration {
-		vm.watchArrayIterators()
+		vm.makeArrayIteratorsInterruptible()
 	}
 }
 
@@ -61,14 +61,14 @@ func isPlainArray(obj *goja.Object) bool {
 	return !proxy && obj.ClassName() == "Array"
 }
 
-// capStringIterator makes string iterators interruptible once a script iterates over a long string.
-func (vm *VM) capStringIterator(proto *goja.Object) error {
+// interruptLongStringIteration makes string iterators interruptible once a script iterates over a long string.
+func (vm *VM) interruptLongStringIteration(proto *goja.Object) error {
 	original := jsval.Native(proto.GetSymbol(goja.SymIterator))
 	fn := vm.Func("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
 		s := vm.coerceThis(&call)
 		iterator := original(call)
 		if s.Length() > shortIteration {
-			vm.watchIterator(iterator)
+			vm.makeIteratorInterruptible(iterator)
 		}
 		return iterator
 	})
@@ -84,7 +84,7 @@ func newIterator(vm *VM) goja.Value {
 		original := jsval.Native(fn)
 		_ = vm.defineMethod(class, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
 			helper := original(call)
-			vm.watchIterator(helper)
+			vm.makeIteratorInterruptible(helper)
 			return helper
 		})
 	}

@@ -11,7 +11,7 @@ import (
 
 // lazyBuiltins defers the installation of limits on an object's built-in methods. The methods are removed from the
 // object and held here until a script first accesses them. A lazyBuiltins is inserted as the object's prototype, but is
-// hidden from reflection; see [VM.reveal].
+// hidden from reflection; see [VM.defineLazyProperties].
 type lazyBuiltins struct {
 	vm          *VM
 	owner, self *goja.Object
@@ -48,7 +48,7 @@ func (vm *VM) deferLimits(o *goja.Object, list []builtinLimit) error {
 // Get moves the named built-in back to its object, with its limit installed. Get also checks for an interrupt. goja
 // calls it for every missing array element, so this check makes loops over sparse arrays interruptible.
 func (l *lazyBuiltins) Get(name string) goja.Value {
-	l.vm.checkpoint()
+	l.vm.stopIfInterrupted()
 	i := l.index(name)
 	if i < 0 {
 		return nil
@@ -69,7 +69,7 @@ func (l *lazyBuiltins) Get(name string) goja.Value {
 }
 
 func (l *lazyBuiltins) Has(name string) bool {
-	l.vm.checkpoint()
+	l.vm.stopIfInterrupted()
 	return l.index(name) >= 0
 }
 
@@ -81,10 +81,10 @@ func (l *lazyBuiltins) Set(string, goja.Value) bool { return false }
 func (l *lazyBuiltins) Delete(string) bool          { return true }
 func (l *lazyBuiltins) Keys() []string              { return nil }
 
-// reveal defines the built-in methods or globals of v that are normally added on first access, so that functions such
-// as Object.hasOwn see them as own properties. If key is a string, only that property is defined. Otherwise all are
-// defined, except on the global object, which is left unchanged.
-func (vm *VM) reveal(v, key goja.Value) {
+// defineLazyProperties defines the built-in methods or globals of v that are normally added on first access, so that
+// functions such as Object.hasOwn see them as own properties. If key is a string, only that property is defined.
+// Otherwise all are defined, except on the global object, which is left unchanged.
+func (vm *VM) defineLazyProperties(v, key goja.Value) {
 	obj, ok := v.(*goja.Object)
 	if !ok {
 		return
@@ -114,20 +114,20 @@ func (vm *VM) reveal(v, key goja.Value) {
 // revealOne runs before a built-in that takes an object and a key, such as Object.hasOwn. It calls reveal so that the
 // built-in sees that property. revealAll reveals every property, for built-ins such as Object.getOwnPropertyNames.
 func (vm *VM) revealOne(_ string, call *goja.FunctionCall) {
-	vm.reveal(call.Argument(0), call.Argument(1))
+	vm.defineLazyProperties(call.Argument(0), call.Argument(1))
 }
 
 func (vm *VM) revealAll(name string, call *goja.FunctionCall) {
 	vm.checkStringArguments(name, call)
-	vm.reveal(call.Argument(0), nil)
+	vm.defineLazyProperties(call.Argument(0), nil)
 }
 
-// revealOwn wraps Object.prototype.hasOwnProperty to call reveal. It avoids VM.limit, whose wrapper allocates,
+// wrapHasOwnProperty wraps Object.prototype.hasOwnProperty to call reveal. It avoids VM.limit, whose wrapper allocates,
 // because scripts call hasOwnProperty very often.
-func (vm *VM) revealOwn(proto *goja.Object) error {
+func (vm *VM) wrapHasOwnProperty(proto *goja.Object) error {
 	original := jsval.Native(proto.Get("hasOwnProperty"))
 	return vm.defineMethod(proto, "hasOwnProperty", 1, func(call goja.FunctionCall) goja.Value {
-		vm.reveal(call.This, call.Argument(0))
+		vm.defineLazyProperties(call.This, call.Argument(0))
 		return original(call)
 	})
 }

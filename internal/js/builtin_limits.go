@@ -18,12 +18,12 @@ type builtinLimit struct {
 	install func(vm *VM, o *goja.Object, name string) error
 }
 
-// checked returns a builtinLimit for each name. Each one runs the check function before the original built-in.
-func checked(check func(vm *VM, name string, call *goja.FunctionCall), names ...string) []builtinLimit {
+// withCheck returns a builtinLimit for each name. Each one runs the check function before the original built-in.
+func withCheck(check func(vm *VM, name string, call *goja.FunctionCall), names ...string) []builtinLimit {
 	limits := make([]builtinLimit, len(names))
 	for i, name := range names {
 		limits[i] = builtinLimit{name, func(vm *VM, o *goja.Object, name string) error {
-			return vm.limit(o, name, func(name string, call *goja.FunctionCall) { check(vm, name, call) })
+			return vm.addCheck(o, name, func(name string, call *goja.FunctionCall) { check(vm, name, call) })
 		}}
 	}
 	return limits
@@ -32,7 +32,7 @@ func checked(check func(vm *VM, name string, call *goja.FunctionCall), names ...
 // depthLimited returns a builtinLimit that restricts recursion depth. It is for built-ins that can recurse without
 // running JavaScript.
 func depthLimited(name string) builtinLimit {
-	return builtinLimit{name, func(vm *VM, o *goja.Object, name string) error { return vm.limitDepth(o, name, nil) }}
+	return builtinLimit{name, func(vm *VM, o *goja.Object, name string) error { return vm.limitRecursion(o, name, nil) }}
 }
 
 // replaced returns a builtinLimit that replaces the named built-in with fn.
@@ -53,37 +53,37 @@ var builtinLimits = map[string][]builtinLimit{
 			replaced("padEnd", 1, func(vm *VM, call goja.FunctionCall) goja.Value {
 				return vm.pad("padEnd", call, false)
 			}),
-			{"replace", (*VM).capReplace},
-			{"replaceAll", (*VM).capReplace},
+			{"replace", (*VM).limitReplace},
+			{"replaceAll", (*VM).limitReplace},
 			{"localeCompare", (*VM).localeCompare},
 		},
-		checked((*VM).checkSplit, "split"),
-		checked(func(vm *VM, name string, call *goja.FunctionCall) {
-			vm.useRegExp()
+		withCheck((*VM).checkSplit, "split"),
+		withCheck(func(vm *VM, name string, call *goja.FunctionCall) {
+			vm.installRegExpLimits()
 			vm.checkSearch(name, call)
 		}, "match", "matchAll", "search"),
-		checked((*VM).checkNormalized, "normalize"),
-		checked((*VM).checkConcat, "concat"),
+		withCheck((*VM).checkNormalized, "normalize"),
+		withCheck((*VM).checkConcat, "concat"),
 	),
 	"Array.prototype": slices.Concat(
 		[]builtinLimit{
-			{"join", func(vm *VM, o *goja.Object, _ string) error { return vm.capJoin(o, lengthProperty) }},
+			{"join", func(vm *VM, o *goja.Object, _ string) error { return vm.limitJoin(o, lengthProperty) }},
 			replaced("flat", 0, (*VM).flat),
 			depthLimited("toString"),
 			{"toLocaleString", (*VM).arrayToLocaleString},
 		},
-		checked((*VM).checkKeys, "keys"),
-		checked((*VM).checkConcat, "concat"),
-		checked((*VM).checkElements, "fill", "map", "toReversed", "toSpliced", "with"),
-		checked(func(vm *VM, name string, call *goja.FunctionCall) {
+		withCheck((*VM).checkKeys, "keys"),
+		withCheck((*VM).checkConcat, "concat"),
+		withCheck((*VM).checkElements, "fill", "map", "toReversed", "toSpliced", "with"),
+		withCheck(func(vm *VM, name string, call *goja.FunctionCall) {
 			vm.checkElements(name, call)
 			vm.keepSortStable(name, call)
 		}, "sort", "toSorted"),
 		// Check the length only for array-like objects. On a huge sparse array, these methods can be interrupted,
 		// because reading a missing element calls lazyBuiltins.Get.
-		checked(func(vm *VM, name string, call *goja.FunctionCall) {
+		withCheck(func(vm *VM, name string, call *goja.FunctionCall) {
 			if obj, ok := call.This.(*goja.Object); ok && obj.ClassName() != "Array" {
-				vm.capLength(name, obj)
+				vm.checkLengthProperty(name, obj)
 			}
 		}, "every", "filter", "find", "findIndex", "findLast", "findLastIndex", "flatMap", "forEach", "reduce",
 			"reduceRight", "some"),
@@ -91,9 +91,9 @@ var builtinLimits = map[string][]builtinLimit{
 		unproxied(false, "includes", "indexOf", "lastIndexOf", "slice"),
 	),
 	"Function.prototype": {
-		{"call", func(vm *VM, o *goja.Object, name string) error { return vm.limitDepth(o, name, vm.checkCall) }},
-		{"apply", func(vm *VM, o *goja.Object, name string) error { return vm.limitDepth(o, name, vm.checkApply) }},
-		{"bind", func(vm *VM, o *goja.Object, name string) error { return vm.limit(o, name, vm.checkCall) }},
+		{"call", func(vm *VM, o *goja.Object, name string) error { return vm.limitRecursion(o, name, vm.checkCall) }},
+		{"apply", func(vm *VM, o *goja.Object, name string) error { return vm.limitRecursion(o, name, vm.checkApply) }},
+		{"bind", func(vm *VM, o *goja.Object, name string) error { return vm.addCheck(o, name, vm.checkCall) }},
 	},
 	"Error.prototype": {depthLimited("toString")},
 	"Object": slices.Concat(
@@ -103,21 +103,21 @@ var builtinLimits = map[string][]builtinLimit{
 			{"entries", (*VM).listRecords},
 			{"values", (*VM).listRecords},
 		},
-		checked((*VM).checkStringArguments, "assign"),
-		checked(
+		withCheck((*VM).checkStringArguments, "assign"),
+		withCheck(
 			(*VM).revealAll, "getOwnPropertyNames", "getOwnPropertyDescriptors", "freeze", "seal", "preventExtensions",
 		),
-		checked((*VM).revealOne, "getOwnPropertyDescriptor", "hasOwn"),
-		checked(
+		withCheck((*VM).revealOne, "getOwnPropertyDescriptor", "hasOwn"),
+		withCheck(
 			func(vm *VM, _ string, call *goja.FunctionCall) { vm.checkPrototype(call.Argument(0), call.Argument(1)) },
 			"setPrototypeOf",
 		),
 	),
 	"Array": append(
-		checked(func(vm *VM, name string, call *goja.FunctionCall) { vm.capLength(name, call.Argument(0)) }, "from"),
+		withCheck(func(vm *VM, name string, call *goja.FunctionCall) { vm.checkLengthProperty(name, call.Argument(0)) }, "from"),
 		builtinLimit{"fromAsync", (*VM).addFromAsync},
 	),
-	"String": checked((*VM).checkRaw, "raw"),
+	"String": withCheck((*VM).checkRaw, "raw"),
 }
 
 // installBuiltinLimits sets up builtinLimits when the VM is created. It cannot wait until a script looks up a global
@@ -135,10 +135,10 @@ func (vm *VM) installBuiltinLimits() error {
 		vm.deferLimits(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
 		vm.deferLimits(errorProto, builtinLimits["Error.prototype"]),
 		// vm.deferLimits cannot defer this limit, because the prototype of Object.prototype is immutable.
-		vm.limitDepth(objectProto, "toLocaleString", nil),
-		vm.revealOwn(objectProto),
+		vm.limitRecursion(objectProto, "toLocaleString", nil),
+		vm.wrapHasOwnProperty(objectProto),
 		vm.addLegacyAccessors(objectProto),
-		vm.capStringIterator(stringProto),
+		vm.interruptLongStringIteration(stringProto),
 		vm.localizeNumbers("Number"),
 	}
 
@@ -151,7 +151,7 @@ func (vm *VM) installBuiltinLimits() error {
 		vm.rt.Get("BigInt")
 	}
 	if vm.prog.UsesRegex {
-		vm.useRegExp()
+		vm.installRegExpLimits()
 	}
 	return errors.Join(errs...)
 }

@@ -126,7 +126,7 @@ func (vm *VM) arrayToLocaleString(proto *goja.Object, name string) error {
 	if err := vm.defineMethod(proto, name, 0, localePolyfill.method(vm, "Array")); err != nil {
 		return err
 	}
-	return vm.limitDepth(proto, name, vm.checkElements)
+	return vm.limitRecursion(proto, name, vm.checkElements)
 }
 
 func (vm *VM) addFromAsync(class *goja.Object, name string) error {

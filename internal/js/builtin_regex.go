@@ -146,14 +146,14 @@ func (vm *VM) checkPattern(v goja.Value) {
 	}
 }
 
-func newRegExp(vm *VM) goja.Value { return vm.useRegExp() }
+func newRegExp(vm *VM) goja.Value { return vm.installRegExpLimits() }
 
-// useRegExp returns a RegExp constructor that checks patterns before compiling them. The constructor is created on
-// first use, because goja's RegExp built-ins take 15 KiB per VM.
-func (vm *VM) useRegExp() *goja.Object {
+// installRegExpLimits returns a RegExp constructor that checks patterns before compiling them. The constructor is
+// created on first use, because goja's RegExp built-ins take 15 KiB per VM.
+func (vm *VM) installRegExpLimits() *goja.Object {
 	if vm.regex == nil {
-		vm.regex = vm.capConstructor("RegExp", vm.translatePattern)
-		escapeErr := vm.limit(vm.regex, "escape", func(name string, call *goja.FunctionCall) {
+		vm.regex = vm.checkedConstructor("RegExp", vm.translatePattern)
+		escapeErr := vm.addCheck(vm.regex, "escape", func(name string, call *goja.FunctionCall) {
 			s, _ := call.Argument(0).(goja.String)
 			vm.checkLength(name, s, maxString)
 		})

@@ -114,7 +114,7 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, all bool) *directMatc
 		found.add(m)
 		return (all || found.global) && !vm.halt.Load()
 	})
-	vm.checkpoint()
+	vm.stopIfInterrupted()
 	if err != nil {
 		return nil
 	}
@@ -172,7 +172,7 @@ func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value 
 	parts := make([]any, 0, len(found.captures)+1)
 	partStart := 0
 	for match := range slices.Chunk(found.captures, found.perMatch) {
-		vm.checkpoint()
+		vm.stopIfInterrupted()
 		if match[0].end == partStart || match[0].start == s.Length() {
 			continue // an empty match does not separate at the start of a part or at the end of the text
 		}
@@ -211,7 +211,7 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 	b.Grow(s.Length())
 	copied := 0
 	for match := range slices.Chunk(found.captures, found.perMatch) {
-		vm.checkpoint()
+		vm.stopIfInterrupted()
 		b.WriteSubstring(s, copied, match[0].start)
 		copied = match[0].end
 
@@ -240,7 +240,7 @@ func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match [
 		if template.CharAt(i) != '$' {
 			continue
 		}
-		vm.checkpoint()
+		vm.stopIfInterrupted()
 
 		source := s
 		part := match[0]

@@ -42,14 +42,14 @@ func (vm *VM) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.Func
 			v, err := tryMatch(exec, call)
 			switch {
 			case err == nil:
-				vm.checkpoint()
+				vm.stopIfInterrupted()
 				return v
 			case err == regexp2.ErrBacktrackingStackLimit: //nolint:errorlint // tryMatch does not wrap
 				vm.stopMatch("the backtracking limit")
 			case vm.slot.used()-cpuAtStart >= matchLimit/4:
 				vm.stopMatch(matchTimeLimit())
 			}
-			vm.checkpoint()
+			vm.stopIfInterrupted()
 		}
 	}
 }
@@ -62,7 +62,7 @@ func (vm *VM) stopMatch(limit string) {
 	if vm.slot.interrupt(CPU) {
 		vm.exceededMatchLimit = limit
 	}
-	vm.checkpoint()
+	vm.stopIfInterrupted()
 }
 
 // tryMatch calls goja's exec and returns regexp2's error, if any. goja reports such an error by panicking with the
@@ -108,7 +108,7 @@ type textReader struct {
 }
 
 func (r *textReader) ReadRune() (c rune, size int, err error) {
-	r.vm.checkpoint()
+	r.vm.stopIfInterrupted()
 	if r.pos >= r.text.Length() {
 		return 0, 0, io.EOF
 	}

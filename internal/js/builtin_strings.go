@@ -26,7 +26,7 @@ func (vm *VM) checkConcatenation(call goja.FunctionCall) goja.Value {
 func (vm *VM) checkRope(s goja.String) {
 	if float64(s.Length()) > float64(vm.limits.Heap) {
 		vm.slot.interrupt(Heap)
-		vm.checkpoint()
+		vm.stopIfInterrupted()
 	}
 }
 
@@ -142,8 +142,8 @@ func (vm *VM) pad(method string, call goja.FunctionCall, start bool) goja.Value 
 	return s.Concat(fill)
 }
 
-// capReplace limits the length of the result of String.prototype.replace or replaceAll.
-func (vm *VM) capReplace(proto *goja.Object, name string) error {
+// limitReplace limits the length of the result of String.prototype.replace or replaceAll.
+func (vm *VM) limitReplace(proto *goja.Object, name string) error {
 	original, _ := goja.AssertFunction(proto.Get(name))
 	return vm.defineMethod(proto, name, 2, func(call goja.FunctionCall) goja.Value {
 		if mayDelegate(call) {
@@ -234,7 +234,7 @@ func (vm *VM) coerceThis(call *goja.FunctionCall) goja.String {
 
 // checkLength throws if s is longer than limit.
 func (vm *VM) checkLength(name string, s goja.String, limit int) {
-	vm.checkpoint()
+	vm.stopIfInterrupted()
 	if s != nil && s.Length() > limit {
 		vm.Throw(&RangeError{fmt.Sprintf("%s: the string is longer than %d", name, limit)})
 	}

@@ -47,7 +47,7 @@ func (h *jsonHost) SetExempt(exempt bool) (was bool) {
 
 // CheckOutput throws if the serialized JSON has outgrown the heap limit. It also checks for an interrupt.
 func (h *jsonHost) CheckOutput(size int) {
-	h.checkpoint()
+	h.stopIfInterrupted()
 	if uint64(size) > h.limits.Heap {
 		h.Throw(tooLong("JSON.stringify", int(h.limits.Heap)))
 	}
@@ -55,12 +55,12 @@ func (h *jsonHost) CheckOutput(size int) {
 
 // AllowProxies installs the check for prototype cycles that proxies need, and reports whether that succeeded.
 func (h *jsonHost) AllowProxies() bool {
-	return h.protect(func() { h.Must(h.capPrototypes()) }) == nil
+	return h.protect(func() { h.Must(h.rejectProxyPrototypeCycles()) }) == nil
 }
 
-func (h *jsonHost) Checkpoint()                               { h.checkpoint() }
+func (h *jsonHost) Checkpoint()                               { h.stopIfInterrupted() }
 func (h *jsonHost) FieldRead()                                { h.slot.fields.Add(1) }
-func (h *jsonHost) CheckLength(what string, array goja.Value) { h.capLength(what, array) }
+func (h *jsonHost) CheckLength(what string, array goja.Value) { h.checkLengthProperty(what, array) }
 func (h *jsonHost) Builtin(name string) *goja.Object          { return h.builtin(name) }
 func (h *jsonHost) ThrowRange(message string)                 { h.Throw(&RangeError{message}) }
 func (h *jsonHost) Warn(message string)                       { WarnOnce(h.VM, message) }

@@ -85,6 +85,6 @@ func bufferBytes(obj *goja.Object) ([]byte, bool) {
 // ArrayBuffer returns an ArrayBuffer backed by b. The script takes ownership of b, which is not copied.
 func (vm *VM) ArrayBuffer(b []byte) goja.Value {
 	vm.rt.Get("ArrayBuffer") // the lookup installs the size-limited constructor
-	vm.capTransfer()
+	vm.limitTransfer()
 	return vm.rt.ToValue(vm.rt.NewArrayBuffer(b))
 }

@@ -105,8 +105,8 @@ type VM struct {
 	share       *routeShare // VM count of the route that has borrowed this VM
 
 	// These belong to the limits on built-ins.
-	nativeDepth        int         // nesting depth of the built-ins that limitDepth wraps
-	typedArraysCapped  bool        // capTypedArrays has run
+	nativeDepth        int         // nesting depth of the built-ins that limitRecursion wraps
+	typedArraysCapped  bool        // limitTypedArrayMethods has run
 	exceededMatchLimit string      // describes the regular expression limit that caused the interrupt, or ""
 	halt               atomic.Bool // whether the script was interrupted; read by checkpoint
 

@@ -140,7 +140,7 @@ func (b *bundleArg) run() (goja.Value, error) {
 		}
 	}
 	if vm.prog.UsesShift {
-		if err := b.obj.Set("shift", vm.shift); err != nil {
+		if err := b.obj.Set("shift", vm.checkShiftOperand); err != nil {
 			return nil, err
 		}
 	}
