@@ -139,7 +139,7 @@ func (vm *VM) flatten(result []any, o *goja.Object, n, depth int64, level int) [
 
 	for i := range n {
 		v := o.Get(strconv.FormatInt(i, 10))
-		if v == nil {
+		if v == nil { // a hole in the array
 			continue
 		}
 

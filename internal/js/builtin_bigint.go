@@ -103,6 +103,8 @@ func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 			if exponent.Sign() > 0 {
 				exponent = big.NewInt(2 - int64(exponent.Bit(0)))
 			}
+			// The result has at least (base.BitLen()-1) * exponent bits. The first test keeps that product from
+			// overflowing.
 		case exponent.BitLen() > 32 || (uint64(base.BitLen())-1)*exponent.Uint64() > maxBigInt:
 			vm.throwBigIntTooLarge()
 		}
@@ -139,7 +141,7 @@ func newBigInt(vm *VM) goja.Value {
 
 // parseBigInt implements BigInt(string). Parsing takes quadratic time, so the length of s is limited.
 func (vm *VM) parseBigInt(s goja.String) goja.Value {
-	if s.Length() > maxBigInt/3 {
+	if s.Length() > maxBigInt/3 { // a decimal digit is worth a little more than 3 bits
 		vm.throwBigIntTooLarge()
 	}
 
@@ -186,7 +188,7 @@ const (
 	maxQuoted = 100
 )
 
-// truncateBigInt implements BigInt.asUintN and BigInt.asIntN.
+// truncateBigInt implements BigInt.asIntN(bits, value) if signed is true, and otherwise BigInt.asUintN.
 func (vm *VM) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
 	bits := call.Argument(0).ToNumber().ToFloat()
 	if bits != bits { // NaN
@@ -227,6 +229,7 @@ func (vm *VM) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
 
 	modulus := new(big.Int).Lsh(big.NewInt(1), uint(bits))
 	n := new(big.Int).Mod(x, modulus)
+	// In two's complement, the highest bit makes the number negative.
 	if signed && bits >= 1 && n.Bit(int(bits)-1) == 1 {
 		n.Sub(n, modulus)
 	}

@@ -135,7 +135,8 @@ func (vm *VM) checkedConstructor(name string, check func(*goja.ConstructorCall))
 	return wrapper
 }
 
-// requestedElements returns the number of elements that a buffer constructor's argument specifies.
+// requestedElements returns the number of elements that a buffer constructor's argument specifies. An ArrayBuffer
+// counts as 0, since a view of it allocates nothing. If that buffer is large, array iterators are made interruptible.
 func (vm *VM) requestedElements(v goja.Value) float64 {
 	obj, ok := v.(*goja.Object)
 	if !ok {

@@ -104,6 +104,7 @@ func (vm *VM) rejectProxyPrototypeCycles() error {
 // proxy. A property lookup would then recurse forever without running any JavaScript. goja itself rejects only cycles
 // that contain no proxy.
 func (vm *VM) checkPrototype(v, proto goja.Value) {
+	// Find the first proxy in proto's prototype chain, and the object behind v if v is a proxy.
 	firstProxy, _ := proto.(*goja.Object)
 	for firstProxy != nil && firstProxy.ExportType() != jsval.ProxyType {
 		firstProxy = firstProxy.Prototype()
@@ -115,6 +116,7 @@ func (vm *VM) checkPrototype(v, proto goja.Value) {
 		target = p.Target()
 	}
 
+	// Visit every object that a lookup through firstProxy can reach. Reaching target means a cycle.
 	seen := map[*goja.Object]bool{}
 	for queue := []*goja.Object{firstProxy}; len(queue) > 0; queue = queue[1:] {
 		obj := queue[0]

@@ -31,7 +31,8 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 			return vm.rt.ToValue(parseDate(vm.toString(call.Argument(0)).String(), zone))
 		})
 
-		// host, class and proto are ordinary objects, so setting their properties cannot fail.
+		// host holds what date.js needs from Go. host, class and proto are ordinary objects, so setting their
+		// properties cannot fail.
 		host := vm.rt.NewObject()
 		_ = host.Set("Original", original)
 		_ = host.Set("parse", parse)

@@ -87,6 +87,7 @@ func (d *dateFields) setTime(m []string) {
 // readOffset stores the UTC offset at the start of s in d. It returns the number of bytes read, or 0 if s does not
 // start with a valid offset.
 func (d *dateFields) readOffset(s string) int {
+	// The submatches are the sign, the hours and the minutes.
 	m := dateOffset.FindStringSubmatch(s)
 	if m == nil || dateNumber(m[2]) > 23 || dateNumber(m[3]) > 59 {
 		return 0
@@ -116,7 +117,8 @@ func (d *dateFields) readISO(m []string) bool {
 	return m[1] != "-000000" && (len(m[8]) < 2 || d.readOffset(m[8]) > 0)
 }
 
-// readLegacy reads a date that is not in ISO format. Words before the first number, such as the weekday, are ignored.
+// readLegacy fills d from a date that is not in ISO format, and reports whether it is well-formed. Words before the
+// first number, such as the weekday, are ignored.
 func (d *dateFields) readLegacy(s string) bool {
 	var numbers []string
 	hasTime := false
@@ -135,8 +137,8 @@ func (d *dateFields) readLegacy(s string) bool {
 			d.setTime(m[1:])
 		case startsWithDigit(token):
 			numbers = append(numbers, token)
-			rest = strings.TrimPrefix(rest, "-")
-		case (c == '+' || c == '-') && (hasTime || d.hasZone):
+			rest = strings.TrimPrefix(rest, "-") // a separator, not the sign of an offset
+		case (c == '+' || c == '-') && (hasTime || d.hasZone): // a UTC offset
 			n := d.readOffset(s)
 			if n == 0 {
 				return false
@@ -147,7 +149,7 @@ func (d *dateFields) readLegacy(s string) bool {
 				if !hasTime && !d.hasZone {
 					rest = strings.TrimPrefix(rest, "-") // as in 18-Apr-2021
 				}
-			} else if sawNumber || startsWithDigit(rest) {
+			} else if sawNumber || startsWithDigit(rest) { // an unknown word is allowed only before the numbers
 				return false
 			}
 		case sawNumber && strings.Contains("+-):", token):

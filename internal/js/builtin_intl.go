@@ -93,7 +93,7 @@ var localZone = sync.OnceValue(func() string {
 	return name
 })
 
-// timeFields returns the calendar and clock fields of a time value in a time zone.
+// timeFields returns the calendar and clock fields of a time value (argument 0) in a named time zone (argument 1).
 func (vm *VM) timeFields(call goja.FunctionCall) goja.Value {
 	name := call.Argument(1).String()
 	zone, err := loadZone(name)
@@ -124,6 +124,7 @@ func loadZone(name string) (*time.Location, error) {
 	if t, err := time.Parse("-07:00", name); err == nil {
 		return t.Location(), nil
 	}
+	// time.LoadLocation accepts these two, but they are not names of zones.
 	if name == "" || name == "Local" {
 		return nil, os.ErrNotExist
 	}

@@ -50,7 +50,7 @@ func (vm *VM) deferLimits(o *goja.Object, list []builtinLimit) error {
 func (l *lazyBuiltins) Get(name string) goja.Value {
 	l.vm.stopIfInterrupted()
 	i := l.index(name)
-	if i < 0 {
+	if i < 0 { // not one of the hidden methods
 		return nil
 	}
 
@@ -92,7 +92,7 @@ func (vm *VM) defineLazyProperties(v, key goja.Value) {
 
 	if obj == vm.rt.GlobalObject() {
 		if name, ok := key.(goja.String); ok && vm.isGlobal(name.String()) {
-			obj.Get(name.String())
+			obj.Get(name.String()) // the first read defines the global
 		}
 		return
 	}
@@ -111,19 +111,20 @@ func (vm *VM) defineLazyProperties(v, key goja.Value) {
 	}
 }
 
-// revealOne runs before a built-in that takes an object and a key, such as Object.hasOwn. It calls reveal so that the
-// built-in sees that property. revealAll reveals every property, for built-ins such as Object.getOwnPropertyNames.
+// revealOne runs before a built-in that takes an object and a key, such as Object.hasOwn. It defines that property if
+// it is lazy, so that the built-in sees it.
 func (vm *VM) revealOne(_ string, call *goja.FunctionCall) {
 	vm.defineLazyProperties(call.Argument(0), call.Argument(1))
 }
 
+// revealAll is like revealOne, but defines every lazy property, for built-ins such as Object.getOwnPropertyNames.
 func (vm *VM) revealAll(name string, call *goja.FunctionCall) {
 	vm.checkStringArguments(name, call)
 	vm.defineLazyProperties(call.Argument(0), nil)
 }
 
-// wrapHasOwnProperty wraps Object.prototype.hasOwnProperty to call reveal. It avoids VM.limit, whose wrapper allocates,
-// because scripts call hasOwnProperty very often.
+// wrapHasOwnProperty makes Object.prototype.hasOwnProperty see lazy properties. It avoids VM.addCheck, whose wrapper
+// allocates, because scripts call hasOwnProperty very often.
 func (vm *VM) wrapHasOwnProperty(proto *goja.Object) error {
 	original := jsval.Native(proto.Get("hasOwnProperty"))
 	return vm.defineMethod(proto, "hasOwnProperty", 1, func(call goja.FunctionCall) goja.Value {

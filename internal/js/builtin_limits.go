@@ -87,6 +87,8 @@ var builtinLimits = map[string][]builtinLimit{
 			}
 		}, "every", "filter", "find", "findIndex", "findLast", "findLastIndex", "flatMap", "forEach", "reduce",
 			"reduceRight", "some"),
+		// These work directly on the elements of a lazily parsed JSON array. true marks the methods that change the
+		// array.
 		unproxied(true, "copyWithin", "reverse", "shift", "splice", "unshift"),
 		unproxied(false, "includes", "indexOf", "lastIndexOf", "slice"),
 	),
@@ -132,6 +134,7 @@ func (vm *VM) installBuiltinLimits() error {
 	errs := []error{
 		vm.deferLimits(stringProto, builtinLimits["String.prototype"]),
 		vm.deferLimits(arrayProto, builtinLimits["Array.prototype"]),
+		// Any function leads to Function.prototype; vm.flat is just an example.
 		vm.deferLimits(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
 		vm.deferLimits(errorProto, builtinLimits["Error.prototype"]),
 		// vm.deferLimits cannot defer this limit, because the prototype of Object.prototype is immutable.
