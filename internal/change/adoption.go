@@ -37,7 +37,7 @@ func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings,
 			continue
 		}
 
-		key, found, err := unlistedKey(a.db, next.Key(), listedKeys)
+		key, found, err := firstUnlistedKey(a.db, next.Key(), listedKeys)
 		if err != nil {
 			return nil, err
 		}
@@ -57,8 +57,8 @@ func sameAccess(a, b *resource.Consumer) bool {
 	return a.Plan == b.Plan && sameTags
 }
 
-// unlistedKey returns the first key of a consumer that is not listed.
-func unlistedKey(
+// firstUnlistedKey returns the first key of a consumer that is not listed.
+func firstUnlistedKey(
 	db *state.DB, consumer resource.Key, listed map[resource.Key]bool,
 ) (key resource.Key, found bool, _ error) {
 	err := db.View(func(r *state.Reader) error {

@@ -94,8 +94,8 @@ func withCanaryEvent(ctx context.Context, db *state.DB, c *candidate.Record, act
 	return state.WithOrigin(ctx, origin)
 }
 
-// describeShare describes the share of a canary for the history.
-func describeShare(c *candidate.Record) string { return candidate.Portion(c.Share, c.By) }
+// describeCanaryShare describes the share of a canary for the history.
+func describeCanaryShare(c *candidate.Record) string { return candidate.Portion(c.Share, c.By) }
 
 // CanaryEnd returns the transaction that has promoted or aborted a canary, or nil if there is none.
 func CanaryEnd(db *state.DB, id string) (end *state.Transaction, err error) {
@@ -119,8 +119,8 @@ func CanaryEnd(db *state.DB, id string) (end *state.Transaction, err error) {
 	return end, err
 }
 
-// currentDB returns the state once this node has all committed changes.
-func (w *Writer) currentDB(ctx context.Context) (*state.DB, error) {
+// caughtUpDB returns the state once this node has all committed changes.
+func (w *Writer) caughtUpDB(ctx context.Context) (*state.DB, error) {
 	db := w.Store.DB()
 	if db == nil {
 		return nil, resource.Errorf(resource.NoLeader, "the store is not open yet")

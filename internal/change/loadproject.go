@@ -128,7 +128,7 @@ func (l *loader) adoptionChange(key resource.Key, project string) (Change, error
 		return Change{}, resource.Errorf(resource.PreconditionFailed, "%s was deleted meanwhile", key)
 	}
 
-	obj = resource.InProject(withSecretsKept(obj), project)
+	obj = resource.InProject(withSecretsRedacted(obj), project)
 	return Change{Object: obj, If: state.IfVersion(rec.Version), Adopt: true}, nil
 }
 

@@ -26,7 +26,7 @@ func checkSecretUnused(db *state.DB, secret resource.Key) error {
 		return err
 	}
 	if len(users) == 0 {
-		user, err := canaryUsing(db, secret)
+		user, err := canaryResourceUsingSecret(db, secret)
 		if user == nil {
 			return err
 		}

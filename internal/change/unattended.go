@@ -34,7 +34,7 @@ func MarkOld(db *state.DB, changes []Change, findings lint.Findings, plan func([
 			return err
 		}
 		if obj != nil {
-			stored = append(stored, Change{Object: withSecretsKept(obj)})
+			stored = append(stored, Change{Object: withSecretsRedacted(obj)})
 		}
 	}
 	if stored == nil {
