@@ -12,7 +12,7 @@ import (
 // adoptionWarnings reports the consumers that a project's files take over, if that gives another plan or other tags to
 // keys which the files do not list. Where customers choose their names, those may be a stranger's.
 func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings, _ error) {
-	if !a.problems.isEmpty() || !state.OriginOf(ctx).Deploys() {
+	if !a.problems.isEmpty() || !state.OriginOf(ctx).Deploys() { // only for valid changes that deploy resource files
 		return nil, nil
 	}
 
@@ -33,6 +33,7 @@ func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings,
 		if err != nil {
 			return nil, err
 		}
+		// Only a stored consumer that belongs to no project is taken over.
 		if stored == nil || stored.Project != "" || sameAccess(stored, next) {
 			continue
 		}
@@ -48,6 +49,7 @@ func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings,
 				next.Key(), key.Name))
 		}
 	}
+	// Few limits how many of the warnings are listed.
 	return warnings.Few(), nil
 }
 

@@ -83,7 +83,7 @@ func putCandidateOp(c *candidate.Record, version uint64) (state.Op, error) {
 }
 
 // withCanaryEvent returns a context whose commands appear in the history as an action on the canary c. It returns ctx
-// itself if c is no canary, or if the cluster's feature level is too low to record such events.
+// itself if c is no canary, or if some node is too old to record such events (the cluster's feature level is too low).
 func withCanaryEvent(ctx context.Context, db *state.DB, c *candidate.Record, action, detail string) context.Context {
 	if c.Mode != candidate.Canary || db.UsedLevel() < state.LevelRollouts {
 		return ctx
@@ -94,13 +94,13 @@ func withCanaryEvent(ctx context.Context, db *state.DB, c *candidate.Record, act
 	return state.WithOrigin(ctx, origin)
 }
 
-// describeCanaryShare describes the share of a canary for the history.
+// describeCanaryShare says which share of the traffic a canary gets, for the history.
 func describeCanaryShare(c *candidate.Record) string { return candidate.Portion(c.Share, c.By) }
 
 // CanaryEnd returns the transaction that has promoted or aborted a canary, or nil if there is none.
 func CanaryEnd(db *state.DB, id string) (end *state.Transaction, err error) {
 	err = db.View(func(r *state.Reader) error {
-		for t, err := range r.History(0) {
+		for t, err := range r.History(0) { // 0 starts at the latest transaction
 			if err != nil {
 				return err
 			}

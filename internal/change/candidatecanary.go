@@ -21,6 +21,7 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 	for _, op := range ops {
 		change := Change{Key: op.Key, If: op.If}
 		rec := state.Record{Key: op.Key, Data: op.Data}
+		// op.Only marks an operation that is only a precondition.
 		if op.Only { // the resource is listed but unchanged, so its data is the stored one
 			var found bool
 			if err := w.Store.DB().View(func(r *state.Reader) (err error) {
@@ -30,7 +31,7 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 				return Results{}, err
 			}
 			if !found {
-				continue
+				continue // it neither exists nor is created
 			}
 		}
 
@@ -55,8 +56,8 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 	return results, err
 }
 
-// CandidateDiff compares the resources that a candidate changes with the stored ones. It omits those that are not
-// visible.
+// CandidateDiff compares the resources that a candidate changes with the stored ones. It omits those for which visible
+// returns false.
 func CandidateDiff(
 	r *state.Reader, c *candidate.Record, compare resource.Comparer, visible func(resource.Key) bool,
 ) ([]resource.Revision, error) {
@@ -67,7 +68,7 @@ func CandidateDiff(
 
 	revisions := []resource.Revision{}
 	for _, op := range ops {
-		if op.Only || !visible(op.Key) {
+		if op.Only || !visible(op.Key) { // op.Only: a mere precondition
 			continue
 		}
 
