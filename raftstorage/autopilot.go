@@ -26,9 +26,9 @@ type autopilot struct {
 	wake     chan struct{} // wakes the loop in autopilot.lead
 }
 
-// lead reconciles the cluster's members until ctx is done. It runs only on the leader.
-func (a *autopilot) lead(ctx context.Context) {
-	if !a.ownsID(ctx) {
+// runAsLeader reconciles the cluster's members until ctx is done. It runs only on the leader.
+func (a *autopilot) runAsLeader(ctx context.Context) {
+	if !a.confirmOwnServerID(ctx) {
 		return
 	}
 
@@ -59,13 +59,13 @@ func (a *autopilot) lead(ctx context.Context) {
 	}
 }
 
-// leadStandalone finishes any pending [Node.Recover] and raises the feature level, retrying until both succeed or ctx
-// is done. A standalone node runs it instead of [autopilot.lead].
-func (a *autopilot) leadStandalone(ctx context.Context) {
+// runAsStandaloneLeader finishes any pending [Node.Recover] and raises the feature level, retrying until both succeed
+// or ctx is done. A standalone node runs it instead of [autopilot.lead].
+func (a *autopilot) runAsStandaloneLeader(ctx context.Context) {
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
-		records, _, err := a.records()
+		memberRecords, _, err := a.records()
 		if err == nil {
-			err = errors.Join(a.finishRecovery(ctx), a.raiseLevel(ctx, a.servers(), records))
+			err = errors.Join(a.finishRecovery(ctx), a.raiseFeatureLevel(ctx, a.servers(), memberRecords))
 		}
 		if err == nil || !sleep(ctx, pause) {
 			return
@@ -105,7 +105,7 @@ func (a *autopilot) reconcile(ctx context.Context) error {
 		}
 	}
 
-	if err := a.raiseLevel(ctx, servers, records); err != nil {
+	if err := a.raiseFeatureLevel(ctx, servers, records); err != nil {
 		return err
 	}
 
@@ -140,15 +140,15 @@ func (a *autopilot) collectCandidates(
 
 	// Read this leader's indexes before querying the servers. Otherwise, entries appended during the queries would make
 	// the servers appear to lag.
-	last := a.currentRaft().LastIndex()
-	applied := a.db.Applied()
+	leaderLast := a.currentRaft().LastIndex()
+	leaderApplied := a.db.Applied()
 
 	infos, errs := a.queryMembers(ctx, toQuery)
 	queryErrs := map[string]error{}
 	for i, server := range toQuery {
 		a.contacts.recordQuery(string(server.ID), infos[i], errs[i])
 		queryErrs[string(server.ID)] = errs[i]
-		a.notifyStray(ctx, infos[i])
+		a.notifyIfStrayCluster(ctx, infos[i])
 	}
 	a.logReachability(servers, queryErrs)
 
@@ -171,12 +171,12 @@ func (a *autopilot) collectCandidates(
 			reachesLeader:  now.Sub(known.pulseAt) < pulseValidity,
 		}
 		if !known.followingSince.IsZero() {
-			c.contact = max(now.Sub(known.followingSince), 1) // never 0, which means "not following"
+			c.followingFor = max(now.Sub(known.followingSince), 1) // never 0, which means "not following"
 		}
 		// Compute the lag only for servers that were queried just now. An older report would overstate it.
 		if _, fresh := queryErrs[id]; fresh {
-			c.lag = last - min(last, known.report.Last)
-			c.applyLag = applied - min(applied, known.report.Applied)
+			c.lag = leaderLast - min(leaderLast, known.report.Last)
+			c.applyLag = leaderApplied - min(leaderApplied, known.report.Applied)
 		}
 
 		candidates[i] = c
@@ -195,28 +195,28 @@ func (a *autopilot) voterTarget() int {
 // adjustVoters promotes, demotes or replaces at most one server.
 func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) error {
 	// A voter that is configured as an edge is demoted first, unless the quorum needs its vote.
-	edge := pickDemotion(candidates)
-	if edge != "" {
-		if err := a.demote(ctx, edge); !errors.Is(err, errVoteNeeded) {
+	edgeVoter := pickDemotion(candidates)
+	if edgeVoter != "" {
+		if err := a.demote(ctx, edgeVoter); !errors.Is(err, errVoteNeeded) {
 			return err
 		}
 	}
 
 	// If there is a vacancy, check that the voters can reach each healthy spare (a non-voter that may vote).
-	level := a.usedLevel()
+	level := a.usedFeatureLevel()
 	servers := a.servers()
-	open, downVoter := findVacancy(candidates, a.voterTarget(), a.timing.replace)
+	hasVacancy, downVoter := findVacancy(candidates, a.voterTarget(), a.timing.replace)
 	for i, c := range candidates {
 		spare := !c.voter && !c.edge
-		if open && spare && c.healthProblem(level, a.timing.steady) == "" {
-			candidates[i].reachProblem = a.checkReachable(ctx, servers, c.id, candidates)
+		if hasVacancy && spare && c.healthProblem(level, a.timing.steady) == "" {
+			candidates[i].reachProblem = a.reachProblemOf(ctx, servers, c.id, candidates)
 		}
 	}
 
 	// Pick the server to promote, and record for the status why the others are not promoted.
-	next, problems := pickPromotion(candidates, open, level, a.timing.steady)
-	if edge != "" {
-		problems[edge] = errVoteNeeded.Error()
+	next, problems := pickPromotion(candidates, hasVacancy, level, a.timing.steady)
+	if edgeVoter != "" {
+		problems[edgeVoter] = errVoteNeeded.Error()
 	}
 	maps.Copy(problems, unreachableReasons(candidates, a.id()))
 
@@ -244,13 +244,13 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 
 	server, ok := findServer(a.servers(), next)
 	checked, _ := findServer(servers, next)
-	m := a.running()
+	rn := a.runningRaftNode()
 	stillPromotable := ok && server == checked && server.Suffrage != raft.Voter
-	if m == nil || !stillPromotable {
+	if rn == nil || !stillPromotable {
 		return nil // the server was changed or removed during the reachability check
 	}
 
-	if err := m.await(m.raft.AddVoter(server.ID, server.Address, 0, a.timing.change)); err != nil {
+	if err := rn.await(rn.raft.AddVoter(server.ID, server.Address, 0, a.timing.change)); err != nil {
 		return changeError("promote server "+next, err)
 	}
 
@@ -277,11 +277,11 @@ func (a *autopilot) demote(ctx context.Context, id string) error {
 		return a.transferLeadership(ctx, "")
 	}
 
-	m := a.running()
-	if m == nil {
+	rn := a.runningRaftNode()
+	if rn == nil {
 		return nil
 	}
-	if err := m.await(m.raft.DemoteVoter(raft.ServerID(id), 0, a.timing.change)); err != nil {
+	if err := rn.await(rn.raft.DemoteVoter(raft.ServerID(id), 0, a.timing.change)); err != nil {
 		return changeError("demote server "+id, err)
 	}
 
@@ -307,8 +307,8 @@ func (ms *membership) serveReach(ctx context.Context, _ peer.Identity, in reachR
 	return struct{}{}, nil
 }
 
-// reachFrom asks a member, possibly this node, to check that it can connect to the server named in the request.
-func (a *autopilot) reachFrom(ctx context.Context, from raft.Server, in reachRequest) error {
+// checkReachFrom asks a member, possibly this node, to check that it can connect to the server named in the request.
+func (a *autopilot) checkReachFrom(ctx context.Context, from raft.Server, in reachRequest) error {
 	if from.ID == a.id() {
 		_, err := a.serveReach(ctx, peer.Identity{}, in)
 		return err
@@ -316,9 +316,9 @@ func (a *autopilot) reachFrom(ctx context.Context, from raft.Server, in reachReq
 	return a.call(ctx, a.addressOf(from), "reach", in, nil)
 }
 
-// checkReachable asks every voter to connect to the given server at its configured address. It returns a description of
+// reachProblemOf asks every voter to connect to the given server at its configured address. It returns a description of
 // the first failure, or "" if all succeed. Voters that are down are skipped, because a new voter is then needed most.
-func (a *autopilot) checkReachable(
+func (a *autopilot) reachProblemOf(
 	ctx context.Context, servers []raft.Server, id string, candidates []candidate,
 ) string {
 	target, ok := findServer(servers, id)
@@ -339,7 +339,7 @@ func (a *autopilot) checkReachable(
 		voter, _ := findServer(servers, c.id)
 		wg.Go(func() {
 			in := reachRequest{id, string(target.Address)}
-			if err := a.reachFrom(ctx, voter, in); err != nil {
+			if err := a.checkReachFrom(ctx, voter, in); err != nil {
 				problems[i] = fmt.Sprintf("voter %s cannot reach it at %s: %v", c.id, in.Address, err)
 			}
 		})
@@ -349,15 +349,15 @@ func (a *autopilot) checkReachable(
 	return cmp.Or(problems...)
 }
 
-// raiseLevel raises the feature level to the highest that all members support. It is never lowered, because entries
-// written at that level remain.
-func (a *autopilot) raiseLevel(ctx context.Context, servers []raft.Server, records map[string]memberRecord) error {
-	common := a.commonLevel(servers, records)
-	if common <= a.usedLevel() {
+// raiseFeatureLevel raises the feature level to the highest that all members support. It is never lowered, because
+// entries written at that level remain.
+func (a *autopilot) raiseFeatureLevel(ctx context.Context, servers []raft.Server, records map[string]memberRecord) error {
+	common := a.commonFeatureLevel(servers, records)
+	if common <= a.usedFeatureLevel() {
 		return nil
 	}
 
-	op, err := putLevel(common)
+	op, err := featureLevelOp(common)
 	if err != nil {
 		return err
 	}

@@ -29,12 +29,12 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 		return nil, resource.Errorf(
 			resource.Conflict, "this is cluster %s, but server %s wants to join cluster %s", cluster, in.ID, in.Cluster,
 		)
-	case a.strayReason() != "":
+	case a.strayClusterReason() != "":
 		return nil, resource.Errorf(resource.Conflict, "server %s has started a second cluster: see its status", a.id())
-	case in.Level < a.usedLevel():
+	case in.Level < a.usedFeatureLevel():
 		return nil, resource.Errorf(
 			resource.Conflict, "server %s supports feature level %d and cluster %s uses level %d: upgrade it", in.ID,
-			in.Level, cluster, a.usedLevel(),
+			in.Level, cluster, a.usedFeatureLevel(),
 		)
 	}
 
@@ -46,7 +46,7 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 	if err != nil {
 		return nil, err
 	}
-	if why := a.checkDuplicate(ctx, in, records[in.ID]); why != "" {
+	if why := a.duplicateIDReason(ctx, in, records[in.ID]); why != "" {
 		return nil, resource.Errorf(resource.Conflict, "%s", why)
 	}
 
@@ -127,11 +127,11 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 		}
 	}
 
-	m := a.running()
-	if m == nil {
+	rn := a.runningRaftNode()
+	if rn == nil {
 		return notLeader()
 	}
-	if err := m.await(m.raft.AddNonvoter(
+	if err := rn.await(rn.raft.AddNonvoter(
 		raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), 0, a.timing.change,
 	)); err != nil {
 		return changeError("add server "+joiner.ID, err)
@@ -146,11 +146,11 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 
 // removeServer removes a server from the configuration and deletes its record. The caller holds a.changeMu.
 func (a *autopilot) removeServer(ctx context.Context, id string) error {
-	m := a.running()
-	if m == nil {
+	rn := a.runningRaftNode()
+	if rn == nil {
 		return notLeader()
 	}
-	if err := m.await(m.raft.RemoveServer(raft.ServerID(id), 0, a.timing.change)); err != nil {
+	if err := rn.await(rn.raft.RemoveServer(raft.ServerID(id), 0, a.timing.change)); err != nil {
 		return changeError("remove server "+id, err)
 	}
 	return a.deleteRecord(ctx, id)

@@ -161,19 +161,19 @@ const placeholderSuffix = ".invalid:1"
 
 // writeAddress changes the address of a server in the configuration.
 func (a *autopilot) writeAddress(server raft.Server, address string) error {
-	m := a.running()
-	if m == nil {
+	rn := a.runningRaftNode()
+	if rn == nil {
 		return errors.New("this node is being restarted")
 	}
 
 	// Adding a server that is already a member only updates its address.
 	var future raft.Future
 	if server.Suffrage == raft.Voter {
-		future = m.raft.AddVoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
+		future = rn.raft.AddVoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
 	} else {
-		future = m.raft.AddNonvoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
+		future = rn.raft.AddNonvoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
 	}
-	if err := m.await(future); err != nil {
+	if err := rn.await(future); err != nil {
 		return fmt.Errorf("new address of server %s: %w", server.ID, err)
 	}
 

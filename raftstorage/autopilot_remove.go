@@ -13,7 +13,7 @@ import (
 )
 
 // serveRemove removes a server. It runs on the leader.
-func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal) (any, error) {
+func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in serverRequest) (any, error) {
 	if !a.leads() {
 		return nil, notLeader()
 	}
@@ -94,7 +94,7 @@ func (a *autopilot) checkRemovable(ctx context.Context, servers []raft.Server, s
 }
 
 // serveTransfer transfers leadership.
-func (a *autopilot) serveTransfer(ctx context.Context, _ peer.Identity, in removal) (any, error) {
+func (a *autopilot) serveTransfer(ctx context.Context, _ peer.Identity, in serverRequest) (any, error) {
 	if !a.leads() {
 		return nil, notLeader()
 	}
@@ -104,14 +104,14 @@ func (a *autopilot) serveTransfer(ctx context.Context, _ peer.Identity, in remov
 // transferLeadership transfers leadership to the server with the given ID or name. An empty string selects a healthy
 // voter. transferLeadership returns when the transfer completes or times out.
 func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
-	m := a.running()
-	if m == nil {
+	rn := a.runningRaftNode()
+	if rn == nil {
 		return notLeader()
 	}
 
 	var future raft.Future
 	if to == "" {
-		future = m.transferToAny(ctx)
+		future = rn.transferToAny(ctx)
 	} else {
 		server, err := a.findMember(a.servers(), to)
 		switch {
@@ -122,11 +122,11 @@ func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
 		case server.Suffrage != raft.Voter:
 			return resource.Errorf(resource.Conflict, "server %s is not a voter and cannot become leader", server.ID)
 		}
-		future = m.raft.LeadershipTransferToServer(server.ID, server.Address)
+		future = rn.raft.LeadershipTransferToServer(server.ID, server.Address)
 	}
 
 	done := make(chan error, 1)
-	go func() { done <- m.await(future) }()
+	go func() { done <- rn.await(future) }()
 	select {
 	case err := <-done:
 		if err != nil {

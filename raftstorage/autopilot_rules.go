@@ -26,7 +26,7 @@ type candidate struct {
 	id             string
 	voter          bool          // the raft configuration lists the server as a voter
 	edge           bool          // configured never to vote
-	contact        time.Duration // duration of uninterrupted contact with this leader; 0 if not following
+	followingFor   time.Duration // duration of uninterrupted contact with this leader; 0 if not following
 	downtime       time.Duration // how long the server has not responded to this leader; 0 if it responds
 	lag            uint64        // number of entries by which the server's log trails the leader's
 	reachesLeader  bool          // the server has reached the leader at the leader's advertised address
@@ -43,9 +43,9 @@ type candidate struct {
 // reachNotChecked is the value of candidate.reachProblem until the voters have tried to connect to the candidate.
 const reachNotChecked = "the voters have not tried to reach it yet"
 
-// problem says why the non-voter c cannot be promoted, or returns "". level is the cluster's feature level, and steady
-// is how long c must have been in uninterrupted contact with the leader.
-func (c candidate) problem(level int, steady time.Duration) string {
+// promotionProblem says why the non-voter c cannot be promoted, or returns "". level is the cluster's feature level,
+// and steady is how long c must have been in uninterrupted contact with the leader.
+func (c candidate) promotionProblem(level int, steady time.Duration) string {
 	return cmp.Or(c.healthProblem(level, steady), c.reachProblem)
 }
 
@@ -57,13 +57,13 @@ func (c candidate) healthProblem(level int, steady time.Duration) string {
 	case c.storageProblem != "":
 		return "it is not promoted while its storage is failing: " +
 			strings.TrimPrefix(c.storageProblem, "the storage of this node fails: ")
-	case c.contact == 0:
+	case c.followingFor == 0:
 		return adminapi.NotFollowing
 	case !c.reachesLeader:
 		return "it has not reached the leader at its advertised address"
 	case c.level < level:
 		return fmt.Sprintf("it supports feature level %d and the cluster uses level %d: upgrade it", c.level, level)
-	case c.contact < steady:
+	case c.followingFor < steady:
 		return "it is promoted once it has been stable for a few seconds"
 	case c.lag >= maxLag:
 		return fmt.Sprintf("it is %d entries behind", c.lag)
@@ -98,11 +98,11 @@ func pickPromotion(
 	// Prefer the spare that has been in contact with the leader for longest.
 	spares := slices.DeleteFunc(slices.Clone(servers), func(c candidate) bool { return c.voter || c.edge })
 	slices.SortFunc(spares, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(b.contact, a.contact), cmp.Compare(a.id, b.id))
+		return cmp.Or(cmp.Compare(b.followingFor, a.followingFor), cmp.Compare(a.id, b.id))
 	})
 
 	for _, c := range spares {
-		problem := c.problem(level, steady)
+		problem := c.promotionProblem(level, steady)
 		switch {
 		case problem == "" && open && next == "":
 			next = c.id

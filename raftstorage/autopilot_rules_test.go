@@ -10,7 +10,7 @@ import (
 func TestPromotion(t *testing.T) {
 	t.Parallel()
 	good := func(id string) candidate {
-		return candidate{id: id, contact: 3 * time.Second, reachesLeader: true, level: 1}
+		return candidate{id: id, followingFor: 3 * time.Second, reachesLeader: true, level: 1}
 	}
 
 	with := func(c candidate, change func(*candidate)) candidate { change(&c); return c }
@@ -40,13 +40,13 @@ func TestPromotion(t *testing.T) {
 		},
 		"there, but apart": {
 			servers: []candidate{
-				leader, with(good("b"), func(c *candidate) { c.contact, c.unreachable = 0, "it calls" }),
+				leader, with(good("b"), func(c *candidate) { c.followingFor, c.unreachable = 0, "it calls" }),
 			},
 			target:   3,
 			problems: map[string]string{"b": "it calls"},
 		},
 		"the steadiest first": {
-			servers:  []candidate{leader, good("b"), with(good("c"), func(c *candidate) { c.contact *= 2 })},
+			servers:  []candidate{leader, good("b"), with(good("c"), func(c *candidate) { c.followingFor *= 2 })},
 			target:   3,
 			next:     "c",
 			problems: map[string]string{"b": ""},
@@ -60,12 +60,12 @@ func TestPromotion(t *testing.T) {
 			servers: []candidate{leader, with(good("b"), func(c *candidate) { c.edge = true })}, target: 3,
 		},
 		"no contact": {
-			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.contact = 0 })},
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.followingFor = 0 })},
 			target:   3,
 			problems: map[string]string{"b": "it does not follow the leader"},
 		},
 		"new contact": {
-			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.contact = time.Second })},
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.followingFor = time.Second })},
 			target:   3,
 			problems: map[string]string{"b": "it is promoted once it has been stable for a few seconds"},
 		},

@@ -125,11 +125,11 @@ func TestEdgeWithoutRecordIsNotPromoted(t *testing.T) {
 	var candidates []candidate
 	c.eventually("be healthy", func() bool {
 		candidates = a.collectCandidates(t.Context(), a.servers(), nil)
-		return len(candidates) == 2 && candidates[1].healthProblem(a.usedLevel(), 0) == ""
+		return len(candidates) == 2 && candidates[1].healthProblem(a.usedFeatureLevel(), 0) == ""
 	})
 
 	candidates[1].reachProblem = ""
-	if next, _ := pickPromotion(candidates, true, a.usedLevel(), 0); next != "" {
+	if next, _ := pickPromotion(candidates, true, a.usedFeatureLevel(), 0); next != "" {
 		t.Errorf("the edge %s would become a voter", next)
 	}
 }

@@ -106,7 +106,7 @@ func (a *autopilot) probeLinks(ctx context.Context, servers []raft.Server) map[l
 				continue
 			}
 			wg.Go(func() {
-				err := a.reachFrom(ctx, from, reachRequest{string(to.ID), a.addressOf(to)})
+				err := a.checkReachFrom(ctx, from, reachRequest{string(to.ID), a.addressOf(to)})
 				mu.Lock()
 				defer mu.Unlock()
 				reaches[link{from.ID, to.ID}] = err == nil

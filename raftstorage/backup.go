@@ -18,12 +18,12 @@ import (
 // The backup is spooled to the data directory, so that a slow w blocks nothing else. If the disk is full, or the
 // directory is gone, it is written to w directly.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (state.SnapshotHeader, error) {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return state.SnapshotHeader{}, err
 	}
 
-	header, err := s.backup(ctx, time.Now().UTC(), &stoppableWriter{withContext(ctx, w), s.stop})
+	header, err := s.backup(ctx, time.Now().UTC(), &stoppableWriter{cancelableWriter(ctx, w), s.stop})
 	if err != nil {
 		return state.SnapshotHeader{}, fmt.Errorf("backup: %w", err)
 	}
@@ -37,7 +37,7 @@ func (s *store) backup(ctx context.Context, now time.Time, w io.Writer) (header 
 		return s.db.BackupWith(w, now, s.cfg.BackupUsage)
 	}
 
-	header, err = s.db.BackupWith(&stoppableWriter{withContext(ctx, f), s.stop}, now, s.cfg.BackupUsage)
+	header, err = s.db.BackupWith(&stoppableWriter{cancelableWriter(ctx, f), s.stop}, now, s.cfg.BackupUsage)
 	if err != nil {
 		err = errors.Join(err, f.discard())
 	}
@@ -81,8 +81,8 @@ func (f *spool) discard() error {
 	return err
 }
 
-// withContext returns a writer that fails once ctx is done.
-func withContext(ctx context.Context, w io.Writer) io.Writer { return &contextWriter{ctx, w} }
+// cancelableWriter returns a writer that fails once ctx is done.
+func cancelableWriter(ctx context.Context, w io.Writer) io.Writer { return &contextWriter{ctx, w} }
 
 type contextWriter struct {
 	ctx context.Context //nolint:containedctx // scoped to one call

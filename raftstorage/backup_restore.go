@@ -40,7 +40,7 @@ const (
 // everywhere; until then nothing has changed. The error has a code: validation_failed for an invalid backup, too_large
 // above 4 GiB, conflict if another restore is running, or one of those of [Node.Propose].
 func (n *Node) Restore(ctx context.Context, r io.Reader) error {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader) error {
 	sum := sha256.New()
 	size, err := io.Copy(
-		io.MultiWriter(&stoppableWriter{withContext(ctx, f), s.stop}, sum), io.LimitReader(r, maxBackup+1),
+		io.MultiWriter(&stoppableWriter{cancelableWriter(ctx, f), s.stop}, sum), io.LimitReader(r, maxBackup+1),
 	)
 	switch {
 	case err != nil:
@@ -78,7 +78,7 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	if state.KeepsInstances(ctx) {
 		header.Level = max(header.Level, state.LevelKeepInstances)
 	}
-	if err := s.membership.awaitLevel(ctx, header.Level); err != nil {
+	if err := s.membership.awaitFeatureLevel(ctx, header.Level); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
 
@@ -99,7 +99,7 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	}
 	defer s.restorer.unlockRestore(lock)
 
-	if err := s.restorer.clearParts(ctx); err != nil {
+	if err := s.restorer.deleteAllParts(ctx); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
 
@@ -109,10 +109,10 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	defer context.AfterFunc(lock.Context(), func() { cancel(context.Cause(lock.Context())) })()
 	err = s.restorer.sendParts(uploadCtx, restore, f)
 	if err == nil {
-		err = n.endRestore(ctx, s, restore)
+		err = n.commitRestore(ctx, s, restore)
 	}
 	if err != nil {
-		s.restorer.dropParts(id)
+		s.restorer.deleteFailedRestoreParts(id)
 		return fmt.Errorf("restore: %w", err)
 	}
 
@@ -239,13 +239,14 @@ func (r *restorer) retryTransient(ctx context.Context, do func(context.Context) 
 	}
 }
 
-// endRestore proposes the command that replaces all user data with the uploaded backup. Applying that command can take
-// longer than the proposal timeout, so after an error, endRestore checks whether the restore has succeeded anyway.
-func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore) error {
+// commitRestore proposes the command that replaces all user data with the uploaded backup. Applying that command can
+// take longer than the proposal timeout, so after an error, commitRestore checks whether the restore has succeeded
+// anyway.
+func (n *Node) commitRestore(ctx context.Context, s *store, restore *state.Restore) error {
 	origin := state.OriginOf(ctx).AtLevel(s.db.UsedLevel())
 	return s.restorer.retryTransient(ctx, func(ctx context.Context) error {
 		_, err := s.propose(ctx, state.Command{
-			Restore: restore, Anew: s.membership.allSupport(state.LevelAnew), Origin: &origin,
+			Restore: restore, Anew: s.membership.allSupportLevel(state.LevelAnew), Origin: &origin,
 			KeepInstances: state.KeepsInstances(ctx),
 		})
 		if err == nil || resource.CodeOf(err) == resource.ValidationFailed {
@@ -262,10 +263,10 @@ func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore)
 	})
 }
 
-// clearParts deletes all uploaded backup chunks. The caller must hold the restore lock, so every stored chunk belongs
-// to an abandoned restore, even one committed after that restore ended.
-func (r *restorer) clearParts(ctx context.Context) error {
-	old, err := r.deletePartOps("")
+// deleteAllParts deletes all uploaded backup chunks. The caller must hold the restore lock, so every stored chunk
+// belongs to an abandoned restore, even one committed after that restore ended.
+func (r *restorer) deleteAllParts(ctx context.Context) error {
+	old, err := r.partDeletionOps("")
 	if err != nil {
 		return err
 	}
@@ -283,7 +284,7 @@ func (r *restorer) deleteAbandonedParts(ctx context.Context) error {
 		if locked || err != nil {
 			return err
 		}
-		old, err = deletePartOpsIn(reader, "")
+		old, err = partDeletionOpsIn(reader, "")
 		return err
 	})
 
@@ -302,17 +303,18 @@ func (r *restorer) runPartCleanup(ctx context.Context) {
 	}
 }
 
-// deletePartOps returns the operations that delete the backup chunks uploaded by restore id, or all chunks if id is "".
-func (r *restorer) deletePartOps(id string) (ops []state.Op, err error) {
+// partDeletionOps returns the operations that delete the backup chunks uploaded by restore id, or all chunks if id is
+// "".
+func (r *restorer) partDeletionOps(id string) (ops []state.Op, err error) {
 	err = r.db.View(func(reader *state.Reader) (err error) {
-		ops, err = deletePartOpsIn(reader, id)
+		ops, err = partDeletionOpsIn(reader, id)
 		return err
 	})
 	return ops, err
 }
 
-// deletePartOpsIn is like [restorer.deletePartOps], but uses an open read transaction.
-func deletePartOpsIn(r *state.Reader, id string) (ops []state.Op, err error) {
+// partDeletionOpsIn is like [restorer.partDeletionOps], but uses an open read transaction.
+func partDeletionOpsIn(r *state.Reader, id string) (ops []state.Op, err error) {
 	for rec, err := range r.List(state.Part, id) {
 		if err != nil {
 			return nil, err
@@ -322,14 +324,14 @@ func deletePartOpsIn(r *state.Reader, id string) (ops []state.Op, err error) {
 	return ops, nil
 }
 
-// dropParts deletes the backup chunks uploaded by the failed restore id. If it cannot, [restorer.runPartCleanup] or the
-// next restore deletes them.
-func (r *restorer) dropParts(id string) {
+// deleteFailedRestoreParts deletes the backup chunks uploaded by the failed restore id. If it cannot,
+// [restorer.runPartCleanup] or the next restore deletes them.
+func (r *restorer) deleteFailedRestoreParts(id string) {
 	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.timing.propose)
 	defer cancel()
 
-	own, err := r.deletePartOps(id)
-	if err = errors.Join(err, r.deleteParts(ctx, own)); err != nil {
+	ops, err := r.partDeletionOps(id)
+	if err = errors.Join(err, r.deleteParts(ctx, ops)); err != nil {
 		r.log().Warn("failed to remove the parts of a failed restore; they are removed later", zap.Error(err))
 	}
 }

@@ -199,7 +199,7 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 		t.Errorf("parts: %v", parts)
 	}
 
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,7 +207,7 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 		t.Errorf("the leader tidies one that goes on: %v", err)
 	}
 
-	s.restorer.dropParts("other")
+	s.restorer.deleteFailedRestoreParts("other")
 	if parts := names(t, n, state.Part); len(parts) != 0 {
 		t.Errorf("parts: %v", parts)
 	}

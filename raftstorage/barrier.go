@@ -15,7 +15,7 @@ import (
 // Barrier waits until this node has applied every entry that was committed before the call. The error has the code
 // no_leader if that cannot be confirmed within 10 s or before ctx is done.
 func (n *Node) Barrier(ctx context.Context) error {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return err
 	}
@@ -23,7 +23,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
 
-	switch err = s.catchUp(ctx); {
+	switch err = s.awaitLeaderCommits(ctx); {
 	case err == nil:
 		return nil
 	case s.stopped():
@@ -32,18 +32,19 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return barrierError(err)
 }
 
-// catchUp asks the leader for the index of the last committed change, and waits until this node has applied it.
-func (s *store) catchUp(ctx context.Context) error {
-	var answer agreed
-	if err := s.rpc.callLeader(ctx, "barrier", nil, &answer); err != nil {
+// awaitLeaderCommits asks the leader for the index of the last committed change, and waits until this node has applied
+// it.
+func (s *store) awaitLeaderCommits(ctx context.Context) error {
+	var response commitResponse
+	if err := s.rpc.callLeader(ctx, "barrier", nil, &response); err != nil {
 		return err
 	}
-	return s.db.Wait(ctx, answer.Index)
+	return s.db.Wait(ctx, response.Index)
 }
 
-// agreed is the leader's response to a barrier or propose RPC. Index is the committed log index that the calling node
-// must wait for.
-type agreed struct {
+// commitResponse is the leader's response to a barrier or propose RPC. Index is the committed log index that the
+// calling node must wait for.
+type commitResponse struct {
 	Index uint64 `json:"index"`
 	// Counted holds the new contents of each document that a forwarded command incremented. The key is the position of
 	// the operation in the command.
@@ -53,17 +54,17 @@ type agreed struct {
 // serveBarrier responds with the log index that the calling node must apply to be up to date; see [raftNode.readIndex].
 // It fails unless this node is the leader.
 func (s *store) serveBarrier(ctx context.Context, _ peer.Identity, _ *http.Request) (any, error) {
-	m := s.raftNode.Load()
-	if m == nil || m.transferring.Load() || m.raft.State() != raft.Leader {
+	rn := s.raftNode.Load()
+	if rn == nil || rn.transferring.Load() || rn.raft.State() != raft.Leader {
 		return nil, notLeader()
 	}
 
-	index, err := m.readIndex(ctx)
+	index, err := rn.readIndex(ctx)
 	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipLost) ||
 		errors.Is(err, raft.ErrRaftShutdown) {
 		return nil, notLeader()
 	}
-	return agreed{Index: index}, err
+	return commitResponse{Index: index}, err
 }
 
 // readIndex returns an index that covers everything committed before the call, and waits until this leader has applied
@@ -111,7 +112,7 @@ func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
 func (rn *raftNode) lastFSMIndex(index uint64) (uint64, error) {
 	for ; index > rn.s.db.Applied(); index-- {
 		var entry raft.Log
-		if err := rn.retrying.GetLog(index, &entry); err != nil {
+		if err := rn.retryingLog.GetLog(index, &entry); err != nil {
 			if errors.Is(err, raft.ErrLogNotFound) {
 				continue
 			}
@@ -135,7 +136,7 @@ func (rn *raftNode) barrier(ctx context.Context) error {
 	// Raft's timeout covers only enqueuing the barrier. We must bound the wait for the result, which can hang on a
 	// failing disk.
 	var future raft.Future
-	if !rn.unlessStopping(func() { future = rn.raft.Barrier(max(time.Until(deadline), time.Millisecond)) }) {
+	if !rn.runUnlessStopping(func() { future = rn.raft.Barrier(max(time.Until(deadline), time.Millisecond)) }) {
 		return raft.ErrNotLeader
 	}
 
@@ -156,7 +157,7 @@ func barrierError(err error) error {
 
 // Leads reports whether this node is the leader.
 func (n *Node) Leads() bool {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return false
 	}
@@ -166,7 +167,7 @@ func (n *Node) Leads() bool {
 
 // Follows reports whether this node knows another node to be the leader.
 func (n *Node) Follows() bool {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return false
 	}

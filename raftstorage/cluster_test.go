@@ -106,7 +106,7 @@ func TestSentThrice(t *testing.T) {
 		indexes := make([]uint64, 3)
 		for j := range indexes {
 			wg.Go(func() {
-				var answer agreed
+				var answer commitResponse
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				var last error

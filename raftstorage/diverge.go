@@ -36,7 +36,7 @@ func (e entryID) collides(other entryID) bool {
 // snapshot has replaced it. It does not wait for a failing disk.
 func (rn *raftNode) entryAt(index uint64) entryID {
 	var entry raft.Log
-	if disk.Safely(func() error { return rn.retrying.Logs.GetLog(index, &entry) }) != nil {
+	if disk.Safely(func() error { return rn.retryingLog.Logs.GetLog(index, &entry) }) != nil {
 		return entryID{}
 	}
 
@@ -91,7 +91,7 @@ func (rn *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
 	if rn.s.raftNode.Load() != rn { // rn.raft may not be set yet
 		return errors.New("raft is still starting")
 	}
-	if !rn.s.membership.ownsID(rn.ctx) {
+	if !rn.s.membership.confirmOwnServerID(rn.ctx) {
 		return errors.New("this process has given up its server ID")
 	}
 	if why := rn.s.divergence(); why != "" {

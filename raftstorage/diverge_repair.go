@@ -84,7 +84,7 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 
 	// Leave first. The leader refuses if its quorum needs this server, which can never vote again without its files.
 	if from.Cluster == s.db.ClusterID() {
-		err := s.call(ctx, from.LeaderAddress, "remove", removal{ID: string(s.id())}, nil)
+		err := s.call(ctx, from.LeaderAddress, "remove", serverRequest{ID: string(s.id())}, nil)
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return fmt.Errorf("leave the cluster: %w", err)
 		}

@@ -35,7 +35,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	haltedBefore := f.node.s.db.Halted() != nil
 
 	var outcomes []state.Outcome
-	f.node.retrying.Retry("write state", func() error {
+	f.node.retryingLog.Retry("write state", func() error {
 		if f.node.ctx.Err() != nil {
 			return nil
 		}
@@ -48,14 +48,14 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 
 		for _, outcome := range f.node.s.db.Apply(entries[len(outcomes):]) {
 			if storageErr := new(state.StorageError); errors.As(outcome.Err, &storageErr) {
-				f.node.retrying.Blocked(true)
+				f.node.retryingLog.Blocked(true)
 				return storageErr // the rest of the batch failed too; the retry resumes at this entry
 			}
 			outcomes = append(outcomes, outcome)
 		}
 		return nil
 	})
-	f.node.retrying.Blocked(false)
+	f.node.retryingLog.Blocked(false)
 
 	if err := f.node.s.db.Halted(); err != nil && !haltedBefore {
 		f.node.s.log().Error(

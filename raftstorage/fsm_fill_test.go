@@ -48,8 +48,8 @@ func TestStoppedWhileStateFails(t *testing.T) {
 	plugged := plug(t, dir, "dirty")
 	f := machine(t, dir)
 	ctx, end := context.WithCancel(t.Context())
-	f.node.ctx, f.node.retrying = ctx, f.node.s.newRetryingStore(ctx.Done())
-	f.node.retrying.Pause = time.Hour
+	f.node.ctx, f.node.retryingLog = ctx, f.node.s.newRetryingStore(ctx.Done())
+	f.node.retryingLog.Pause = time.Hour
 	newest := last(t, f)
 	gaveUp := make(chan struct{})
 	go func() {
@@ -57,7 +57,7 @@ func TestStoppedWhileStateFails(t *testing.T) {
 		f.Apply(f.entry(t, newest-1))
 	}()
 
-	waittest.Until(t, "fail to write", func() bool { return f.node.retrying.Failed() != nil })
+	waittest.Until(t, "fail to write", func() bool { return f.node.retryingLog.Failed() != nil })
 	must(t, os.Remove(plugged))
 	end()
 	<-gaveUp
@@ -94,7 +94,7 @@ func TestFollowerStoppedWhileStateFails(t *testing.T) {
 		m := c.nodes[f].store.raftNode.Load()
 		c.eventually("have batches that wait", func() bool {
 			waiting, err := strconv.Atoi(m.raft.Stats()["fsm_pending"])
-			return err == nil && waiting > 0 && m.retrying.Failed() != nil
+			return err == nil && waiting > 0 && m.retryingLog.Failed() != nil
 		})
 
 		must(t, os.Remove(plugged))
@@ -112,8 +112,8 @@ func machine(t *testing.T, dir string) *fsm {
 	s := &store{data: data{cfg: logged(t, Config{Dir: dir, timing: quick()}).withDefaults(), stop: make(chan struct{})}}
 	must(t, s.openFiles(nil))
 	t.Cleanup(func() { must(t, s.close()) })
-	m := &raftNode{s: s, ctx: t.Context(), retrying: s.newRetryingStore(s.stop)}
-	m.logs = disk.NewLogCache(m.retrying)
+	m := &raftNode{s: s, ctx: t.Context(), retryingLog: s.newRetryingStore(s.stop)}
+	m.logs = disk.NewLogCache(m.retryingLog)
 	return &fsm{m}
 }
 

@@ -17,7 +17,7 @@ type catchUpTarget struct {
 // everything that the leader had applied at the second-to-last pulse (periodic status report). It waits for that until
 // ctx is done, and makes no network calls.
 func (n *Node) Behind(ctx context.Context) error {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (s *store) trackCommitIndex(ctx context.Context) {
 	for ctx.Err() == nil {
 		l, changed := s.leading.get()
 		if l.known() && !l.self {
-			var answer agreed
+			var answer commitResponse
 			callCtx, cancel := context.WithTimeout(ctx, s.cfg.timing.propose)
 			err := s.callLeader(callCtx, "barrier", nil, &answer)
 			cancel()

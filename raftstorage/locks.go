@@ -19,7 +19,7 @@ var ErrUnlocked = lock.ErrUnlocked
 //
 // The error is that of ctx, or a *[resource.Error]: no_leader if there is no leader for 5 s.
 func (n *Node) Lock(ctx context.Context, name string) (*Lock, error) {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func (n *Node) Lock(ctx context.Context, name string) (*Lock, error) {
 
 // TryLock is like Lock but returns nil if the lock is already held.
 func (n *Node) TryLock(ctx context.Context, name string) (*Lock, error) {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (n *Node) TryLock(ctx context.Context, name string) (*Lock, error) {
 // After an error, the slot may have been assigned to this caller anyway. No node runs the job then, so the next run
 // must make up for essential work. The error codes are no_leader, outcome_unknown and bad_request.
 func (n *Node) Once(ctx context.Context, job, slot string) (bool, error) {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return false, err
 	}
@@ -52,7 +52,7 @@ func (n *Node) Once(ctx context.Context, job, slot string) (bool, error) {
 // OnceUpTo is like [Node.Once], but disregards an assigned slot that sorts after latest. If slots are times, that keeps
 // a node whose clock was ahead from blocking the job.
 func (n *Node) OnceUpTo(ctx context.Context, job, slot, latest string) (bool, error) {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return false, err
 	}
@@ -62,7 +62,7 @@ func (n *Node) OnceUpTo(ctx context.Context, job, slot, latest string) (bool, er
 // LastRun returns the last slot that [Node.Once] assigned for a job and the ID of the server that got it, according to
 // the local state. Both are empty if there is none.
 func (n *Node) LastRun(job string) (slot, server string, err error) {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return "", "", err
 	}
@@ -95,7 +95,7 @@ func (g storeLocks) Change(ctx context.Context, ops ...state.Op) (state.Outcome,
 func (g storeLocks) Current(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, g.s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
-	if err := g.s.catchUp(ctx); err != nil {
+	if err := g.s.awaitLeaderCommits(ctx); err != nil {
 		return barrierError(err)
 	}
 	return nil

@@ -69,9 +69,9 @@ type host interface {
 	now() time.Time
 	exiting() bool
 	clusterConfig() *Cluster
-	running() *raftNode    // may be stopped; nil before the first start
-	stoppedReason() string // why raft does not run, or ""
-	storageFailure() error // the current storage error, or nil
+	runningRaftNode() *raftNode // may be stopped; nil before the first start
+	stoppedReason() string      // why raft does not run, or ""
+	storageFailure() error      // the current storage error, or nil
 	yieldLocks(context.Context)
 
 	propose(context.Context, state.Command) (state.Outcome, error)
@@ -106,7 +106,7 @@ type membership struct {
 	timing       memberTiming
 	resolver     resolver
 
-	copyCheck sync.Once              // see ownsID
+	copyCheck sync.Once              // see confirmOwnServerID
 	forming   atomic.Bool            // a bootstrap is in progress
 	joining   atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
 	joinNow   chan struct{}          // wakes maintainMembership, to join or report status now
@@ -168,7 +168,7 @@ func allowsOtherClusters(name string) bool {
 
 // currentRaft returns the current raft instance, which may be stopped, or nil before the first start.
 func (ms *membership) currentRaft() *raft.Raft {
-	if rn := ms.running(); rn != nil {
+	if rn := ms.runningRaftNode(); rn != nil {
 		return rn.raft
 	}
 	return nil
@@ -176,7 +176,7 @@ func (ms *membership) currentRaft() *raft.Raft {
 
 // servers returns the servers in this node's raft configuration. The list is empty until the node is in a cluster.
 func (ms *membership) servers() []raft.Server {
-	if rn := ms.running(); rn != nil && rn.raft != nil {
+	if rn := ms.runningRaftNode(); rn != nil && rn.raft != nil {
 		return rn.servers()
 	}
 	return nil
@@ -184,7 +184,7 @@ func (ms *membership) servers() []raft.Server {
 
 // advertised returns the address at which peers reach this server, or "" if it has no cluster port.
 func (ms *membership) advertised() string {
-	if rn := ms.running(); rn != nil && rn.networked {
+	if rn := ms.runningRaftNode(); rn != nil && rn.networked {
 		return string(rn.address)
 	}
 	return ""
@@ -192,7 +192,7 @@ func (ms *membership) advertised() string {
 
 // leads reports whether this server is the leader and has applied all entries of earlier terms.
 func (ms *membership) leads() bool {
-	rn := ms.running()
+	rn := ms.runningRaftNode()
 	if rn == nil || rn.raft == nil {
 		return false
 	}

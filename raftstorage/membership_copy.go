@@ -8,9 +8,9 @@ import (
 // A running server keeps its ID. A second process, which was started from a copy of its data directory, is refused
 // until it is restarted. If it kept asking, it would take the original's place during the original's next restart.
 
-// checkDuplicate says why the process that reported info must not use its server ID, or returns "". It looks for
+// duplicateIDReason says why the process that reported info must not use its server ID, or returns "". It looks for
 // another process with that ID at the address in the server's member record.
-func (ms *membership) checkDuplicate(ctx context.Context, info nodeInfo, record memberRecord) string {
+func (ms *membership) duplicateIDReason(ctx context.Context, info nodeInfo, record memberRecord) string {
 	if record.Nonce == info.Nonce {
 		return ""
 	}
@@ -28,10 +28,10 @@ func (ms *membership) checkDuplicate(ctx context.Context, info nodeInfo, record 
 	)
 }
 
-// ownsID reports whether this process may use its server ID. In case the data directory is a copy, the first call looks
-// for the original process at the address in this node's own member record. The leader's check is not enough, because
-// copies of a quorum can elect a leader of their own.
-func (ms *membership) ownsID(ctx context.Context) bool {
+// confirmOwnServerID reports whether this process may use its server ID. In case the data directory is a copy, the
+// first call looks for the original process at the address in this node's own member record. The leader's check is not
+// enough, because copies of a quorum can elect a leader of their own.
+func (ms *membership) confirmOwnServerID(ctx context.Context) bool {
 	ms.copyCheck.Do(func() {
 		if len(ms.servers()) < 2 {
 			return // a copy of a sole member has no peers to disturb
@@ -39,7 +39,7 @@ func (ms *membership) ownsID(ctx context.Context) bool {
 
 		me := ms.nodeInfo()
 		records, _, _ := ms.records() // on error, the leader still checks
-		if why := ms.checkDuplicate(ctx, me, records[me.ID]); why != "" {
+		if why := ms.duplicateIDReason(ctx, me, records[me.ID]); why != "" {
 			ms.giveUpServerID(why)
 		}
 	})

@@ -153,5 +153,5 @@ func TestCountListed(t *testing.T) {
 // idleHost is a server that has not started raft.
 type idleHost struct{ host }
 
-func (idleHost) id() raft.ServerID  { return "self" }
-func (idleHost) running() *raftNode { return nil }
+func (idleHost) id() raft.ServerID          { return "self" }
+func (idleHost) runningRaftNode() *raftNode { return nil }

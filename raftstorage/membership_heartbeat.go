@@ -140,7 +140,7 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res echo) {
 
 	ms.noteCluster(res.nodeInfo)
 	if res.Cluster != ms.db.ClusterID() {
-		ms.notifyStray(ctx, res.nodeInfo)
+		ms.notifyIfStrayCluster(ctx, res.nodeInfo)
 		ms.handleOtherCluster(res.nodeInfo)
 		if res.Recovered || (res.Restored && ms.joinsThrough(ctx, res.dialed)) {
 			ms.followRecovery(ctx, res.nodeInfo)
@@ -296,13 +296,13 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	}
 
 	// This comes before the checks that order a repair, because the repair of a copy would remove the original.
-	if why := ms.checkDuplicate(ctx, caller, records[caller.ID]); why != "" {
+	if why := ms.duplicateIDReason(ctx, caller, records[caller.ID]); why != "" {
 		res.Decided = true
 		res.ReplacedBy = why
 		return res, nil
 	}
 
-	if why := ms.running().confirmConflict(ctx, caller); why != "" {
+	if why := ms.runningRaftNode().confirmConflict(ctx, caller); why != "" {
 		res.Decided = true
 		res.Diverged = why
 		return res, nil

@@ -64,7 +64,7 @@ func TestNewAddresses(t *testing.T) {
 
 func mustStore(t testing.TB, n *Node) *store {
 	t.Helper()
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -94,7 +94,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 	info.Member = len(servers) > 0
 	info.Servers = len(servers)
 
-	if rn := ms.running(); rn != nil && rn.raft != nil {
+	if rn := ms.runningRaftNode(); rn != nil && rn.raft != nil {
 		r := rn.raft
 		address, leader := rn.knownLeader()
 		info.Last = r.LastIndex()

@@ -39,7 +39,7 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 		var next time.Duration
 		leader, _ := ms.leading.get()
 		switch {
-		case !ms.ownsID(ctx):
+		case !ms.confirmOwnServerID(ctx):
 			return
 		case leader.known() && (len(ms.servers()) == 0 || ms.db.ClusterID() == ""):
 			// The leader is about to send the raft configuration and the cluster ID.

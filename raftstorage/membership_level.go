@@ -18,14 +18,14 @@ import (
 
 func levelKey() resource.Key { return resource.Key{Kind: state.Setting, Name: "level"} }
 
-// putLevel returns the operation that stores the cluster's feature level.
-func putLevel(level int) (state.Op, error) {
+// featureLevelOp returns the operation that stores the cluster's feature level.
+func featureLevelOp(level int) (state.Op, error) {
 	data, err := json.Marshal(level)
 	return state.Op{Key: levelKey(), Data: data}, err
 }
 
-// usedLevel returns the cluster's feature level. Commands of a higher level must not be proposed.
-func (ms *membership) usedLevel() int {
+// usedFeatureLevel returns the cluster's feature level. Commands of a higher level must not be proposed.
+func (ms *membership) usedFeatureLevel() int {
 	level, _ := ms.readLevel() //nolint:errcheck // fails only after close
 	return level
 }
@@ -35,7 +35,7 @@ func (ms *membership) readLevel() (int, error) {
 	level := 1
 	err := ms.db.View(func(r *state.Reader) error {
 		if rec, ok, err := r.Get(levelKey()); err == nil && ok {
-			_ = json.Unmarshal(rec.Data, &level) // putLevel wrote valid JSON; on error, level stays 1
+			_ = json.Unmarshal(rec.Data, &level) // featureLevelOp wrote valid JSON; on error, level stays 1
 		}
 		return nil
 	})
@@ -104,9 +104,9 @@ func (ms *membership) queryCommonLevel(ctx context.Context) int {
 	return common
 }
 
-// awaitLevel is like [membership.requireLevel], but waits if the cluster's feature level may be about to rise. In a new
-// cluster, it rises as soon as all members have reported their levels.
-func (ms *membership) awaitLevel(ctx context.Context, level int) error {
+// awaitFeatureLevel is like [membership.requireLevel], but waits if the cluster's feature level may be about to rise.
+// In a new cluster, it rises as soon as all members have reported their levels.
+func (ms *membership) awaitFeatureLevel(ctx context.Context, level int) error {
 	err := ms.requireLevel(level)
 	if err == nil || !ms.levelMayRise(level) {
 		return err
@@ -128,19 +128,19 @@ func (ms *membership) levelMayRise(level int) bool {
 	if err != nil {
 		return false
 	}
-	common := ms.commonLevel(ms.servers(), records)
+	common := ms.commonFeatureLevel(ms.servers(), records)
 	return common == 0 || common >= level
 }
 
-// allSupport reports whether all members currently support the given feature level. Checking the cluster's level is not
-// enough, because that level is not lowered when a member is downgraded.
-func (ms *membership) allSupport(level int) bool {
+// allSupportLevel reports whether all members currently support the given feature level. Checking the cluster's level
+// is not enough, because that level is not lowered when a member is downgraded.
+func (ms *membership) allSupportLevel(level int) bool {
 	records, _, err := ms.records()
-	return err == nil && ms.usedLevel() >= level && ms.commonLevel(ms.servers(), records) >= level
+	return err == nil && ms.usedFeatureLevel() >= level && ms.commonFeatureLevel(ms.servers(), records) >= level
 }
 
-// commonLevel returns the highest feature level that all servers support, or 0 if one has no member record yet.
-func (ms *membership) commonLevel(servers []raft.Server, records map[string]memberRecord) int {
+// commonFeatureLevel returns the highest feature level that all servers support, or 0 if one has no member record yet.
+func (ms *membership) commonFeatureLevel(servers []raft.Server, records map[string]memberRecord) int {
 	common := ms.level
 	for _, server := range servers {
 		if server.ID != ms.id() {

@@ -27,9 +27,9 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 	c := alone(t)
 	c.grow(3, 3, newer)
 	s := mustStore(t, c.nodes[1])
-	if err := s.membership.requireLevel(next); s.membership.allSupport(next) ||
-		s.membership.usedLevel() != state.FeatureLevel || resource.CodeOf(err) != resource.Conflict {
-		t.Errorf("with an older member the cluster uses level %d; %v", s.membership.usedLevel(), err)
+	if err := s.membership.requireLevel(next); s.membership.allSupportLevel(next) ||
+		s.membership.usedFeatureLevel() != state.FeatureLevel || resource.CodeOf(err) != resource.Conflict {
+		t.Errorf("with an older member the cluster uses level %d; %v", s.membership.usedFeatureLevel(), err)
 	} else if want := "yet: upgrade " + c.cfgs[0].Cluster.NodeName + ", which"; !strings.Contains(err.Error(), want) {
 		t.Errorf("error %q, want %q", err, want)
 	}
@@ -43,7 +43,7 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 	c.cfgs[0].level = next
 	c.open(0)
 	c.eventually("use the next level", func() bool {
-		return s.membership.usedLevel() == next && s.membership.requireLevel(next) == nil
+		return s.membership.usedFeatureLevel() == next && s.membership.requireLevel(next) == nil
 	})
 
 	write(t, c.nodes[0], service("a", "http://a"))
@@ -54,8 +54,8 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 			c.nodes[i].Status().Joining, fmt.Sprintf("supports feature level %d and cluster", state.FeatureLevel),
 		) && c.nodes[i].Status().Members == 0
 	})
-	if s.membership.usedLevel() != next {
-		t.Errorf("level %d", s.membership.usedLevel())
+	if s.membership.usedFeatureLevel() != next {
+		t.Errorf("level %d", s.membership.usedFeatureLevel())
 	}
 }
 
@@ -100,7 +100,7 @@ func TestLevelBehindTheMembers(t *testing.T) {
 	t.Parallel()
 	c := alone(t)
 	s := mustStore(t, c.nodes[0])
-	old, err := putLevel(1)
+	old, err := featureLevelOp(1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// removal is the body of the RPCs that remove a member and that transfer leadership. ID is a server's ID or name.
-type removal struct {
+// serverRequest is the body of the RPCs that remove a member and that transfer leadership. ID is a server's ID or name.
+type serverRequest struct {
 	ID    string `json:"id"`
 	Force bool   `json:"force,omitempty"`
 }
@@ -32,7 +32,7 @@ func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 	// On the leader, the call ignores ctx while raft waits to commit the change, which full disks can delay
 	// indefinitely.
 	done := make(chan error, 1)
-	go func() { done <- ms.callLeader(ctx, "remove", removal{id, force}, nil) }()
+	go func() { done <- ms.callLeader(ctx, "remove", serverRequest{id, force}, nil) }()
 	select {
 	case err := <-done:
 		if err == nil || ctx.Err() == nil {

@@ -19,9 +19,9 @@ const methodStray = "stray"
 // strayValidity is how long a notice lasts. Peers repeat it every few seconds until they remove the lost member.
 const strayValidity = 15 * time.Second
 
-// notifyStray notifies the server that reported info, if it is an unknown server that runs its own cluster at the
-// address of a member. Only voters do so: if they are all lost, a new cluster is intended.
-func (ms *membership) notifyStray(ctx context.Context, info nodeInfo) {
+// notifyIfStrayCluster notifies the server that reported info, if it is an unknown server that runs its own cluster at
+// the address of a member. Only voters do so: if they are all lost, a new cluster is intended.
+func (ms *membership) notifyIfStrayCluster(ctx context.Context, info nodeInfo) {
 	if info.Servers != 1 || ms.checkCluster(info) == nil || ms.isRemoved() {
 		return
 	}
@@ -50,8 +50,8 @@ func (ms *membership) serveStray(_ context.Context, _ peer.Identity, in nodeInfo
 	return struct{}{}, nil
 }
 
-// strayReason explains how this node can return to the cluster that has notified it, or returns "".
-func (ms *membership) strayReason() string {
+// strayClusterReason explains how this node can return to the cluster that has notified it, or returns "".
+func (ms *membership) strayClusterReason() string {
 	ms.mu.Lock()
 	from := ms.strayFrom
 	at := ms.strayAt

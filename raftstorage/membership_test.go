@@ -38,7 +38,7 @@ func (c *cluster) voters(want int) {
 	c.t.Helper()
 	ok := func() bool {
 		for _, n := range c.nodes {
-			if s, err := n.current(); err == nil && !s.membership.isRemoved() &&
+			if s, err := n.currentStore(); err == nil && !s.membership.isRemoved() &&
 				len(votersOf(s.membership.servers())) != want {
 				return false
 			}
@@ -53,7 +53,7 @@ func (c *cluster) voters(want int) {
 	}
 
 	for i, n := range c.nodes {
-		if s, err := n.current(); err == nil {
+		if s, err := n.currentStore(); err == nil {
 			c.t.Logf("node %d: %+v\nservers %+v", i, n.Status(), s.membership.servers())
 		}
 	}

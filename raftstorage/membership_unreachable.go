@@ -117,7 +117,7 @@ func (ms *membership) disconnectedReason() string {
 
 // isolationReason explains why this node takes no part in a cluster, or returns "".
 func (ms *membership) isolationReason() string {
-	if ms.running() == nil {
+	if ms.runningRaftNode() == nil {
 		return ""
 	}
 
@@ -138,7 +138,7 @@ func (ms *membership) isolationReason() string {
 			len(servers),
 		)
 	}
-	return ms.strayReason()
+	return ms.strayClusterReason()
 }
 
 // waitingReason explains why this node takes no part in a cluster, including any problem that the leader reports for

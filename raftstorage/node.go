@@ -109,8 +109,8 @@ func (n *Node) open(a *openAttempt) {
 	close(a.done)
 }
 
-// current returns the open store, or a no_leader error.
-func (n *Node) current() (*store, error) {
+// currentStore returns the open store, or a no_leader error.
+func (n *Node) currentStore() (*store, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
@@ -138,7 +138,7 @@ func (n *Node) DB() *state.DB {
 
 // Snapshot takes a snapshot now and compacts the log. It does nothing if there are no new entries.
 func (n *Node) Snapshot() error {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (n *Node) Snapshot() error {
 // StepDown transfers leadership to another voter, if this node is the leader and another voter exists. It takes at most
 // 3 s. Call it early in a shutdown, so that the cluster need not wait for an election.
 func (n *Node) StepDown(ctx context.Context) error {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return err
 	}

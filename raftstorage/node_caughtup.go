@@ -19,7 +19,7 @@ var errNotJoined = errors.New("this node has not joined its cluster yet")
 // If a leader is known, CaughtUp waits until the node catches up or ctx is done. index is the log index at which this
 // process caught up, or 0 if it did not need to.
 func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return 0, err
 	}

@@ -9,7 +9,7 @@ import (
 
 // Untouched reports whether the store has no user resources, and no certificate data from before the given time.
 func (n *Node) Untouched(before time.Time) bool {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return false
 	}

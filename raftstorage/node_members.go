@@ -18,7 +18,7 @@ const memberWait = time.Second
 // Members lists the cluster's servers, sorted by ID. It queries each for up to a second; one that does not respond is
 // listed with its recorded details.
 func (n *Node) Members(ctx context.Context) ([]Member, error) {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 // Roles counts the cluster's members by role, using only local state.
 func (n *Node) Roles() map[MemberRole]int {
 	count := map[MemberRole]int{Voter: 0, NonVoter: 0, Edge: 0}
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return count
 	}
@@ -86,7 +86,7 @@ func (n *Node) Roles() map[MemberRole]int {
 // Remove removes a member by ID or unique name. It fails with the code conflict if the remaining voters would lack
 // quorum, unless force is set. Even then the change itself needs a quorum; if that is lost, see [Node.Recover].
 func (n *Node) Remove(ctx context.Context, id string, force bool) error {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (n *Node) Remove(ctx context.Context, id string, force bool) error {
 // Leave removes this node from its cluster. It keeps serving its last state, read-only. The only voter cannot leave:
 // the error has the code conflict.
 func (n *Node) Leave(ctx context.Context) error {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (n *Node) Leave(ctx context.Context) error {
 
 // Transfer transfers leadership to the member with the given ID or name. An empty string selects a healthy voter.
 func (n *Node) Transfer(ctx context.Context, to string) error {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return err
 	}
@@ -115,14 +115,14 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
-	return s.rpc.callLeader(ctx, "transfer", removal{ID: to}, nil)
+	return s.rpc.callLeader(ctx, "transfer", serverRequest{ID: to}, nil)
 }
 
 // Join joins the cluster at addresses, which have the form of [Cluster.Join]. It fails on a node that has user data,
 // which would be lost. The error gives the result for each address; if its code is no_leader, the node keeps trying in
 // the background.
 func (n *Node) Join(ctx context.Context, addresses []string) error {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return err
 	}

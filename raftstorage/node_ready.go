@@ -104,7 +104,7 @@ func (s *store) catchUpAtStart(ctx context.Context) error {
 func (s *store) waitForCommitted(ctx context.Context) error {
 	rn := s.raftNode.Load()
 	if rn.networked {
-		return s.catchUp(ctx)
+		return s.awaitLeaderCommits(ctx)
 	}
 
 	select {

@@ -18,7 +18,7 @@ import (
 // entries, and must be a voter if the cluster needs its vote. Rejoined also returns nil if neither this node nor any
 // peer can write, for example because there is no quorum or all disks are full.
 func (n *Node) Rejoined(ctx context.Context) error {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (n *Node) Rejoined(ctx context.Context) error {
 		return nil
 	}
 
-	if err := s.catchUp(ctx); err != nil {
+	if err := s.awaitLeaderCommits(ctx); err != nil {
 		return fmt.Errorf("this node has not caught up with the leader: %w", err)
 	}
 	if c.Edge {

@@ -71,7 +71,7 @@ type Status struct {
 
 // Status returns the node's status. Before Open and after Close it is empty.
 func (n *Node) Status() Status {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return Status{}
 	}
@@ -94,7 +94,7 @@ func (n *Node) Status() Status {
 		SnapshotIndex: s.snapshotStats.snapshotIndex.Load(),
 		Rebuilt:       s.rebuildReason,
 		Joining:       s.membership.waitingReason(),
-		Elsewhere:     cmp.Or(s.membership.recoveredReason(), s.membership.strayReason()),
+		Elsewhere:     cmp.Or(s.membership.recoveredReason(), s.membership.strayClusterReason()),
 		Apart:         s.membership.disconnectedReason(),
 	}
 

@@ -27,7 +27,7 @@ import (
 //   - outcome_unknown: the command was sent and may still be applied, but leadership was lost, ctx ended or 10 s
 //     passed.
 func (n *Node) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return state.Outcome{}, err
 	}
@@ -54,10 +54,10 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 		}
 	}
 
-	if s.membership.usedLevel() < state.LevelTrials {
+	if s.membership.usedFeatureLevel() < state.LevelTrials {
 		cmd.Origin = nil // members below this level cannot store the author of a change
 	}
-	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil {
+	if err := s.membership.awaitFeatureLevel(ctx, cmd.Level()); err != nil {
 		return state.Outcome{}, err
 	}
 
@@ -204,7 +204,7 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 		return state.Outcome{}, raft.ErrNotLeader
 	}
 
-	var res agreed
+	var res commitResponse
 	err := s.rpc.call(leaderCtx, s.rpc.leaderAddress(l), "propose", data, &res)
 	switch leaderErr := new(resource.Error); {
 	case err == nil:
@@ -271,7 +271,7 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 
 	// Wait for the cluster to reach the feature level that cmd needs, instead of rejecting cmd at once. The sender may
 	// already have applied the entry that raises the level, while this leader has not.
-	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil {
+	if err := s.membership.awaitFeatureLevel(ctx, cmd.Level()); err != nil {
 		return nil, err
 	}
 	if data, err = s.limitTime(*cmd, data); err != nil {
@@ -298,7 +298,7 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	}
 
 	rn.commitNotices.add(raft.ServerID(from.ServerID), outcome.Index)
-	return agreed{Index: outcome.Index, Counted: cmd.Counted(outcome)}, nil
+	return commitResponse{Index: outcome.Index, Counted: cmd.Counted(outcome)}, nil
 }
 
 // neverApplied reports whether err guarantees that the command is not in the log.
@@ -335,7 +335,7 @@ func (s *store) proposeFirstCommand(ctx context.Context) error {
 
 	ops := []state.Op{op}
 	if common := s.membership.queryCommonLevel(ctx); common > 0 {
-		level, err := putLevel(common)
+		level, err := featureLevelOp(common)
 		if err != nil {
 			return err
 		}

@@ -65,7 +65,7 @@ func (s *store) clusterTime() time.Time {
 // JobTime returns the time by which the cluster runs jobs: that of the leader's clock, unless most members disagree
 // with it. A node whose leader has not reported that time yet returns its own.
 func (n *Node) JobTime() time.Time {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return time.Now()
 	}

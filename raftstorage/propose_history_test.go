@@ -54,7 +54,7 @@ func TestHistoryOfCluster(t *testing.T) {
 	c.open(0)
 	for _, n := range c.nodes { // each decides by what it has applied
 		c.eventually("use the level", func() bool {
-			return mustStore(t, n).membership.usedLevel() == state.LevelTrials
+			return mustStore(t, n).membership.usedFeatureLevel() == state.LevelTrials
 		})
 	}
 

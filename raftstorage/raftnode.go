@@ -22,7 +22,7 @@ type raftNode struct {
 	s             *store
 	raft          *raft.Raft
 	files         *disk.Log // nil if Config.Memory is set
-	retrying      *disk.RetryingStore
+	retryingLog   *disk.RetryingStore
 	logs          *disk.LogCache
 	commitNotices commitNotices
 	transport     raft.Transport
@@ -31,7 +31,7 @@ type raftNode struct {
 	networked     bool               // the node has a cluster port
 
 	ending   atomic.Bool
-	submitMu sync.RWMutex    // read-locked during calls of unlessStopping, which finish waits for
+	submitMu sync.RWMutex    // read-locked during calls of runUnlessStopping, which finish waits for
 	ctx      context.Context // canceled when the raftNode is stopped
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
@@ -77,19 +77,19 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	}
 	rn.stopped = make(chan struct{})
 	rn.ctx, rn.cancel = context.WithCancel(context.Background())
-	rn.retrying = s.newRetryingStore(rn.ctx.Done())
-	rn.logs = disk.NewLogCache(rn.retrying)
+	rn.retryingLog = s.newRetryingStore(rn.ctx.Done())
+	rn.logs = disk.NewLogCache(rn.retryingLog)
 	rn.commitNotices.wake = make(chan struct{}, 1)
 
 	if c == nil {
 		rn.address = localAddress
 		_, inmem := raft.NewInmemTransport(localAddress)
-		rn.transport = &loopback{inmem, rn.retrying.Start}
+		rn.transport = &loopback{inmem, rn.retryingLog.Start}
 	} else {
 		rn.transport = wire.New(wire.Options{
 			Port: ep.port.Raft(), Advertise: rn.address, Addresses: &s.addresses, Self: s.id,
 			Cluster: s.membership.boundClusterID, Foreign: s.logForeignPeer, MayLead: rn.mayLead,
-			Starting: rn.retrying.Start, Stalled: rn.retrying.Stalled, Link: s.cfg.link, Done: rn.ctx.Done(),
+			Starting: rn.retryingLog.Start, Stalled: rn.retryingLog.Stalled, Link: s.cfg.link, Done: rn.ctx.Done(),
 			Logger: newLogger(s.cfg.Logger),
 		})
 	}
@@ -104,7 +104,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	observations := make(chan raft.Observation, 16)
 	settings := rn.raftConfig(c, conf)
 	settings.NotifyCh = notify
-	r, err := newRaft(settings, &fsm{rn}, rn.logs, rn.retrying, s.snaps, rn.transport)
+	r, err := newRaft(settings, &fsm{rn}, rn.logs, rn.retryingLog, s.snaps, rn.transport)
 	if err != nil {
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
@@ -139,14 +139,14 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 func (rn *raftNode) leaderTasks() []func(ctx context.Context) {
 	if rn.networked {
 		return []func(context.Context){
-			rn.s.membership.autopilot.lead,
+			rn.s.membership.autopilot.runAsLeader,
 			rn.s.membership.autopilot.yieldIfUnreachable,
 			rn.s.restorer.runPartCleanup,
 			rn.s.runExpiry,
 		}
 	}
 	return []func(context.Context){
-		rn.s.membership.autopilot.leadStandalone, rn.s.restorer.runPartCleanup, rn.s.runExpiry,
+		rn.s.membership.autopilot.runAsStandaloneLeader, rn.s.restorer.runPartCleanup, rn.s.runExpiry,
 	}
 }
 

@@ -18,14 +18,14 @@ func (rn *raftNode) drainProposals() {
 
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
-	for !rn.submitMu.TryLock() { // succeeds once every call of unlessStopping has returned
-		if rn.retrying.Failed() != nil || !sleep(ctx, retryPause) {
+	for !rn.submitMu.TryLock() { // succeeds once every call of runUnlessStopping has returned
+		if rn.retryingLog.Failed() != nil || !sleep(ctx, retryPause) {
 			return
 		}
 	}
 	rn.submitMu.Unlock()
 
-	if rn.retrying.Failed() != nil {
+	if rn.retryingLog.Failed() != nil {
 		return
 	}
 
@@ -42,7 +42,7 @@ func (rn *raftNode) drainProposals() {
 		case <-ctx.Done():
 			return
 		case <-time.After(retryPause):
-			if rn.retrying.Failed() != nil {
+			if rn.retryingLog.Failed() != nil {
 				return
 			}
 		}

@@ -146,9 +146,9 @@ func (rn *raftNode) findSuccessor(ctx context.Context) (next raft.Server, found 
 	return next, found
 }
 
-// unlessStopping runs f, which submits work to raft. During shutdown it skips f and returns false, because raft never
-// resolves futures that are still queued when it stops.
-func (rn *raftNode) unlessStopping(f func()) bool {
+// runUnlessStopping runs f, which submits work to raft. During shutdown it skips f and returns false, because raft
+// never resolves futures that are still queued when it stops.
+func (rn *raftNode) runUnlessStopping(f func()) bool {
 	rn.submitMu.RLock()
 	defer rn.submitMu.RUnlock()
 	if rn.ending.Load() {

@@ -16,7 +16,7 @@ import (
 func (rn *raftNode) submit(ctx context.Context, entries [][]byte) (outcome state.Outcome, err error) {
 	// Waiting for the outcome delays a shutdown too. Otherwise rn.ctx could be canceled after raft has responded but
 	// before this goroutine has read the response, and a known outcome would be reported as unknown.
-	if !rn.unlessStopping(func() { outcome, err = rn.apply(ctx, entries) }) {
+	if !rn.runUnlessStopping(func() { outcome, err = rn.apply(ctx, entries) }) {
 		return state.Outcome{}, raft.ErrNotLeader
 	}
 	return outcome, err

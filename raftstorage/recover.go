@@ -23,7 +23,7 @@ import (
 // the [Status.LastIndex] on which the decision was based: if the log has grown since, nothing is done. Zero skips that
 // check.
 func (n *Node) Recover(ctx context.Context, lastIndexSeen uint64) error {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (s *store) finishRecovery(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, ms.timing.change)
 		defer cancel()
 		if _, err := s.propose(ctx, state.Command{
-			ClusterID: id, ReplaceID: true, Anew: s.membership.allSupport(state.LevelAnew),
+			ClusterID: id, ReplaceID: true, Anew: s.membership.allSupportLevel(state.LevelAnew),
 			Ops: []state.Op{{Key: recoveredKey(s.db.ClusterID()), Data: []byte("true")}},
 		}); err != nil {
 			return fmt.Errorf("new id of the cluster: %w", err)

@@ -37,7 +37,7 @@ func (s *store) serveCompare(_ context.Context, _ peer.Identity, theirs comparis
 const levelBeats = 2
 
 // Calls reports whether any member still renews its session with keepalive RPCs.
-func (g storeLocks) Calls() bool { return !g.s.membership.allSupport(levelBeats) }
+func (g storeLocks) Calls() bool { return !g.s.membership.allSupportLevel(levelBeats) }
 
 // KeepAlive renews a lock session with a keepalive RPC to the leader.
 func (g storeLocks) KeepAlive(ctx context.Context, session string) error {

@@ -21,7 +21,7 @@ const (
 
 // ID returns this node's server ID, or "" while the store is not open.
 func (n *Node) ID() string {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return ""
 	}
@@ -30,7 +30,7 @@ func (n *Node) ID() string {
 
 // Others lists the other members of the cluster, by id.
 func (n *Node) Others() (ids []string) {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (n *Node) Ask(ctx context.Context, id, subject string, question, result any
 
 // NameOf returns the name of a member, or its id if it has none.
 func (n *Node) NameOf(id string) string {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return id
 	}
@@ -64,7 +64,7 @@ func (n *Node) NameOf(id string) string {
 
 // callMember calls an RPC method on the member with the given server ID.
 func (n *Node) callMember(ctx context.Context, id, method string, in, out any) error {
-	s, err := n.current()
+	s, err := n.currentStore()
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func (s *store) storageFailure() error {
 // retryingStore returns the RetryingStore of the current raftNode. Before raft first starts, it returns s.retrying.
 func (s *store) retryingStore() *disk.RetryingStore {
 	if rn := s.raftNode.Load(); rn != nil {
-		return rn.retrying
+		return rn.retryingLog
 	}
 	return s.retrying
 }
@@ -46,7 +46,7 @@ func (rn *raftNode) checkLogFile() {
 	if moved {
 		err = &goneError{dir: rn.s.cfg.Dir, err: err}
 	}
-	rn.retrying.Note("look for "+disk.LogFile, err)
+	rn.retryingLog.Note("look for "+disk.LogFile, err)
 }
 
 // goneError reports that the data directory was removed or replaced while in use.

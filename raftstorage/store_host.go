@@ -65,8 +65,8 @@ func (s *store) callLeader(ctx context.Context, method string, in, out any) erro
 	return s.rpc.callLeader(ctx, method, in, out)
 }
 
-// running returns the current raftNode, which may be stopped, or nil before the first start.
-func (s *store) running() *raftNode { return s.raftNode.Load() }
+// runningRaftNode returns the current raftNode, which may be stopped, or nil before the first start.
+func (s *store) runningRaftNode() *raftNode { return s.raftNode.Load() }
 
 // stoppedReason says why raft does not run, or "".
 func (s *store) stoppedReason() string {
