@@ -270,7 +270,8 @@ func (a *autopilot) demote(ctx context.Context, id string) error {
 	a.changeMu.Lock()
 	defer a.changeMu.Unlock()
 
-	if a.checkRemovable(ctx, a.servers(), raft.Server{ID: raft.ServerID(id), Suffrage: raft.Voter}, false) != nil {
+	const force = false
+	if a.checkRemovable(ctx, a.servers(), raft.Server{ID: raft.ServerID(id), Suffrage: raft.Voter}, force) != nil {
 		return errVoteNeeded
 	}
 	if id == string(a.id()) {
@@ -338,7 +339,7 @@ func (a *autopilot) reachProblemOf(
 
 		voter, _ := findServer(servers, c.id)
 		wg.Go(func() {
-			in := reachRequest{id, string(target.Address)}
+			in := reachRequest{ID: id, Address: string(target.Address)}
 			if err := a.checkReachFrom(ctx, voter, in); err != nil {
 				problems[i] = fmt.Sprintf("voter %s cannot reach it at %s: %v", c.id, in.Address, err)
 			}

@@ -81,7 +81,7 @@ func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) ra
 	for _, voter := range voters {
 		c := count(voter.ID)
 		if c.voters >= quorum(len(voters)) && c.exceeds(count(best.ID)) &&
-			a.contacts.of(string(voter.ID)).report.Storage == "" {
+			a.contacts.of(string(voter.ID)).report.Storage == "" { // it reports no storage error
 			best = voter
 		}
 	}
