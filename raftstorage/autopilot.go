@@ -23,13 +23,13 @@ import (
 type autopilot struct {
 	*membership
 	changeMu sync.Mutex    // held while the raft configuration is changed
-	wake     chan struct{} // wakes the loop in autopilot.lead
+	wake     chan struct{} // wakes the loop in runAsLeader
 }
 
 // runAsLeader reconciles the cluster's members until ctx is done. It runs only on the leader.
 func (a *autopilot) runAsLeader(ctx context.Context) {
 	if !a.confirmOwnServerID(ctx) {
-		return
+		return // another process has this server ID
 	}
 
 	a.contacts.forgetFollowers()
@@ -59,8 +59,9 @@ func (a *autopilot) runAsLeader(ctx context.Context) {
 	}
 }
 
-// runAsStandaloneLeader finishes any pending [Node.Recover] and raises the feature level, retrying until both succeed
-// or ctx is done. A standalone node runs it instead of [autopilot.lead].
+// runAsStandaloneLeader finishes any pending [Node.Recover] and raises the feature level (the version of the log format
+// that the cluster writes), retrying until both succeed or ctx is done. A standalone node runs it instead of
+// [autopilot.runAsLeader].
 func (a *autopilot) runAsStandaloneLeader(ctx context.Context) {
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 		memberRecords, _, err := a.records()
@@ -110,7 +111,7 @@ func (a *autopilot) reconcile(ctx context.Context) error {
 	}
 
 	if len(servers) == 1 {
-		return upsertErr
+		return upsertErr // a lone server has nobody to promote or demote
 	}
 	return errors.Join(upsertErr, a.adjustVoters(ctx, a.collectCandidates(ctx, servers, records)))
 }
@@ -148,6 +149,7 @@ func (a *autopilot) collectCandidates(
 	for i, server := range toQuery {
 		a.contacts.recordQuery(string(server.ID), infos[i], errs[i])
 		queryErrs[string(server.ID)] = errs[i]
+		// The responder may be an unknown server that has started a cluster of its own at the member's address.
 		a.notifyIfStrayCluster(ctx, infos[i])
 	}
 	a.logReachability(servers, queryErrs)
@@ -192,7 +194,8 @@ func (a *autopilot) voterTarget() int {
 	return defaultVoters
 }
 
-// adjustVoters promotes, demotes or replaces at most one server.
+// adjustVoters promotes, demotes or replaces at most one server, to keep the desired number of working voters. It also
+// records, for the cluster's status, why the other non-voters are not promoted.
 func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) error {
 	// A voter that is configured as an edge is demoted first, unless the quorum needs its vote.
 	edgeVoter := pickDemotion(candidates)
@@ -275,12 +278,12 @@ func (a *autopilot) demote(ctx context.Context, id string) error {
 		return errVoteNeeded
 	}
 	if id == string(a.id()) {
-		return a.transferLeadership(ctx, "")
+		return a.transferLeadership(ctx, "") // to any healthy voter
 	}
 
 	rn := a.runningRaftNode()
 	if rn == nil {
-		return nil
+		return nil // raft is stopped or restarting
 	}
 	if err := rn.await(rn.raft.DemoteVoter(raft.ServerID(id), 0, a.timing.change)); err != nil {
 		return changeError("demote server "+id, err)
@@ -334,7 +337,7 @@ func (a *autopilot) reachProblemOf(
 	var wg sync.WaitGroup
 	for i, c := range candidates {
 		if !c.voter || !a.contacts.of(c.id).silentSince.IsZero() {
-			continue
+			continue // not a voter, or down
 		}
 
 		voter, _ := findServer(servers, c.id)
@@ -347,7 +350,7 @@ func (a *autopilot) reachProblemOf(
 	}
 
 	wg.Wait()
-	return cmp.Or(problems...)
+	return cmp.Or(problems...) // the first that is not empty
 }
 
 // raiseFeatureLevel raises the feature level to the highest that all members support. It is never lowered, because

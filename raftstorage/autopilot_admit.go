@@ -31,6 +31,7 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 		)
 	case a.strayClusterReason() != "":
 		return nil, resource.Errorf(resource.Conflict, "server %s has started a second cluster: see its status", a.id())
+		// The feature level is the version of the log format. The server could not read what this cluster writes.
 	case in.Level < a.usedFeatureLevel():
 		return nil, resource.Errorf(
 			resource.Conflict, "server %s supports feature level %d and cluster %s uses level %d: upgrade it", in.ID,
@@ -54,6 +55,7 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 		return nil, err
 	}
 
+	// A stopReason means that the server must stop using its ID, for example because its data is a stale copy.
 	stopReason, err := a.upsertMember(ctx, in)
 	if err == nil && stopReason != "" {
 		err = resource.Errorf(resource.Conflict, "%s", stopReason)
@@ -97,6 +99,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 			)
 		}
 
+		// A member is listed at the joiner's address, so find out who really listens there.
 		switch responder, err := a.queryServer(ctx, joiner.Address); {
 		case err != nil:
 			return resource.Errorf(

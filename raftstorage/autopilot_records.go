@@ -22,6 +22,7 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 		return "", err
 	}
 
+	// Fast path. The nonce is random per process, so the same nonce means that the server has not restarted.
 	if record, known := records[info.ID]; known && record.Nonce == info.Nonce {
 		a.contacts.recordPulse(info)
 		server, _ := findServer(a.servers(), info.ID)
@@ -43,7 +44,8 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 		return "", err
 	}
 
-	// Reject a process that another has superseded, and a new process whose log lacks entries that were applied.
+	// Reject a process that a later one has replaced (Before lists the nonces of replaced processes), and a new process
+	// whose log lacks entries that earlier processes with this ID had applied.
 	record, known := records[info.ID]
 	confirmedIndex := a.contacts.of(info.ID).applied.maxOfOthers(info.Nonce)
 	switch {
@@ -65,7 +67,7 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 
 	saveErr := a.saveRecord(ctx, info.ID, next, state.IfVersion(versions[info.ID]))
 	if saveErr == nil && next.Level != record.Level {
-		wake(a.wake) // the cluster's feature level may be able to rise now
+		wake(a.wake) // the feature level (log format version) may be able to rise now
 	}
 	return "", errors.Join(moveErr, saveErr)
 }
@@ -132,7 +134,7 @@ func (a *autopilot) moveServer(id, address string) error {
 
 	i := slices.IndexFunc(servers, func(other raft.Server) bool { return string(other.Address) == address })
 	if i < 0 {
-		return a.writeAddress(server, address)
+		return a.writeAddress(server, address) // no other member is listed at the address
 	}
 
 	other := servers[i]
@@ -146,6 +148,7 @@ func (a *autopilot) moveServer(id, address string) error {
 		)
 	}
 
+	// Free the address by parking the other member at a placeholder, and then move both.
 	if err := a.writeAddress(other, string(other.ID)+placeholderSuffix); err != nil {
 		return err
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// serveRemove removes a server. It runs on the leader.
+// serveRemove removes a server from the cluster, unless that would lose the quorum. It runs on the leader. To remove
+// itself, the leader only hands over its leadership.
 func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in serverRequest) (any, error) {
 	if !a.leads() {
 		return nil, notLeader()
@@ -33,7 +34,7 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in serverR
 	}
 
 	if server.ID == a.id() {
-		if err := a.transferLeadership(ctx, ""); err != nil {
+		if err := a.transferLeadership(ctx, ""); err != nil { // to any healthy voter
 			return nil, err
 		}
 		return nil, notLeader() // the caller retries with the new leader, which removes this server
@@ -69,12 +70,13 @@ func (a *autopilot) checkRemovable(ctx context.Context, servers []raft.Server, s
 		return nil
 	}
 
+	// Count the remaining voters that respond and can write to their logs.
 	healthy := 0
 	infos, errs := a.queryMembers(ctx, voters)
 	var faulty []string
 	for i, voter := range voters {
 		switch {
-		case voter.ID == server.ID:
+		case voter.ID == server.ID: // will be gone
 		case errs[i] == nil && infos[i].storesEntries():
 			healthy++
 		default:

@@ -30,7 +30,7 @@ type candidate struct {
 	downtime       time.Duration // how long the server has not responded to this leader; 0 if it responds
 	lag            uint64        // number of entries by which the server's log trails the leader's
 	reachesLeader  bool          // the server has reached the leader at the leader's advertised address
-	level          int           // the highest feature level that the server supports
+	level          int           // the highest feature level (log format version) that the server supports
 	unreachable    string        // why the server is unreachable although it is running, or ""
 	storageProblem string        // the server's storage error, or ""
 	applyLag       uint64        // how far the server's applied index trails the leader's
@@ -49,7 +49,7 @@ func (c candidate) promotionProblem(level int, steady time.Duration) string {
 	return cmp.Or(c.healthProblem(level, steady), c.reachProblem)
 }
 
-// healthProblem is like problem but skips the reachability check.
+// healthProblem is like promotionProblem but skips the reachability check.
 func (c candidate) healthProblem(level int, steady time.Duration) string {
 	switch {
 	case c.unreachable != "":
@@ -87,8 +87,9 @@ func findVacancy(servers []candidate, target int, maxDowntime time.Duration) (op
 	return false, ""
 }
 
-// pickPromotion picks the server to promote if a vacancy is open; next is "" if there is none. Servers are
-// promoted one at a time. problems explains, by server ID, why the other non-voters are not promoted.
+// pickPromotion picks the spare (a non-voter that is allowed to vote) to promote if a vacancy is open; next is "" if
+// there is none. Servers are promoted one at a time. problems explains, by server ID, why the other spares are not
+// promoted.
 func pickPromotion(
 	servers []candidate, open bool, level int, steady time.Duration,
 ) (next string, problems map[string]string) {
@@ -106,7 +107,7 @@ func pickPromotion(
 		switch {
 		case problem == "" && open && next == "":
 			next = c.id
-		case !open && (problem == "" || problem == reachNotChecked):
+		case !open && (problem == "" || problem == reachNotChecked): // healthy, but not needed
 			problems[c.id] = adminapi.SpareProblem(voters)
 		case problem == "":
 			problems[c.id] = "" // eligible, but only one server is promoted per pass

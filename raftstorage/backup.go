@@ -30,10 +30,11 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (state.SnapshotHeader, e
 	return header, nil
 }
 
-// backup writes a backup to a temporary file, and then to w.
+// backup writes a backup to a temporary file, and then to w. If the file cannot be created, or the disk fills up, it
+// writes to w directly: this process may have the only copy of the data, so the backup must not depend on the disk.
 func (s *store) backup(ctx context.Context, now time.Time, w io.Writer) (header state.SnapshotHeader, err error) {
 	f, err := newSpool(s.cfg.Dir)
-	if err != nil { // this process may have the only copy of the data
+	if err != nil {
 		return s.db.BackupWith(w, now, s.cfg.BackupUsage)
 	}
 

@@ -75,6 +75,8 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 		return err
 	}
 
+	// Wait until the cluster's feature level (the version of its log format) covers the backup. An ordinary restore
+	// needs the backup's own level. One that keeps the current lists of service instances may need a higher one.
 	if state.KeepsInstances(ctx) {
 		header.Level = max(header.Level, state.LevelKeepInstances)
 	}
@@ -94,7 +96,7 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	if lock == nil {
+	if lock == nil { // someone else holds it
 		return resource.Errorf(resource.Conflict, "another backup is being restored; try again when it has finished")
 	}
 	defer s.restorer.unlockRestore(lock)
@@ -120,6 +122,7 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 		zap.String("cluster", header.ClusterID), zap.Uint64("index", header.Index), zap.Time("taken", header.Taken),
 		zap.Any("resources", counts))
 
+	// Usage counters are in the backup, but are not part of the replicated state, so this node loads them itself.
 	if s.cfg.RestoreUsage != nil {
 		if err := state.ScanUsage(io.NewSectionReader(f, 0, size), s.cfg.RestoreUsage); err != nil {
 			return fmt.Errorf("the resources are restored, but not the usage: %w", err)
@@ -150,7 +153,7 @@ func (r *restorer) unlockRestore(lock *Lock) {
 // ageMagic is the prefix of age-encrypted files.
 const ageMagic = "age-encryption.org/"
 
-// verifyBackup verifies the whole backup and rewinds f.
+// verifyBackup verifies the whole backup and rewinds f. counts is the number of resources of each kind.
 func verifyBackup(f *spool) (header state.SnapshotHeader, counts map[string]int, err error) {
 	start := make([]byte, len(ageMagic))
 	n, err := f.ReadAt(start, 0)
@@ -193,7 +196,7 @@ func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup
 		part := make([]byte, state.PartSize)
 		n, err := io.ReadFull(backup, part)
 		if n > 0 {
-			slots <- struct{}{}
+			slots <- struct{}{} // blocks while partsInFlight uploads are running
 			wg.Go(func() {
 				defer func() { <-slots }()
 				err := r.retryTransient(ctx, func(ctx context.Context) error {
@@ -207,7 +210,7 @@ func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup
 		}
 
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			break
+			break // that was the last chunk
 		}
 		if err != nil {
 			cancel(err)
@@ -245,6 +248,7 @@ func (r *restorer) retryTransient(ctx context.Context, do func(context.Context) 
 func (n *Node) commitRestore(ctx context.Context, s *store, restore *state.Restore) error {
 	origin := state.OriginOf(ctx).AtLevel(s.db.UsedLevel())
 	return s.restorer.retryTransient(ctx, func(ctx context.Context) error {
+		// Anew makes resource versions jump past all earlier ones, so that no version is reused for other contents.
 		_, err := s.propose(ctx, state.Command{
 			Restore: restore, Anew: s.membership.allSupportLevel(state.LevelAnew), Origin: &origin,
 			KeepInstances: state.KeepsInstances(ctx),
@@ -266,7 +270,7 @@ func (n *Node) commitRestore(ctx context.Context, s *store, restore *state.Resto
 // deleteAllParts deletes all uploaded backup chunks. The caller must hold the restore lock, so every stored chunk
 // belongs to an abandoned restore, even one committed after that restore ended.
 func (r *restorer) deleteAllParts(ctx context.Context) error {
-	old, err := r.partDeletionOps("")
+	old, err := r.partDeletionOps("") // of all restores
 	if err != nil {
 		return err
 	}
@@ -284,7 +288,7 @@ func (r *restorer) deleteAbandonedParts(ctx context.Context) error {
 		if locked || err != nil {
 			return err
 		}
-		old, err = partDeletionOpsIn(reader, "")
+		old, err = partDeletionOpsIn(reader, "") // of all restores
 		return err
 	})
 

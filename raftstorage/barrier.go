@@ -96,6 +96,8 @@ func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
 		return 0, context.Cause(ctx)
 	}
 
+	// Leadership must not have changed hands in between. settledTerm is the last term in which this node, as leader,
+	// had applied all entries of earlier terms.
 	if rn.raft.CurrentTerm() != term || rn.settledTerm.Load() != term {
 		return 0, raft.ErrNotLeader
 	}
