@@ -23,14 +23,14 @@ func newKeyFields(k *resource.Kind) (allowed, required []string) {
 	return allowed, without(required, "name")
 }
 
-// needsValue reports whether the input is a key or a token whose value must be generated.
-func (in *input) needsValue() bool {
+// needsGeneratedValue reports whether the input is a key or a token whose value must be generated.
+func (in *input) needsGeneratedValue() bool {
 	return display.IsBearer(in.kind) && in.stringValue("hash") == "" && in.stringValue("value") == ""
 }
 
-// warnAboutScope warns if -n appears to limit a new token. The flag cannot be made to limit it, because scripts that
-// pass -n to every command rely on getting tokens for all namespaces.
-func (s *commands) warnAboutScope(in *input) {
+// warnIfTokenUnscoped warns if -n appears to limit a new token. The flag cannot be made to limit it, because scripts
+// that pass -n to every command rely on getting tokens for all namespaces.
+func (s *commands) warnIfTokenUnscoped(in *input) {
 	selectsNamespace := s.Flags.Namespace != "" && s.Flags.Namespace != session.AllNamespaces
 	if in.kind.Name != "token" || !selectsNamespace || in.values["namespaces"] != nil {
 		return
@@ -61,20 +61,20 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	}
 
 	// A value or hash that the user has supplied is stored like any other resource.
-	if !in.needsValue() {
-		if err := in.hashValue(in.stringValue("value")); err != nil {
+	if !in.needsGeneratedValue() {
+		if err := in.replaceValueWithHash(in.stringValue("value")); err != nil {
 			return err
 		}
 		return runCreate(ctx, s, client, in)
 	}
 
-	text := resource.NewKeyText(in.stringValue("name"))
-	if err := in.hashValue(text); err != nil {
+	credential := resource.NewKeyText(in.stringValue("name"))
+	if err := in.replaceValueWithHash(credential); err != nil {
 		return err
 	}
 	written, err := client.Put(ctx, in.key(), in.body(), adminclient.Condition{Absent: true})
 
-	if s.reportIfKept(in, err) {
+	if s.tellIfLeftUnchanged(in, err) {
 		if s.Flags.Output == session.FormatValue { // a script would go on with an empty credential
 			return errors.New("-o value has nothing to print, because the value of an existing one is not stored")
 		}
@@ -91,12 +91,12 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	s.Warn(written.Warnings...)
 	fmt.Fprintln(s.Stderr, "keep the value: it is not stored, and cannot be shown again")
 	delete(in.values, "hash")
-	in.values["value"] = display.Quote(text)
+	in.values["value"] = display.Quote(credential)
 
 	if s.Flags.Output == session.FormatValue {
-		_, err = fmt.Fprintln(s.Stdout, text)
+		_, err = fmt.Fprintln(s.Stdout, credential)
 	} else {
-		err = s.Print(in.kind, in.render(map[string]string{"namespace": string(display.Quote(in.key().Namespace))}))
+		err = s.Print(in.kind, in.objectWithFallbacks(map[string]string{"namespace": string(display.Quote(in.key().Namespace))}))
 	}
 	if err == nil {
 		return nil
@@ -109,8 +109,8 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	return fmt.Errorf("%w; %s was deleted, because its value could not be shown", err, in.key())
 }
 
-// hashValue replaces the field value with the hash of text. It does nothing if text is empty.
-func (in *input) hashValue(text string) error {
+// replaceValueWithHash replaces the field value with the hash of text. It does nothing if text is empty.
+func (in *input) replaceValueWithHash(text string) error {
 	if text == "" {
 		return nil
 	}

@@ -25,19 +25,19 @@ type pair struct {
 // parseArgs separates pairs from positional arguments.
 func parseArgs(args []string) (pairs []pair, positional []string, err error) {
 	for _, arg := range args {
-		left, value, ok := strings.Cut(arg, "=")
+		beforeEquals, value, ok := strings.Cut(arg, "=")
 		if !ok {
 			positional = append(positional, arg)
 			continue
 		}
 
-		p := pair{key: left, op: asText, value: value}
+		p := pair{key: beforeEquals, op: asText, value: value}
 		switch {
-		case strings.HasSuffix(left, ":"):
-			p.key = strings.TrimSuffix(left, ":")
+		case strings.HasSuffix(beforeEquals, ":"):
+			p.key = strings.TrimSuffix(beforeEquals, ":")
 			p.op = asJSON
-		case strings.HasSuffix(left, "@"):
-			p.key = strings.TrimSuffix(left, "@")
+		case strings.HasSuffix(beforeEquals, "@"):
+			p.key = strings.TrimSuffix(beforeEquals, "@")
 			p.op = asFile
 		}
 

@@ -46,8 +46,8 @@ func FuzzArgs(f *testing.F) {
 			}
 
 			var members map[string]any
-			if err := json.Unmarshal(in.echo(false), &members); err != nil {
-				t.Fatalf("%q makes %s: %v", line, in.echo(false), err)
+			if err := json.Unmarshal(in.createOutput(false), &members); err != nil {
+				t.Fatalf("%q makes %s: %v", line, in.createOutput(false), err)
 			}
 			_, err = resource.Decode(kind, in.object(), resource.Strict)
 			var refused *resource.Error

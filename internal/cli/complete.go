@@ -33,20 +33,20 @@ func (p Program) Complete(
 
 	// Cobra prints a line for each completion, and then one with a colon and the directive.
 	lines := strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n")
-	last := len(lines) - 1
-	directive, err := strconv.Atoi(strings.TrimPrefix(lines[last], ":"))
+	completionCount := len(lines) - 1
+	directive, err := strconv.Atoi(strings.TrimPrefix(lines[completionCount], ":"))
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
 
 	if strings.Contains(word, "=") && !strings.HasPrefix(word, "-") {
-		last = 0 // Caddy's bash script would repeat the field name, as in service=service=shop
+		completionCount = 0 // Caddy's bash script would repeat the field name, as in service=service=shop
 	}
-	return lines[:last], cobra.ShellCompDirective(directive)
+	return lines[:completionCount], cobra.ShellCompDirective(directive)
 }
 
-// completeKeys completes the keys that were not given yet.
-func completeKeys(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
+// completeFieldNames completes the keys that were not given yet.
+func completeFieldNames(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
 	return func(_ *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if strings.Contains(toComplete, "@=") {
 			return nil, cobra.ShellCompDirectiveDefault
@@ -82,9 +82,9 @@ const completionTimeout = 5 * time.Second
 // shellSafe matches the names that need no quoting. Others are not offered, because clients may choose document IDs.
 var shellSafe = regexp.MustCompile(`^\w[\w.@/-]*$`)
 
-// lookup makes a call for a completion and decodes the response. It never prompts or prints, and it ignores errors,
-// which leave nothing to offer.
-func (s *commands) lookup(cmd *cobra.Command, call adminclient.Call, into any) {
+// fetchQuietly makes a call for a completion and decodes the response. It never prompts or prints, and it ignores
+// errors, which leave nothing to offer.
+func (s *commands) fetchQuietly(cmd *cobra.Command, call adminclient.Call, into any) {
 	quiet := *s.Session
 	quiet.Stdin = strings.NewReader("")
 	quiet.Stdout = io.Discard
@@ -100,8 +100,8 @@ func (s *commands) lookup(cmd *cobra.Command, call adminclient.Call, into any) {
 	})
 }
 
-// storedNames returns the names of a kind that begin with prefix, in the scope that -n and args select.
-func (s *commands) storedNames(
+// fetchStoredNames returns the names of a kind that begin with prefix, in the scope that -n and args select.
+func (s *commands) fetchStoredNames(
 	cmd *cobra.Command, kind string, args []string, prefix string,
 ) (found []cobra.Completion) {
 	given := map[string]string{}
@@ -120,7 +120,7 @@ func (s *commands) storedNames(
 	}
 
 	var stored []struct{ Name, ID string }
-	s.lookup(cmd, call, &stored)
+	s.fetchQuietly(cmd, call, &stored)
 	for _, item := range stored {
 		if name := cmp.Or(item.Name, item.ID); strings.HasPrefix(name, prefix) && shellSafe.MatchString(name) {
 			found = append(found, name)
@@ -132,14 +132,14 @@ func (s *commands) storedNames(
 // completeNames completes the name of a resource.
 func (s *commands) completeNames(kind string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		return s.storedNames(cmd, kind, args, word), cobra.ShellCompDirectiveNoFileComp
+		return s.fetchStoredNames(cmd, kind, args, word), cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
 // completeArgs completes the arguments of a verb: its resource, field names, and the resources that fields refer to.
 func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
 	nameField := kind.KeyFields()[len(kind.KeyFields())-1]
-	isName := func(arg string) bool { return !strings.Contains(arg, "=") || strings.HasPrefix(arg, nameField+"=") }
+	givesName := func(arg string) bool { return !strings.Contains(arg, "=") || strings.HasPrefix(arg, nameField+"=") }
 
 	return func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		// A word without "=" is the name of the resource.
@@ -149,17 +149,17 @@ func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.Com
 		}
 
 		// A field that is named after a kind refers to a resource of that kind.
-		target, takesExisting := resource.ByName(field)
+		referencedKind, takesExisting := resource.ByName(field)
 		if field == nameField {
-			target = kind
-			takesExisting = cmd.Name() != "create" && !slices.ContainsFunc(args, isName)
+			referencedKind = kind
+			takesExisting = cmd.Name() != "create" && !slices.ContainsFunc(args, givesName)
 		}
 
 		takesStoredName := takesExisting && slices.Contains(allowed, field)
 		if f, ok := kind.FieldByName(field); ok && takesStoredName && !f.Secret {
 			// Only the last item of a list such as field=a,b is completed.
 			start := strings.LastIndexAny(word, "=,") + 1
-			if found := s.storedNames(cmd, target.Name, args, word[start:]); len(found) > 0 {
+			if found := s.fetchStoredNames(cmd, referencedKind.Name, args, word[start:]); len(found) > 0 {
 				for i := range found {
 					found[i] = word[:start] + found[i]
 				}
@@ -167,7 +167,7 @@ func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.Com
 			}
 		}
 
-		return completeKeys(kind, allowed)(cmd, args, word)
+		return completeFieldNames(kind, allowed)(cmd, args, word)
 	}
 }
 
@@ -190,8 +190,8 @@ func (s *commands) completeIndexes(
 ) (indexes []cobra.Completion, _ cobra.ShellCompDirective) {
 	query := url.Values{"limit": {"20"}, "namespace": {strings.TrimPrefix(s.Flags.Namespace, session.AllNamespaces)}}
 	var transactions []resource.Transaction
-	if filterHistory(query, args) == nil {
-		s.lookup(cmd, adminclient.Get(query, "history"), &transactions)
+	if addHistoryFilter(query, args) == nil {
+		s.fetchQuietly(cmd, adminclient.Get(query, "history"), &transactions)
 	}
 
 	for _, t := range transactions {
@@ -202,14 +202,14 @@ func (s *commands) completeIndexes(
 	return indexes, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
 }
 
-// completeFlags registers completions for the flags of cmd and its subcommands that name a resource.
-func (s *commands) completeFlags(cmd *cobra.Command) {
+// registerFlagCompletions registers completions for the flags of cmd and its subcommands that name a resource.
+func (s *commands) registerFlagCompletions(cmd *cobra.Command) {
 	for _, kind := range []string{"route", "service", "consumer"} {
 		if cmd.Flags().Lookup(kind) != nil {
 			_ = cmd.RegisterFlagCompletionFunc(kind, s.completeNames(kind))
 		}
 	}
 	for _, sub := range cmd.Commands() {
-		s.completeFlags(sub)
+		s.registerFlagCompletions(sub)
 	}
 }

@@ -18,12 +18,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// convert turns a command-line value into the JSON of its field. readFile reads the file of a key@=file pair.
-func convert(field *resource.Field, p pair, readFile func(string) ([]byte, error)) (json.RawMessage, error) {
+// fieldJSON turns a command-line value into the JSON of its field. readFile reads the file of a key@=file pair.
+func fieldJSON(field *resource.Field, p pair, readFile func(string) ([]byte, error)) (json.RawMessage, error) {
 	switch p.op {
 	case asJSON:
 		if !json.Valid([]byte(p.value)) {
-			return nil, invalidJSON(p, []byte(p.value))
+			return nil, invalidJSONError(p, []byte(p.value))
 		}
 		return fromJSON(field, p)
 	case asFile:
@@ -57,13 +57,13 @@ func fromFile(field *resource.Field, p pair, content []byte) (json.RawMessage, e
 	}
 
 	if !json.Valid(content) {
-		return nil, invalidJSON(p, content)
+		return nil, invalidJSONError(p, content)
 	}
 	return content, nil
 }
 
-// invalidJSON returns an error that says where and why data, the value of p, is not valid JSON.
-func invalidJSON(p pair, data []byte) error {
+// invalidJSONError returns an error that says where and why data, the value of p, is not valid JSON.
+func invalidJSONError(p pair, data []byte) error {
 	place := ""
 	err := json.Unmarshal(data, new(any))
 	if p.op == asFile {
@@ -92,7 +92,7 @@ func fromText(field *resource.Field, p pair, text string) (json.RawMessage, erro
 		if errors.Is(err, strconv.ErrSyntax) {
 			return nil, fmt.Errorf("input error: %s must be an integer, not %q", p.key, text)
 		}
-		return encodeScalar(n, p, err)
+		return jsonOrInputError(n, p, err)
 
 	case "ints":
 		numbers := []int{}
@@ -126,7 +126,7 @@ func fromText(field *resource.Field, p pair, text string) (json.RawMessage, erro
 			// The server would take such a small number of nanoseconds for a value whose unit was forgotten.
 			return display.Quote(d.String()), nil
 		}
-		return encodeScalar(int64(d), p, err)
+		return jsonOrInputError(int64(d), p, err)
 
 	case "json":
 		if strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") {
@@ -160,7 +160,7 @@ func fromCommaList(p pair, text string) (json.RawMessage, error) {
 func fromJSON(field *resource.Field, p pair) (json.RawMessage, error) {
 	var value any
 	if err := json.Unmarshal([]byte(p.value), &value); err != nil {
-		return nil, invalidJSON(p, []byte(p.value))
+		return nil, invalidJSONError(p, []byte(p.value))
 	}
 
 	switch v := value.(type) {
@@ -179,7 +179,7 @@ func fromJSON(field *resource.Field, p pair) (json.RawMessage, error) {
 
 	var out bytes.Buffer
 	if err := json.Compact(&out, []byte(p.value)); err != nil {
-		return nil, invalidJSON(p, []byte(p.value))
+		return nil, invalidJSONError(p, []byte(p.value))
 	}
 	return out.Bytes(), nil
 }
@@ -196,20 +196,21 @@ func truncateNumber(p pair) (json.RawMessage, error) {
 	if err == nil && math.Abs(f) >= 1<<63 {
 		err = strconv.ErrRange
 	}
-	return encodeScalar(int64(f), p, err)
+	return jsonOrInputError(int64(f), p, err)
 }
 
 // fromMilliseconds converts milliseconds to the JSON of a duration, in nanoseconds. err is the error of parsing ms, if
 // any.
-func fromMilliseconds(ms float64, p pair, err error) (json.RawMessage, error) {
-	if err == nil && math.Abs(ms) >= float64(math.MaxInt64/int64(time.Millisecond)) {
-		err = strconv.ErrRange
+func fromMilliseconds(ms float64, p pair, parseErr error) (json.RawMessage, error) {
+	if parseErr == nil && math.Abs(ms) >= float64(math.MaxInt64/int64(time.Millisecond)) {
+		parseErr = strconv.ErrRange
 	}
-	return encodeScalar(int64(ms*float64(time.Millisecond)), p, err)
+	return jsonOrInputError(int64(ms*float64(time.Millisecond)), p, parseErr)
 }
 
-// encodeScalar returns the JSON of v. If err, the error of parsing v, is not nil, it returns an input error instead.
-func encodeScalar(v any, p pair, err error) (json.RawMessage, error) {
+// jsonOrInputError returns the JSON of v. If err, the error of parsing v, is not nil, it returns an input error
+// instead.
+func jsonOrInputError(v any, p pair, err error) (json.RawMessage, error) {
 	if err != nil {
 		if numErr := new(strconv.NumError); errors.As(err, &numErr) {
 			err = fmt.Errorf("%q: %w", numErr.Num, numErr.Err)

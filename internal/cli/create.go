@@ -14,12 +14,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-func (s *commands) createFlags(cmd *cobra.Command) {
+func (s *commands) addCreateFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&s.yes, "yes", "y", false, "on a terminal, replace an existing one without asking")
 	cmd.Flags().BoolVar(&s.ifAbsent, "if-absent", false, "leave an existing one as it is, and succeed")
 }
 
-func (s *commands) safeDefaultsFlag(cmd *cobra.Command) {
+func (s *commands) addSafeDefaultsFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(
 		&s.safeDefaults, "safe-defaults", false,
 		"set denyByDefault, strictGuards, strictPaths, preserveHost and errors=json; key=value overrides them",
@@ -32,11 +32,11 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 		return createIfAbsent(ctx, s, client, in)
 	}
 
-	before, _ := client.Untraced().Get(ctx, in.key()) // only for the prompt and the note, so errors are ignored
+	existing, _ := client.Untraced().Get(ctx, in.key()) // only for the prompt and the note, so errors are ignored
 
 	// A script inherits the standard input of its terminal, so there is no prompt with redirected output either.
 	interactive := s.Terminal && session.IsTerminal(s.Stdin) && session.IsTerminal(s.Stderr)
-	if before != nil && interactive && !s.yes {
+	if existing != nil && interactive && !s.yes {
 		fmt.Fprintf(
 			s.Stderr, "%s already exists: create replaces all its fields, and set only those that you give\n",
 			display.Line(in.key().String()),
@@ -48,10 +48,10 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 
 	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{})
 	if err != nil {
-		return in.withHint(err)
+		return in.withFileHint(err)
 	}
 
-	if note := describeReplacement(in.kind, in.key(), before, written.Object); note != "" {
+	if note := describeReplacement(in.kind, in.key(), existing, written.Object); note != "" {
 		fmt.Fprintln(s.Stderr, note)
 	}
 	s.Warn(written.Warnings...)
@@ -62,13 +62,13 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 		)
 	}
 
-	return s.Print(in.kind, in.echo(s.Terminal))
+	return s.Print(in.kind, in.createOutput(s.Terminal))
 }
 
 // createIfAbsent creates a resource, or prints the one that exists. The server decides, so there is no race.
 func createIfAbsent(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{Absent: true})
-	if s.reportIfKept(in, err) {
+	if s.tellIfLeftUnchanged(in, err) {
 		stored, err := client.Get(ctx, in.key())
 		if err != nil {
 			return err
@@ -76,16 +76,16 @@ func createIfAbsent(ctx context.Context, s *commands, client *adminclient.Client
 		return s.Print(in.kind, withoutSource(in.kind, stored))
 	}
 	if err != nil {
-		return in.withHint(err)
+		return in.withFileHint(err)
 	}
 
 	s.Warn(written.Warnings...)
-	return s.Print(in.kind, in.echo(s.Terminal))
+	return s.Print(in.kind, in.createOutput(s.Terminal))
 }
 
-// reportIfKept reports whether err only means that --if-absent has left an existing resource alone. If so, it also
-// tells the user. err may be nil.
-func (s *commands) reportIfKept(in *input, err error) bool {
+// tellIfLeftUnchanged reports whether err only means that --if-absent has left an existing resource alone. If so, it
+// also tells the user. err may be nil.
+func (s *commands) tellIfLeftUnchanged(in *input, err error) bool {
 	if !s.ifAbsent || err == nil || resource.CodeOf(err) != resource.PreconditionFailed {
 		return false
 	}

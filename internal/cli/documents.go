@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// documentFlags adds the flags that only the commands of documents have.
-func (s *commands) documentFlags(cmd *cobra.Command, v verb) {
+// addDocumentFlags adds the flags that only the commands of documents have.
+func (s *commands) addDocumentFlags(cmd *cobra.Command, v verb) {
 	switch v.name {
 	case "list":
 		cmd.Flags().IntVar(&s.limit, "limit", 100, "maximum number of documents to list, up to 1000")
@@ -59,21 +59,21 @@ func (in *input) put(
 	ctx context.Context,
 	client *adminclient.Client,
 	body []byte,
-	before map[string]json.RawMessage,
+	storedFields map[string]json.RawMessage,
 	cond adminclient.Condition,
 ) (*adminclient.Written, error) {
 	if in.kind.Scope != resource.InCollection {
 		return client.Put(ctx, in.key(), body, cond)
 	}
 
-	expirySource := &input{kind: in.kind, values: before}
+	expirySource := &input{kind: in.kind, values: storedFields}
 	if in.values["expiresAt"] != nil {
 		expirySource = in
 	}
 	return client.PutUntil(ctx, in.key(), expirySource.stringValue("expiresAt"), body, cond)
 }
 
-func deleteAll(ctx context.Context, client *adminclient.Client, in *input) error {
+func deleteAllDocuments(ctx context.Context, client *adminclient.Client, in *input) error {
 	namespace, collection, err := in.collection()
 	if err != nil {
 		return err

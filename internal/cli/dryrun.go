@@ -17,14 +17,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// dryRuns has the verbs that take --dry-run. Each function returns the operations that its verb would perform.
-var dryRuns = map[string]func(context.Context, *commands, *adminclient.Client, *input) ([]adminclient.Operation, error){
+// dryRunOperations has the verbs that take --dry-run. Each function returns the operations that its verb would perform.
+var dryRunOperations = map[string]func(context.Context, *commands, *adminclient.Client, *input) ([]adminclient.Operation, error){
 	"set": setOperations, "delete": deleteOperations,
 }
 
 // dryRun prints the plan of a verb. It uses the apply endpoint, because PUT and DELETE have no dry run.
 func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *adminclient.Client, in *input) error {
-	ops, err := dryRuns[cmd.Name()](ctx, s, client, in)
+	ops, err := dryRunOperations[cmd.Name()](ctx, s, client, in)
 	if err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 	for batch := range slices.Chunk(ops, divide.MaxOperations) {
 		effects, err := client.Plan(ctx, batch)
 		if err != nil {
-			return withLinkedNames(ctx, client, in.key(), err)
+			return nameLinkedResourcesInError(ctx, client, in.key(), err)
 		}
 		s.Warn(effects.Warnings...)
 		applied.Index = effects.Index
@@ -53,19 +53,19 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 func setOperations(
 	ctx context.Context, _ *commands, client *adminclient.Client, in *input,
 ) ([]adminclient.Operation, error) {
-	before, version, err := in.fetchStored(ctx, client)
+	storedFields, version, err := in.fetchStored(ctx, client)
 	if err != nil {
 		return nil, err
 	}
-	body, err := in.mergeInto(before)
+	body, err := in.mergeInto(storedFields)
 	if err != nil {
 		return nil, err
 	}
 
 	if in.kind.Scope == resource.InCollection { // body is only the document's data
-		maps.Copy(before, in.values)
-		before["data"] = body
-		if body, err = resource.PlainJSON(before); err != nil {
+		maps.Copy(storedFields, in.values)
+		storedFields["data"] = body
+		if body, err = resource.PlainJSON(storedFields); err != nil {
 			return nil, err
 		}
 	}

@@ -12,22 +12,22 @@ import (
 
 // usageSuffix returns the arguments that follow the verb in the usage line of its help.
 func usageSuffix(kind *resource.Kind, allowed, required []string) string {
-	name := kind.KeyFields()[len(kind.KeyFields())-1]
-	if !slices.Contains(allowed, name) {
+	nameField := kind.KeyFields()[len(kind.KeyFields())-1]
+	if !slices.Contains(allowed, nameField) {
 		return ""
 	}
-	if !slices.Contains(required, name) {
-		return " [" + name + "] [key=value…]"
+	if !slices.Contains(required, nameField) {
+		return " [" + nameField + "] [key=value…]"
 	}
 	if len(allowed) > len(kind.KeyFields()) {
-		return " <" + name + "> [key=value…]"
+		return " <" + nameField + "> [key=value…]"
 	}
-	return " <" + name + ">"
+	return " <" + nameField + ">"
 }
 
 // verbSummary returns the one-line description of a verb for a kind.
 func verbSummary(kind *resource.Kind, v verb) string {
-	if !v.onScope {
+	if !v.onManyResources {
 		return fmt.Sprintf(v.short, kind.Name)
 	}
 
@@ -48,7 +48,7 @@ func examplesOf(kind *resource.Kind, v verb) []string {
 	switch {
 	case len(lines) > 0:
 		return lines
-	case v.onScope:
+	case v.onManyResources:
 		return []string{"-o table"}
 	}
 

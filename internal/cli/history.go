@@ -45,17 +45,17 @@ Each line is a transaction; pass its index to revert to undo it.`,
 			if before > 0 {
 				query.Set("before", strconv.FormatUint(before, 10))
 			}
-			if err := filterHistory(query, args); err != nil {
+			if err := addHistoryFilter(query, args); err != nil {
 				return err
 			}
 
-			show := session.Decoded(func(transactions []resource.Transaction) error {
+			printResponse := session.Decoded(func(transactions []resource.Transaction) error {
 				return s.printHistory(transactions, limit)
 			})
 			if s.ForPrograms(cmd) {
-				show = s.PrintData
+				printResponse = s.PrintData
 			}
-			return s.Call(cmd, adminclient.Get(query, "history"), show)
+			return s.Call(cmd, adminclient.Get(query, "history"), printResponse)
 		},
 	}
 
@@ -78,8 +78,8 @@ func parseKind(word string) (*resource.Kind, error) {
 	return kind, nil
 }
 
-// filterHistory adds the kind and the name in args, if any, to a query.
-func filterHistory(query url.Values, args []string) error {
+// addHistoryFilter adds the kind and the name in args, if any, to a query.
+func addHistoryFilter(query url.Values, args []string) error {
 	if len(args) > 0 {
 		kind, err := parseKind(args[0])
 		if err != nil {
@@ -170,7 +170,7 @@ func (s *commands) showHistoryCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "show <index>", Short: "Show a transaction with the fields that it changed",
 		Example: "  " + s.Name + " history show 1240",
-		Args:    indexArg("history show"), ValidArgsFunction: s.completeIndexes,
+		Args:    requireIndexArg("history show"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			show := session.Decoded(s.printTransaction)
 			if s.ForPrograms(cmd) {
@@ -183,8 +183,8 @@ func (s *commands) showHistoryCommand() *cobra.Command {
 	return cmd
 }
 
-// indexArg returns a check that a command has exactly one argument, the index of a transaction.
-func indexArg(command string) cobra.PositionalArgs {
+// requireIndexArg returns a check that a command has exactly one argument, the index of a transaction.
+func requireIndexArg(command string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) == 1 {
 			if _, err := strconv.ParseUint(args[0], 10, 64); err == nil {

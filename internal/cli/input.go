@@ -17,10 +17,10 @@ import (
 
 // input holds the fields of a resource that the arguments of one command give.
 type input struct {
-	kind    *resource.Kind
-	values  map[string]json.RawMessage // by field name
-	pairs   []pair                     // as they were typed
-	bundled bool                       // whether npm packages were bundled into the code of a file
+	kind       *resource.Kind
+	values     map[string]json.RawMessage // by field name
+	pairs      []pair                     // as they were typed
+	npmBundled bool                       // whether npm packages were bundled into the code of a file
 }
 
 // readInput parses arguments that may set the allowed fields. A positional argument is the value of the last key field,
@@ -61,15 +61,15 @@ func setsOtherValue(kind *resource.Kind, pairs []pair, field, value string) bool
 // readPairs converts pairs to fields. It rejects keys that are not allowed, and a field that gets two different values.
 func (s *commands) readPairs(kind *resource.Kind, pairs []pair, allowed []string) (*input, error) {
 	in := &input{kind: kind, values: map[string]json.RawMessage{}, pairs: pairs}
-	var unused []string
+	var unknownKeys []string
 	for _, p := range pairs {
 		field, ok := kind.FieldByName(p.key)
 		if !ok || !slices.Contains(allowed, field.Name) {
-			unused = append(unused, p.key)
+			unknownKeys = append(unknownKeys, p.key)
 			continue
 		}
 
-		value, err := convert(field, p, func(name string) ([]byte, error) { return s.readFieldFile(in, field, name) })
+		value, err := fieldJSON(field, p, func(name string) ([]byte, error) { return s.readFieldFile(in, field, name) })
 		if err != nil {
 			return nil, err
 		}
@@ -79,24 +79,24 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []pair, allowed []string
 		in.values[field.Name] = value
 	}
 
-	if len(unused) > 0 {
+	if len(unknownKeys) > 0 {
 		return nil, fmt.Errorf(
-			"input error: unused keys found - %s%s", strings.Join(unused, ", "), suggestKey(unused, allowed),
+			"input error: unused keys found - %s%s", strings.Join(unknownKeys, ", "), suggestKey(unknownKeys, allowed),
 		)
 	}
 
 	for _, p := range pairs {
-		deduceFromExtension(in, p)
+		setFieldFromFileExtension(in, p)
 	}
 	return in, nil
 }
 
 // suggestKey returns a hint with the allowed key that is closest to the first unknown one.
-func suggestKey(unused, allowed []string) string {
+func suggestKey(unknownKeys, allowed []string) string {
 	if len(allowed) == 0 {
 		return ""
 	}
-	return resource.FieldHint(unused[0], "the keys are", allowed)
+	return resource.FieldHint(unknownKeys[0], "the keys are", allowed)
 }
 
 // require returns an error that names those of the fields that were not given, if there are any.
@@ -121,12 +121,12 @@ func (in *input) checkOneNamespace() error {
 	return nil
 }
 
-// maxHint is the longest value that an error repeats.
-const maxHint = 100
+// maxHintValueLength is the longest value that an error repeats.
+const maxHintValueLength = 100
 
-// withHint adds advice to err if the user seems to have sent a file's name instead of its content, by writing
+// withFileHint adds advice to err if the user seems to have sent a file's name instead of its content, by writing
 // payload=auth.ts for payload@=auth.ts.
-func (in *input) withHint(err error) error {
+func (in *input) withFileHint(err error) error {
 	apiErr, ok := errors.AsType[*adminclient.Error](err)
 	if !ok {
 		return err
@@ -136,7 +136,7 @@ func (in *input) withHint(err error) error {
 		field, ok := in.kind.FieldByName(p.key)
 		isAboutField := func(f *resource.FieldError) bool { return ok && f.Field == field.Name }
 		takesFile := ok && field.Type == "bytes"
-		mayBeFileName := p.op == asText && p.value != "" && len(p.value) <= maxHint
+		mayBeFileName := p.op == asText && p.value != "" && len(p.value) <= maxHintValueLength
 		if takesFile && mayBeFileName && slices.ContainsFunc(apiErr.Fields, isAboutField) {
 			return fmt.Errorf("%w; to send a file: %s@=%s", err, p.key, p.value)
 		}
@@ -167,7 +167,7 @@ func (in *input) keyValues() []string {
 func (in *input) key() resource.Key { return in.kind.KeyOf(in.keyValues()...) }
 
 // object returns the given fields as a JSON object, in the order in which the kind lists them.
-func (in *input) object() json.RawMessage { return in.render(nil) }
+func (in *input) object() json.RawMessage { return in.objectWithFallbacks(nil) }
 
 // body returns the request body that stores the resource: the object, or the data of a document.
 func (in *input) body() json.RawMessage {
@@ -177,8 +177,8 @@ func (in *input) body() json.RawMessage {
 	return in.object()
 }
 
-// render is like object, but takes fields that were not given from fallbacks, whose values are JSON.
-func (in *input) render(fallbacks map[string]string) json.RawMessage {
+// objectWithFallbacks is like object, but takes fields that were not given from fallbacks, whose values are JSON.
+func (in *input) objectWithFallbacks(fallbacks map[string]string) json.RawMessage {
 	var members []display.Member
 	for _, f := range in.kind.Fields {
 		if value, ok := in.values[f.Name]; ok {
@@ -198,10 +198,10 @@ func (s *commands) readFieldFile(in *input, field *resource.Field, name string) 
 		return content, err
 	}
 
-	code, ok, err := npm.File{Path: name, Code: content, Limit: resource.MaxModuleSize}.Bundle()
-	if err != nil || !ok {
+	code, wasBundled, err := npm.File{Path: name, Code: content, Limit: resource.MaxModuleSize}.Bundle()
+	if err != nil || !wasBundled {
 		return content, err
 	}
-	in.bundled = true
+	in.npmBundled = true
 	return code, nil
 }

@@ -72,16 +72,17 @@ func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 
 				var counts adminapi.InstanceCounts
 				emptied := json.Unmarshal(data, &counts) == nil && counts.Removed > 0 && counts.Total == 0
-				s.noteListUse(cmd.Context(), client.Untraced(), args[0], emptied)
+				s.warnIfListUnusedOrEmptied(cmd.Context(), client.Untraced(), args[0], emptied)
 				return s.PrintData(data)
 			})
 		},
 	}
 }
 
-// noteListUse prints a note if no service uses the list, because its name may be mistyped. That is not an error, since
-// a list is filled before a service switches to it. It also warns if a list that is in use has been emptied.
-func (s *commands) noteListUse(ctx context.Context, client *adminclient.Client, name string, emptied bool) {
+// warnIfListUnusedOrEmptied prints a note if no service uses the list, because its name may be mistyped. That is not an
+// error, since a list is filled before a service switches to it. It also warns if a list that is in use has been
+// emptied.
+func (s *commands) warnIfListUnusedOrEmptied(ctx context.Context, client *adminclient.Client, name string, emptied bool) {
 	used := false
 	err := plan.EachOf(
 		ctx,

@@ -24,9 +24,9 @@ type verb struct {
 	short   string // the summary, with %s for the kind
 	// fields returns the fields that may be given, and those of them that must be.
 	fields func(*resource.Kind) (allowed, required []string)
-	// onScope is true if the verb applies to all resources of a namespace or collection, and not to one.
-	onScope bool
-	run     func(context.Context, *commands, *adminclient.Client, *input) error
+	// onManyResources is true if the verb applies to all resources of a namespace or collection, and not to one.
+	onManyResources bool
+	run             func(context.Context, *commands, *adminclient.Client, *input) error
 }
 
 // getVerb is the name of the verb that shows one resource.
@@ -39,7 +39,7 @@ var verbs = []verb{
 	},
 	{name: "set", short: "Update selected fields of a %s", fields: settableFields, run: runSet},
 	{name: "delete", aliases: []string{"rm"}, short: "Delete a %s", fields: keyFields, run: runDelete},
-	{name: "list", aliases: []string{"ls"}, short: "List the %s", fields: scopeFields, onScope: true, run: runList},
+	{name: "list", aliases: []string{"ls"}, short: "List the %s", fields: scopeFields, onManyResources: true, run: runList},
 	{name: getVerb, short: "Show a %s", fields: keyFields, run: runGet},
 }
 
@@ -144,15 +144,15 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 				return err
 			}
 
-			if !v.onScope {
+			if !v.onManyResources {
 				if err := in.checkOneNamespace(); err != nil {
 					return err
 				}
 			}
 			if v.name == "create" {
-				s.warnAboutScope(in)
+				s.warnIfTokenUnscoped(in)
 			}
-			printsValue := s.Flags.Output == session.FormatValue && v.name == "create" && in.needsValue()
+			printsValue := s.Flags.Output == session.FormatValue && v.name == "create" && in.needsGeneratedValue()
 			if err := s.CheckOutput(sourceKind); err != nil && !printsValue {
 				return err
 			}
@@ -180,18 +180,18 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 	}
 
 	if kind.Scope == resource.InCollection {
-		s.documentFlags(cmd, v)
+		s.addDocumentFlags(cmd, v)
 	}
 	if v.name == "create" || v.name == "set" || v.name == "delete" {
 		s.StrictFlag(cmd)
 	}
 	if v.name == "create" {
-		s.createFlags(cmd)
+		s.addCreateFlags(cmd)
 	}
 	if kind.Name == "namespace" && (v.name == "create" || v.name == "set") {
-		s.safeDefaultsFlag(cmd)
+		s.addSafeDefaultsFlag(cmd)
 	}
-	if dryRuns[v.name] != nil {
+	if dryRunOperations[v.name] != nil {
 		cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
 		s.ShowValuesFlag(cmd)
 	}
@@ -201,9 +201,9 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 
 func runDelete(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	if s.all {
-		return deleteAll(ctx, client, in)
+		return deleteAllDocuments(ctx, client, in)
 	}
-	return withLinkedNames(ctx, client, in.key(), client.Delete(ctx, in.key(), adminclient.Condition{}))
+	return nameLinkedResourcesInError(ctx, client, in.key(), client.Delete(ctx, in.key(), adminclient.Condition{}))
 }
 
 func runList(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
@@ -247,9 +247,9 @@ func subresourceVerb(name, short string) verb {
 // maxLinked is the most referring resources that an error names.
 const maxLinked = 5
 
-// withLinkedNames adds names to an error such as "routes still linked", with which the server refuses to delete key. It
-// returns other errors unchanged.
-func withLinkedNames(ctx context.Context, client *adminclient.Client, key resource.Key, err error) error {
+// nameLinkedResourcesInError adds names to an error such as "routes still linked", with which the server refuses to
+// delete key. It returns other errors unchanged.
+func nameLinkedResourcesInError(ctx context.Context, client *adminclient.Client, key resource.Key, err error) error {
 	if resource.CodeOf(err) != resource.InUse {
 		return err
 	}

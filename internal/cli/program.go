@@ -173,7 +173,7 @@ func (s *commands) rootCommand(extra func() []*cobra.Command) *cobra.Command {
 		cobra.FixedCompletions(session.Formats, cobra.ShellCompDirectiveNoFileComp),
 	)
 	_ = root.RegisterFlagCompletionFunc("namespace", s.completeNames("namespace"))
-	s.completeFlags(root)
+	s.registerFlagCompletions(root)
 	return root
 }
 

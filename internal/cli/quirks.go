@@ -16,9 +16,9 @@ var echoedDefaults = map[string]map[string]string{
 	"domain": {"priority": "0", "cert": `""`, "key": `""`},
 }
 
-// echo returns the output of create: the input as the original CLI printed it, without secrets and source code. A
-// terminal gets the actual namespace instead of an empty one.
-func (in *input) echo(terminal bool) []byte {
+// createOutput returns the output of create: the input as the original CLI printed it, without secrets and source code.
+// A terminal gets the actual namespace instead of an empty one.
+func (in *input) createOutput(terminal bool) []byte {
 	shown := &input{kind: in.kind, values: maps.Clone(in.values)}
 	for _, f := range in.kind.Fields {
 		if f.Secret && in.stringValue(f.Name) != "" {
@@ -38,7 +38,7 @@ func (in *input) echo(terminal bool) []byte {
 		}
 	}
 	maps.Copy(fallbacks, echoedDefaults[in.kind.Name])
-	return shown.render(fallbacks)
+	return shown.objectWithFallbacks(fallbacks)
 }
 
 // extensionRules has, by kind, a field whose value follows from the extension of the file that another field is read
@@ -53,9 +53,9 @@ var extensionRules = map[string]struct {
 	}},
 }
 
-// deduceFromExtension sets a field listed in [extensionRules] from the extension of the file that p names, unless the
-// user has set it.
-func deduceFromExtension(in *input, p pair) {
+// setFieldFromFileExtension sets a field listed in [extensionRules] from the extension of the file that p names, unless
+// the user has set it.
+func setFieldFromFileExtension(in *input, p pair) {
 	rule, ok := extensionRules[in.kind.Name]
 	isSourceFile := ok && p.key == rule.from && p.op == asFile
 	if !isSourceFile || in.values[rule.field] != nil {
@@ -63,7 +63,7 @@ func deduceFromExtension(in *input, p pair) {
 	}
 
 	extension := strings.ToLower(filepath.Ext(p.value))
-	if in.bundled {
+	if in.npmBundled {
 		extension = ".js"
 	}
 	if value, ok := rule.byExtension[extension]; ok {

@@ -32,7 +32,7 @@ func runSet(ctx context.Context, s *commands, client *adminclient.Client, in *in
 		return fmt.Errorf("%w; it was modified concurrently, so run the command again", err)
 	}
 	if err != nil {
-		return in.withHint(err)
+		return in.withFileHint(err)
 	}
 
 	s.Warn(written.Warnings...)

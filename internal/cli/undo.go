@@ -76,7 +76,7 @@ on one that would be deleted. If it changed or deleted secrets, keys or tokens,
 --credentials must say what to do with them. The plan lists the values that are
 dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 		Example: "  " + s.Name + " revert 1240 --dry-run",
-		Args:    indexArg("revert"), ValidArgsFunction: s.completeIndexes,
+		Args:    requireIndexArg("revert"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			index, err := strconv.ParseUint(args[0], 10, 64)
 			if err != nil {
