@@ -87,7 +87,7 @@ func (in *input) collection() (namespace, collection string, err error) {
 		return "", "", errors.New("input error: either an id or --all, not both")
 	}
 
-	values := in.keyValues()
+	values := in.keyValues() // namespace, collection and ID
 	if values[0] == session.AllNamespaces {
 		return "", "", errors.New("input error: documents require a single namespace, not *")
 	}
