@@ -43,8 +43,8 @@ func (s *commands) warnIfTokenUnscoped(in *input) {
 	s.Warn(lint.UnscopedToken.New("this token is for all namespaces, because -n does not limit it: write %s", fix))
 }
 
-// runCreateKey creates a key or a token and prints it. The server gets its hash, so that only whoever runs the
-// command ever sees the text.
+// runCreateKey creates a key or a token and prints it. The server gets only a hash, so that nobody but the user ever
+// sees the credential. If a generated credential cannot be printed, it is deleted again.
 func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	if in.stringValue("name") == "" {
 		in.values["name"] = display.Quote(strings.ToLower(rand.Text()[:12]))
@@ -53,6 +53,7 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 		return fmt.Errorf("input error: %w", err)
 	}
 
+	// A literal such as $ADMIN_TOKEN means that the shell did not expand the variable.
 	if resource.Unexpanded(in.stringValue("value")) {
 		s.Warn(lint.GuessableCredential.At(in.key(), "value", "value %s", resource.UnexpandedProblem))
 	}
@@ -84,8 +85,9 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 		return err
 	}
 
+	// A closed pipe must be a write error, and not end the process, so that the deletion below can run.
 	sigpipe := make(chan os.Signal, 1)
-	signal.Notify(sigpipe, syscall.SIGPIPE) // so that a closed pipe is a write error
+	signal.Notify(sigpipe, syscall.SIGPIPE)
 	defer signal.Stop(sigpipe)
 
 	s.Warn(written.Warnings...)
@@ -96,6 +98,7 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	if s.Flags.Output == session.FormatValue {
 		_, err = fmt.Fprintln(s.Stdout, credential)
 	} else {
+		// If the user gave no namespace, the output names the default one.
 		err = s.Print(in.kind, in.objectWithFallbacks(map[string]string{"namespace": string(display.Quote(in.key().Namespace))}))
 	}
 	if err == nil {
@@ -109,7 +112,8 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	return fmt.Errorf("%w; %s was deleted, because its value could not be shown", err, in.key())
 }
 
-// replaceValueWithHash replaces the field value with the hash of text. It does nothing if text is empty.
+// replaceValueWithHash removes the field "value", and sets the field "hash" to the hash of text. It does nothing if
+// text is empty.
 func (in *input) replaceValueWithHash(text string) error {
 	if text == "" {
 		return nil

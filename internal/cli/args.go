@@ -22,7 +22,7 @@ type pair struct {
 	value string
 }
 
-// parseArgs separates pairs from positional arguments.
+// parseArgs splits command-line arguments into pairs, which contain "=", and positional arguments, which do not.
 func parseArgs(args []string) (pairs []pair, positional []string, err error) {
 	for _, arg := range args {
 		beforeEquals, value, ok := strings.Cut(arg, "=")

@@ -39,17 +39,19 @@ func (p Program) Complete(
 		return nil, cobra.ShellCompDirectiveError
 	}
 
+	// A field's value, as in service=sh, is not completed.
 	if strings.Contains(word, "=") && !strings.HasPrefix(word, "-") {
 		completionCount = 0 // Caddy's bash script would repeat the field name, as in service=service=shop
 	}
 	return lines[:completionCount], cobra.ShellCompDirective(directive)
 }
 
-// completeFieldNames completes the keys that were not given yet.
+// completeFieldNames completes the allowed fields that were not given yet, each with the operator that suits its type:
+// @= for a file, := for JSON, or =.
 func completeFieldNames(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
 	return func(_ *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if strings.Contains(toComplete, "@=") {
-			return nil, cobra.ShellCompDirectiveDefault
+			return nil, cobra.ShellCompDirectiveDefault // the shell completes the file name
 		}
 		pairs, _, err := parseArgs(args)
 		if err != nil || strings.Contains(toComplete, "=") {
@@ -100,7 +102,8 @@ func (s *commands) fetchQuietly(cmd *cobra.Command, call adminclient.Call, into 
 	})
 }
 
-// fetchStoredNames returns the names of a kind that begin with prefix, in the scope that -n and args select.
+// fetchStoredNames asks the server for the names of a kind that begin with prefix, in the namespace and collection that
+// -n and args select.
 func (s *commands) fetchStoredNames(
 	cmd *cobra.Command, kind string, args []string, prefix string,
 ) (found []cobra.Completion) {
@@ -138,6 +141,7 @@ func (s *commands) completeNames(kind string) cobra.CompletionFunc {
 
 // completeArgs completes the arguments of a verb: its resource, field names, and the resources that fields refer to.
 func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
+	// The last of the fields that identify a resource is its name, or the ID of a document.
 	nameField := kind.KeyFields()[len(kind.KeyFields())-1]
 	givesName := func(arg string) bool { return !strings.Contains(arg, "=") || strings.HasPrefix(arg, nameField+"=") }
 
@@ -152,6 +156,7 @@ func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.Com
 		referencedKind, takesExisting := resource.ByName(field)
 		if field == nameField {
 			referencedKind = kind
+			// Existing names are no use to create, or if the name has been given already.
 			takesExisting = cmd.Name() != "create" && !slices.ContainsFunc(args, givesName)
 		}
 
@@ -188,6 +193,7 @@ func (s *commands) completeKindAndName(
 func (s *commands) completeIndexes(
 	cmd *cobra.Command, args []string, _ string,
 ) (indexes []cobra.Completion, _ cobra.ShellCompDirective) {
+	// For all namespaces, the parameter namespace is empty.
 	query := url.Values{"limit": {"20"}, "namespace": {strings.TrimPrefix(s.Flags.Namespace, session.AllNamespaces)}}
 	var transactions []resource.Transaction
 	if addHistoryFilter(query, args) == nil {

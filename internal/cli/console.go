@@ -28,6 +28,7 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 		Example: "  " + s.Name + " console",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			// Changed tells the client which connection flags the user has set explicitly.
 			client, err := s.Client(cmd.Flags().Changed)
 			if err != nil {
 				return err

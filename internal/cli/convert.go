@@ -70,6 +70,7 @@ func invalidJSONError(p pair, data []byte) error {
 		place = " in " + p.value
 	}
 
+	// Offset counts the offending byte too. NotJSON looks at the text from there on to explain common mistakes.
 	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok && syntaxErr.Offset > 0 {
 		before := data[:syntaxErr.Offset-1]
 		rest := data[syntaxErr.Offset-1:]
@@ -113,6 +114,7 @@ func fromText(field *resource.Field, p pair, text string) (json.RawMessage, erro
 		return resource.PlainJSON(b)
 
 	case "duration":
+		// A key such as timeout_ms gives a duration as a plain number of milliseconds.
 		if strings.HasSuffix(p.key, "_ms") {
 			ms, err := strconv.ParseInt(text, 10, 64)
 			if errors.Is(err, strconv.ErrSyntax) {
@@ -129,6 +131,7 @@ func fromText(field *resource.Field, p pair, text string) (json.RawMessage, erro
 		return jsonOrInputError(int64(d), p, err)
 
 	case "json":
+		// With "=", this would silently become a JSON string, and not the object or list that it looks like.
 		if strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") {
 			return nil, fmt.Errorf(
 				"input error: %s=… is a string; for JSON use %s:='{…}' or %s@=<file>", p.key, p.key, p.key,
@@ -171,12 +174,13 @@ func fromJSON(field *resource.Field, p pair) (json.RawMessage, error) {
 	case float64:
 		switch {
 		case field.Type == "duration" && strings.HasSuffix(p.key, "_ms"):
-			return fromMilliseconds(v, p, nil)
+			return fromMilliseconds(v, p, nil) // nil: the number was parsed without error
 		case field.Type == "int" || field.Type == "duration":
 			return truncateNumber(p)
 		}
 	}
 
+	// Any other value is passed on as it is, without its white space.
 	var out bytes.Buffer
 	if err := json.Compact(&out, []byte(p.value)); err != nil {
 		return nil, invalidJSONError(p, []byte(p.value))
@@ -199,8 +203,8 @@ func truncateNumber(p pair) (json.RawMessage, error) {
 	return jsonOrInputError(int64(f), p, err)
 }
 
-// fromMilliseconds converts milliseconds to the JSON of a duration, in nanoseconds. err is the error of parsing ms, if
-// any.
+// fromMilliseconds converts milliseconds to the JSON of a duration, in nanoseconds. parseErr is the error of parsing
+// ms, if any.
 func fromMilliseconds(ms float64, p pair, parseErr error) (json.RawMessage, error) {
 	if parseErr == nil && math.Abs(ms) >= float64(math.MaxInt64/int64(time.Millisecond)) {
 		parseErr = strconv.ErrRange

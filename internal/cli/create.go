@@ -41,11 +41,12 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 			s.Stderr, "%s already exists: create replaces all its fields, and set only those that you give\n",
 			display.Line(in.key().String()),
 		)
-		if err := s.Confirm(false); err != nil {
+		if err := s.Confirm(false); err != nil { // false: --yes was not given
 			return err
 		}
 	}
 
+	// The write is unconditional, and a document keeps no earlier expiry time.
 	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{})
 	if err != nil {
 		return in.withFileHint(err)
@@ -93,7 +94,7 @@ func (s *commands) tellIfLeftUnchanged(in *input, err error) bool {
 	return true
 }
 
-// addSafeDefaults gives the fields of a namespace that the user has not set the values of --safe-defaults.
+// addSafeDefaults fills in the values of --safe-defaults for each field of a namespace that the user has not set.
 func (in *input) addSafeDefaults() error {
 	data, err := resource.PlainJSON(resource.SafeNamespace(in.key().Name))
 	if err != nil {

@@ -33,12 +33,13 @@ func (s *commands) requiredKeys(kind *resource.Kind, usual []string) []string {
 	return usual
 }
 
+// listDocuments prints one page of a collection, selected by --limit and --offset.
 func listDocuments(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	namespace, collection, err := in.collection()
 	if err != nil {
 		return err
 	}
-	data, err := client.Documents(ctx, namespace, collection, s.limit, s.offset, "")
+	data, err := client.Documents(ctx, namespace, collection, s.limit, s.offset, "") // "": page by offset, not by ID
 	if err != nil {
 		return err
 	}
@@ -53,8 +54,8 @@ func listDocuments(ctx context.Context, s *commands, client *adminclient.Client,
 	return s.Print(in.kind, data)
 }
 
-// put stores body as the resource. A document expires at the expiresAt of the input, or else at that of before, which
-// has the fields of the stored document.
+// put stores body as the resource. A document expires at the expiresAt of the input, or else at that of storedFields,
+// the fields of the document that it replaces, which may be nil.
 func (in *input) put(
 	ctx context.Context,
 	client *adminclient.Client,

@@ -29,6 +29,7 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 		return err
 	}
 
+	// A request may have only so many operations, so the plan is fetched in batches and joined into one response.
 	applied := adminapi.Applied{Results: []adminapi.Effect{}}
 	for batch := range slices.Chunk(ops, divide.MaxOperations) {
 		effects, err := client.Plan(ctx, batch)
@@ -62,7 +63,8 @@ func setOperations(
 		return nil, err
 	}
 
-	if in.kind.Scope == resource.InCollection { // body is only the document's data
+	// The body of a document is only its data, but an operation needs the whole document.
+	if in.kind.Scope == resource.InCollection {
 		maps.Copy(storedFields, in.values)
 		storedFields["data"] = body
 		if body, err = resource.PlainJSON(storedFields); err != nil {

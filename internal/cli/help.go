@@ -71,7 +71,7 @@ var typeHelp = map[string]string{
 	"bytes": "file", "json": "JSON",
 }
 
-// fieldHelp describes the fields that a verb takes.
+// fieldHelp returns the table in a verb's help that lists its fields: name, type, whether required, and description.
 func fieldHelp(kind *resource.Kind, fields func(*resource.Kind) (allowed, required []string)) string {
 	allowed, required := fields(kind)
 	if len(allowed) == 0 {

@@ -38,8 +38,9 @@ Each line is a transaction; pass its index to revert to undo it.`,
 		ValidArgsFunction: s.completeKindAndName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{
-				"limit":     {strconv.Itoa(limit)},
-				"author":    {author},
+				"limit":  {strconv.Itoa(limit)},
+				"author": {author},
+				// For all namespaces, this is empty.
 				"namespace": {strings.TrimPrefix(s.Flags.Namespace, session.AllNamespaces)},
 			}
 			if before > 0 {
@@ -52,6 +53,7 @@ Each line is a transaction; pass its index to revert to undo it.`,
 			printResponse := session.Decoded(func(transactions []resource.Transaction) error {
 				return s.printHistory(transactions, limit)
 			})
+			// With -o json and the like, the response is printed as it is.
 			if s.ForPrograms(cmd) {
 				printResponse = s.PrintData
 			}
@@ -104,7 +106,9 @@ func (s *commands) printHistory(transactions []resource.Transaction, limit int) 
 	table := display.Tabbed(func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, strings.Join(historyRow(withAuthor, "INDEX", "TIME", "AUTHOR", "SOURCE", "CHANGES"), "\t"))
 		for _, t := range transactions {
-			if s.Terminal { // scripts rely on Author, so only a terminal shows Person
+			// Person is the readable name of an author who used single sign-on. Scripts rely on Author, so only a
+			// terminal shows it.
+			if s.Terminal {
 				t.Author = cmp.Or(t.Person, t.Author)
 			}
 			row := historyRow(
@@ -134,7 +138,7 @@ func historyRow(withAuthor bool, index, time, author, source, changes string) []
 	return []string{index, time, author, source, changes}
 }
 
-// summarizeChanges describes a transaction in one short line.
+// summarizeChanges describes a transaction in one short line, such as "+ route users, ~ service shop and 3 more".
 func summarizeChanges(tx resource.Transaction) string {
 	const maxSummary = 70
 	if len(tx.Changes) == 0 {
@@ -143,6 +147,7 @@ func summarizeChanges(tx resource.Transaction) string {
 
 	var text string
 	switch {
+	// A transaction about the canary itself is described by the canary. With other changes first, it is a promotion.
 	case tx.Changes[0].Kind == resource.CanaryKind && tx.Canary != nil:
 		return display.Line(tx.Canary.String())
 	case tx.Canary != nil:
@@ -153,9 +158,11 @@ func summarizeChanges(tx resource.Transaction) string {
 	}
 
 	for i, c := range tx.Changes {
+		// The default namespace is left out of names.
 		name := strings.Replace(plan.NameOf(c.Kind, c.Key), " "+resource.DefaultNamespace+"/", " ", 1)
 		entry := plan.Signs[c.Action] + " " + name
 		if i > 0 && len(text)+len(entry) > maxSummary {
+			// More counts the changes that the server left out of the list.
 			return fmt.Sprintf("%s and %d more", text, len(tx.Changes)-i+tx.More)
 		}
 		if i > 0 {
@@ -213,6 +220,7 @@ func (s *commands) printTransaction(tx resource.Transaction) error {
 	case tx.Reverts != 0:
 		fmt.Fprintf(s.Stdout, "reverted %d\n", tx.Reverts)
 	case tx.Canary != nil:
+		// This line stands for the changes to the canary's own record, so they are not listed below.
 		fmt.Fprintln(s.Stdout, display.Line(tx.Canary.String()))
 		tx.Changes = slices.DeleteFunc(tx.Changes, func(c resource.Revision) bool {
 			return c.Kind == resource.CanaryKind

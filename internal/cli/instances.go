@@ -63,6 +63,7 @@ func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return s.Connected(cmd, func(client *adminclient.Client) error {
+				// args has the name of the list, and then the addresses.
 				data, err := client.Data(cmd.Context(), adminclient.Post(
 					map[string][]string{verb: args[1:]}, "api", "v1", "instances", s.instanceNamespace(), args[0],
 				))

@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// printStored prints the result of get or list. On a terminal, it adds the last use of keys.
+// printStored prints the result of get or list. For API keys on a terminal, it adds when each was last used: as a
+// column of a table, or as a note for a single key.
 func (s *commands) printStored(ctx context.Context, client *adminclient.Client, in *input, data json.RawMessage) error {
 	asTable := s.Flags.Output == session.FormatTable
 	keysOnTerminal := s.Terminal && in.kind.Name == "key"
@@ -29,6 +30,7 @@ func (s *commands) printStored(ctx context.Context, client *adminclient.Client, 
 		return s.Print(in.kind, data)
 	}
 
+	// Missing lists the nodes whose data the report lacks.
 	s.WarnMissing(uses.Missing)
 	if asTable {
 		return s.printKeyTable(in.kind, data, uses)
