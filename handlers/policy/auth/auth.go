@@ -307,7 +307,7 @@ func (k *KeyAuth) verify(
 	r *http.Request,
 	next caddyhttp.Handler,
 ) (caddyhttp.HandlerFunc, error) {
-	key, consumer, err := k.check(r)
+	key, consumer, err := k.verifyKey(r)
 	return func(w http.ResponseWriter, r *http.Request) error { return k.admit(w, r, next, key, consumer) }, err
 }
 

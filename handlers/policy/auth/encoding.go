@@ -68,7 +68,7 @@ func (o *OIDC) UnmarshalJSON(data []byte) error {
 	type fields OIDC
 	err := resource.StrictJSON(data, (*fields)(o))
 	splitClaims(&o.Claims, o.ClaimValues)
-	o.level = requiredFeatureLevel(data, o.ClaimValues)
+	o.minFeatureLevel = requiredFeatureLevel(data, o.ClaimValues)
 	return err
 }
 

@@ -65,11 +65,11 @@ type KeyAuth struct {
 	// Only for sites: the namespace in which keys are looked up. Default: `default`.
 	Namespace string `json:"namespace,omitempty" use:"-"`
 
-	env          *policy.Env
-	challenge    string // the value of WWW-Authenticate
-	keyLocations string // identifies the headers, parameter and cookie that are searched for keys
-	bareKeys     bool   // whether Authorization may have a key without a scheme
-	watches      *sync.Pool
+	env            *policy.Env
+	challenge      string // the value of WWW-Authenticate
+	keyLocations   string // identifies the headers, parameter and cookie that are searched for keys
+	acceptsBareKey bool   // whether Authorization may have a key without a scheme
+	keyWatches     *sync.Pool
 
 	// isForOtherMethod reports whether another method of auth decides about a bearer token. It may be nil.
 	isForOtherMethod func(token string) bool
@@ -121,7 +121,7 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 		k.Namespace = resource.DefaultNamespace
 	}
 
-	k.watches = &sync.Pool{New: k.newWatch}
+	k.keyWatches = &sync.Pool{New: k.newWatch}
 
 	headersConfigured := len(k.KeyHeader) > 0
 	k.KeyHeader = k.keyHeaders()
@@ -133,7 +133,7 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 		k.KeyHeader[i] = http.CanonicalHeaderKey(name)
 		if k.KeyHeader[i] == authorization {
 			k.challenge = "Bearer"
-			k.bareKeys = headersConfigured
+			k.acceptsBareKey = headersConfigured
 		}
 	}
 	k.keyLocations = fmt.Sprintf("%q %q %q", slices.Sorted(slices.Values(k.KeyHeader)), k.KeyQuery, k.KeyCookie)
@@ -175,7 +175,7 @@ const authorization = "Authorization"
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (k *KeyAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.StateOf(r).MarkPersonal()
-	key, consumer, err := k.check(r)
+	key, consumer, err := k.verifyKey(r)
 	if err == nil {
 		return k.admit(w, r, next, key, consumer)
 	}
@@ -199,9 +199,9 @@ func logKeyOwner(r *http.Request, err error) {
 
 var errNotAllowed = errors.New("does not have the required plan or tag")
 
-// check returns the key of a request and its consumer. It does not change the request. If the consumer lacks a required
-// plan or tag, it is returned together with the error.
-func (k *KeyAuth) check(r *http.Request) (key string, consumer *policy.Consumer, err error) {
+// verifyKey returns the key of a request and its consumer. It does not change the request. If the consumer lacks a
+// required plan or tag, it is returned together with the error.
+func (k *KeyAuth) verifyKey(r *http.Request) (key string, consumer *policy.Consumer, err error) {
 	key, token, several := k.findKey(r)
 	switch {
 	case key == "":
@@ -213,7 +213,7 @@ func (k *KeyAuth) check(r *http.Request) (key string, consumer *policy.Consumer,
 	}
 
 	if err == nil {
-		consumer, err = k.lookup(r.Context(), k.namespace(r), key)
+		consumer, err = k.lookupConsumer(r.Context(), k.keyNamespace(r), key)
 	}
 	return key, consumer, err
 }
@@ -229,7 +229,7 @@ func (k *KeyAuth) checkApplicationToken(r *http.Request, token string) error {
 		return resource.Errorf(resource.Unauthorized, "the request also has a token for another method")
 	}
 
-	_, err := k.env.Consumers.Consumer(r.Context(), k.namespace(r), token)
+	_, err := k.env.Consumers.Consumer(r.Context(), k.keyNamespace(r), token)
 	if _, hasOwner := errors.AsType[*moduledata.RejectedKeyError](err); hasOwner || err == nil {
 		return severalKeysError()
 	}
@@ -239,17 +239,17 @@ func (k *KeyAuth) checkApplicationToken(r *http.Request, token string) error {
 	return err
 }
 
-// namespace returns the namespace in which the keys of a request are looked up.
-func (k *KeyAuth) namespace(r *http.Request) string {
+// keyNamespace returns the namespace in which the keys of a request are looked up.
+func (k *KeyAuth) keyNamespace(r *http.Request) string {
 	if k.env.Site {
 		return k.Namespace
 	}
 	return request.StateOf(r).Namespace
 }
 
-// lookup returns the consumer that owns a key. If it lacks a required plan or tag, it is returned with an error that
-// wraps errNotAllowed.
-func (k *KeyAuth) lookup(ctx context.Context, namespace, key string) (*policy.Consumer, error) {
+// lookupConsumer returns the consumer that owns a key. If it lacks a required plan or tag, it is returned with an error
+// that wraps errNotAllowed.
+func (k *KeyAuth) lookupConsumer(ctx context.Context, namespace, key string) (*policy.Consumer, error) {
 	c, err := k.env.Consumers.Consumer(ctx, namespace, key)
 	if err != nil {
 		return nil, err
@@ -273,7 +273,7 @@ func (k *KeyAuth) reject(w http.ResponseWriter, err error) error {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
 	w.Header().Add("WWW-Authenticate", k.challenge)
-	return caddyhttp.Error(http.StatusUnauthorized, keyError{err})
+	return caddyhttp.Error(http.StatusUnauthorized, opaqueKeyError{err})
 }
 
 // admit sets the identity of a request whose key was verified, and passes it on.
@@ -293,7 +293,7 @@ func (k *KeyAuth) admit(
 		}
 	}
 
-	return k.serveWatched(w, r, next, key, consumer.Name)
+	return k.serveUntilRevoked(w, r, next, key, consumer.Name)
 }
 
 // setConsumer makes a consumer known to modules, placeholders, logs and metrics.
@@ -314,13 +314,13 @@ var consumerFields = map[string]func(*policy.Consumer) string{
 	"tags": func(c *policy.Consumer) string { return strings.Join(c.Tags, " ") },
 }
 
-// keyError hides from the client what is wrong with its key.
-type keyError struct{ cause error }
+// opaqueKeyError hides from the client what is wrong with its key.
+type opaqueKeyError struct{ cause error }
 
-func (keyError) Error() string { return "the request has no valid key" }
+func (opaqueKeyError) Error() string { return "the request has no valid key" }
 
 // Reason returns the cause, for module tests.
-func (e keyError) Reason() string { return e.cause.Error() }
+func (e opaqueKeyError) Reason() string { return e.cause.Error() }
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (k *KeyAuth) AdjustTraits(t *policy.Traits) {
@@ -370,5 +370,5 @@ var (
 	_ policy.TraitsAdjuster           = (*KeyAuth)(nil)
 	_ policy.Linter                   = (*KeyAuth)(nil)
 	_ lint.Linter[policy.LintContext] = (*KeyAuth)(nil)
-	_ request.DetailedError           = keyError{}
+	_ request.DetailedError           = opaqueKeyError{}
 )

@@ -59,7 +59,7 @@ func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
 		key = token
 		token = ""
 	}
-	if key == "" && k.bareKeys { // beside a key, a value without a scheme is for the upstream
+	if key == "" && k.acceptsBareKey { // beside a key, a value without a scheme is for the upstream
 		collect(r.Header[authorization]...)
 	}
 	return key, token, several

@@ -79,8 +79,8 @@ func decodeClaims(claims map[string]json.RawMessage) map[string][]any {
 			if !isNumber {
 				return false
 			}
-			_, large := jwt.NormalizeNumbers(number).(string)
-			return !large
+			_, losesPrecision := jwt.NormalizeNumbers(number).(string)
+			return !losesPrecision
 		})
 	}
 	return decoded

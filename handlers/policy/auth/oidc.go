@@ -101,12 +101,12 @@ type OIDC struct {
 	// Name of the session cookie. Default: derived from issuer and client_id.
 	Cookie string `json:"cookie,omitempty"`
 
-	env       *policy.Env
-	required  claimRules
-	level     int // see requiredFeatureLevel
-	issuerRef issuerRef
-	provider  *provider
-	assurance assurance
+	env             *policy.Env
+	requiredClaims  claimRules
+	minFeatureLevel int // see requiredFeatureLevel
+	issuerRef       issuerRef
+	provider        *provider
+	assurance       assurance
 }
 
 // minClientSecret is the minimum length of a client secret. A shorter one could be brute-forced from a cookie.
@@ -155,7 +155,7 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 
-	if o.required, err = compileClaims(mergeClaims(o.Claims, o.ClaimValues)); err != nil {
+	if o.requiredClaims, err = compileClaims(mergeClaims(o.Claims, o.ClaimValues)); err != nil {
 		return err
 	}
 	if err := cmp.Or(checkClaimHeaders(o.Headers), jwt.CheckTenants(o.Issuer, o.Tenants)); err != nil {
@@ -252,7 +252,7 @@ func (*OIDC) SecretNeeds(secret string) string {
 }
 
 // newClient returns the OAuth client for one request, with the current value of the client secret.
-func (o *OIDC) newClient(r *http.Request) (*client, error) {
+func (o *OIDC) newClient(r *http.Request) (*oauthClient, error) {
 	secret := o.ClientSecret
 	if !o.env.Site {
 		value, err := o.env.Secret(r, o.Secret)
@@ -269,10 +269,10 @@ func (o *OIDC) newClient(r *http.Request) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &client{
+	return &oauthClient{
 		OIDC:    o,
 		secret:  secret,
-		cookies: cookies{name: o.Cookie, cipher: cipher, secure: strings.HasPrefix(origin(r), "https:")},
+		cookies: clientCookies{name: o.Cookie, cipher: cipher, secure: strings.HasPrefix(origin(r), "https:")},
 	}, nil
 }
 
@@ -301,7 +301,7 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 
 	// A cookie that authenticate adds has a renewed session, and must reach the browser whatever later handlers do.
 	cookiesBefore := len(w.Header()["Set-Cookie"])
-	claims, err := c.authenticate(w, r)
+	claims, err := c.sessionClaims(w, r)
 	if renewed := w.Header()["Set-Cookie"][cookiesBefore:]; len(renewed) > 0 {
 		w = newRenewalWriter(w, renewed)
 	}
@@ -323,11 +323,11 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	if !o.TrustUnverifiedEmail {
 		claims = withoutUnverifiedEmail(claims)
 	}
-	if claim := o.required.describeUnmet(claims); claim != "" {
+	if claim := o.requiredClaims.describeUnmet(claims); claim != "" {
 		return caddyhttp.Error(http.StatusForbidden, errors.New("the user lacks "+claim))
 	}
 
-	c.cookies.strip(r)
+	c.cookies.removeFrom(r)
 	caddyhttp.SetVar(r.Context(), "dgate.logout", &o.Logout) // for the console; a pointer needs no allocation
 	request.SetIdentity(r, o, identity.OfUser(claims))
 	setClaimHeaders(r, claims, o.Headers)
@@ -336,7 +336,7 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (o *OIDC) AdjustTraits(t *policy.Traits) {
-	t.Level = max(t.Level, o.level)
+	t.Level = max(t.Level, o.minFeatureLevel)
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(o.Headers))
 	if jwt.IsMultiTenant(o.Issuer) {
 		t.Access = policyinfo.WithDefault(t.Access, "tenants")

@@ -95,16 +95,16 @@ func defaultCookieName(issuer, clientID string) string {
 	return "oidc_" + hex.EncodeToString(sum[:4])
 }
 
-// cookies reads and writes the cookies of one client: name, name.1 and so on for the session, and those of pending
-// logins.
-type cookies struct {
+// clientCookies reads and writes the cookies of one client: name, name.1 and so on for the session, and those of
+// pending logins.
+type clientCookies struct {
 	name   string
 	cipher cookieCipher
 	secure bool
 }
 
 // partName returns the name of the i-th session cookie.
-func (c cookies) partName(i int) string {
+func (c clientCookies) partName(i int) string {
 	if i == 0 {
 		return c.name
 	}
@@ -112,7 +112,7 @@ func (c cookies) partName(i int) string {
 }
 
 // set adds a cookie to the response. maxAge is in seconds: 0 lasts until the browser closes, and -1 deletes the cookie.
-func (c cookies) set(w http.ResponseWriter, name, path, value string, maxAge int) {
+func (c clientCookies) set(w http.ResponseWriter, name, path, value string, maxAge int) {
 	http.SetCookie(w, &http.Cookie{
 		Name:     name,
 		Path:     path,
@@ -124,8 +124,8 @@ func (c cookies) set(w http.ResponseWriter, name, path, value string, maxAge int
 	})
 }
 
-// session returns the session of a request, or nil.
-func (c cookies) session(r *http.Request) *session {
+// readSession returns the session of a request, or nil.
+func (c clientCookies) readSession(r *http.Request) *session {
 	var text strings.Builder
 	for i := range maxSessionCookies {
 		part, err := r.Cookie(c.partName(i))
@@ -143,7 +143,7 @@ func (c cookies) session(r *http.Request) *session {
 }
 
 // setSession stores s in the browser. It fails if s does not fit into the session cookies.
-func (c cookies) setSession(w http.ResponseWriter, r *http.Request, s *session) error {
+func (c clientCookies) setSession(w http.ResponseWriter, r *http.Request, s *session) error {
 	text := c.cipher.seal("session", s)
 	if limit := maxSessionCookies * maxCookieValue; len(text) > limit {
 		return fmt.Errorf(
@@ -156,10 +156,10 @@ func (c cookies) setSession(w http.ResponseWriter, r *http.Request, s *session) 
 	return nil
 }
 
-func (c cookies) endSession(w http.ResponseWriter, r *http.Request) { c.setParts(w, r, "") }
+func (c clientCookies) endSession(w http.ResponseWriter, r *http.Request) { c.setParts(w, r, "") }
 
 // setParts spreads text over the session cookies, and deletes those of the request that are no longer needed.
-func (c cookies) setParts(w http.ResponseWriter, r *http.Request, text string) {
+func (c clientCookies) setParts(w http.ResponseWriter, r *http.Request, text string) {
 	for i := range maxSessionCookies {
 		part := text[:min(len(text), maxCookieValue)]
 		text = text[len(part):]
@@ -172,8 +172,8 @@ func (c cookies) setParts(w http.ResponseWriter, r *http.Request, text string) {
 	}
 }
 
-// strip removes the session and login cookies from a request, because the upstream could replay them.
-func (c cookies) strip(r *http.Request) {
+// removeFrom removes the session and login cookies from a request, because the upstream could replay them.
+func (c clientCookies) removeFrom(r *http.Request) {
 	dropCookies(r, 0, func(name string) bool { return name == c.name || strings.HasPrefix(name, c.name+".") })
 }
 
@@ -188,16 +188,16 @@ func newRenewalWriter(w http.ResponseWriter, cookies []string) *renewalWriter {
 	rw.ResponseWriter = w
 	rw.Hook = rw
 	rw.BeforeHeader(0) // error responses do not pass this writer
-	request.EditLast(w, rw.protect)
+	request.EditLast(w, rw.keepCookiesAndForbidCaching)
 	return rw
 }
 
 // BeforeHeader is the hook of the [httpwriter.Interceptor].
-func (w *renewalWriter) BeforeHeader(int) { w.protect(w.Header()) }
+func (w *renewalWriter) BeforeHeader(int) { w.keepCookiesAndForbidCaching(w.Header()) }
 
-// protect restores the cookies if another handler has replaced them. It also forbids caching, because a shared
-// cache may serve Set-Cookie to other clients (RFC 9111, 7.3).
-func (w *renewalWriter) protect(header http.Header) {
+// keepCookiesAndForbidCaching restores the cookies if another handler has replaced them. It also forbids caching,
+// because a shared cache may serve Set-Cookie to other clients (RFC 9111, 7.3).
+func (w *renewalWriter) keepCookiesAndForbidCaching(header http.Header) {
 	for _, cookie := range w.cookies {
 		if !slices.Contains(header["Set-Cookie"], cookie) {
 			header["Set-Cookie"] = append(slices.Clip(header["Set-Cookie"]), cookie)

@@ -36,29 +36,29 @@ const (
 	maxIDTokenHint = 4000
 )
 
-// client serves one request with the current client secret.
-type client struct {
+// oauthClient serves one request with the current client secret.
+type oauthClient struct {
 	*OIDC
 	secret  string
-	cookies cookies
+	cookies clientCookies
 }
 
-// authenticate returns the claims of a request's session, or nil. The session cookie is removed from the request
+// sessionClaims returns the claims of a request's session, or nil. The session cookie is removed from the request
 // afterwards, so a request variable passes the claims to later steps that use the same OAuth client. The variable holds
 // a function, so that {http.vars.*} cannot print the claims.
-func (c *client) authenticate(w http.ResponseWriter, r *http.Request) (map[string]any, error) {
+func (c *oauthClient) sessionClaims(w http.ResponseWriter, r *http.Request) (map[string]any, error) {
 	variable := "dgate.oidc." + c.Cookie
-	if claimsFor, ok := caddyhttp.GetVar(r.Context(), variable).(func(*client) map[string]any); ok {
+	if claimsFor, ok := caddyhttp.GetVar(r.Context(), variable).(func(*oauthClient) map[string]any); ok {
 		return claimsFor(c), nil
 	}
 
-	s, err := c.session(w, r)
+	s, err := c.currentSession(w, r)
 	if s == nil || err != nil {
 		return nil, err
 	}
 
 	claims, err := s.claims()
-	caddyhttp.SetVar(r.Context(), variable, func(later *client) map[string]any {
+	caddyhttp.SetVar(r.Context(), variable, func(later *oauthClient) map[string]any {
 		if later.Issuer != c.Issuer || later.ClientID != c.ClientID || !constantTimeEqual(later.secret, c.secret) {
 			return nil
 		}
@@ -67,9 +67,9 @@ func (c *client) authenticate(w http.ResponseWriter, r *http.Request) (map[strin
 	return claims, err
 }
 
-// session returns the session of a request, renewed if it is due, or nil.
-func (c *client) session(w http.ResponseWriter, r *http.Request) (*session, error) {
-	s := c.cookies.session(r)
+// currentSession returns the session of a request, renewed if it is due, or nil.
+func (c *oauthClient) currentSession(w http.ResponseWriter, r *http.Request) (*session, error) {
+	s := c.cookies.readSession(r)
 	now := time.Now()
 	switch {
 	case s == nil || now.Before(s.Renew):
@@ -80,8 +80,8 @@ func (c *client) session(w http.ResponseWriter, r *http.Request) (*session, erro
 		return nil, nil
 	}
 
-	renewed, err := c.provider.renew(r.Context(), c.config(""), s)
-	if endsSession(err) {
+	renewed, err := c.provider.renew(r.Context(), c.oauthConfig(""), s)
+	if isRefreshRejected(err) {
 		return nil, nil
 	}
 	if err == nil && renewed != s {
@@ -90,8 +90,8 @@ func (c *client) session(w http.ResponseWriter, r *http.Request) (*session, erro
 	return renewed, err
 }
 
-// endsSession reports whether the provider has rejected a refresh token, as opposed to being unavailable.
-func endsSession(err error) bool {
+// isRefreshRejected reports whether the provider has rejected a refresh token, as opposed to being unavailable.
+func isRefreshRejected(err error) bool {
 	failure, ok := errors.AsType[*oauth2.RetrieveError](err)
 	if !ok {
 		return false
@@ -104,24 +104,24 @@ func endsSession(err error) bool {
 	return !unavailable && !slices.Contains(temporary, failure.ErrorCode)
 }
 
-// config returns the OAuth configuration, without endpoints.
-func (c *client) config(redirect string) *oauth2.Config {
+// oauthConfig returns the OAuth configuration, without endpoints.
+func (c *oauthClient) oauthConfig(redirectURL string) *oauth2.Config {
 	return &oauth2.Config{
 		ClientID:     c.ClientID,
 		ClientSecret: c.secret,
-		RedirectURL:  redirect,
+		RedirectURL:  redirectURL,
 		Scopes:       append([]string{oidc.ScopeOpenID}, c.Scopes...),
 	}
 }
 
 // beginLogin sends a browser to the provider. Other clients get 401 with the reason.
-func (c *client) beginLogin(w http.ResponseWriter, r *http.Request, reason error) error {
+func (c *oauthClient) beginLogin(w http.ResponseWriter, r *http.Request, reason error) error {
 	if r.Method != http.MethodGet || !strings.Contains(r.Header.Get("Accept"), "text/html") {
 		return caddyhttp.Error(http.StatusUnauthorized, reason)
 	}
 
-	config := c.config(origin(r) + c.Callback)
-	meta, err := c.provider.setEndpoint(r.Context(), config)
+	config := c.oauthConfig(origin(r) + c.Callback)
+	meta, err := c.provider.discoverEndpoints(r.Context(), config)
 	if err == nil && meta.isMultiTenant() && len(c.Tenants) == 0 {
 		err = errors.New("the issuer is multi-tenant: list the allowed tenant IDs in tenants")
 	}
@@ -152,12 +152,12 @@ func (c *client) beginLogin(w http.ResponseWriter, r *http.Request, reason error
 }
 
 // finishLogin handles the callback from the provider.
-func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
+func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error {
 	query := originalURL(r).Query()
 	pending := c.cookies.takeLogin(w, r, c.Callback, query.Get("state"))
 	if pending == nil || time.Now().After(pending.End) {
 		// The Back button repeats a finished callback, and another tab may have logged in meanwhile.
-		if s, _ := c.session(w, r); s != nil && cmp.Or(s.Page, "/") != c.Callback {
+		if s, _ := c.currentSession(w, r); s != nil && cmp.Or(s.Page, "/") != c.Callback {
 			redirect(w, r, origin(r)+cmp.Or(s.Page, "/"))
 			return nil
 		}
@@ -173,7 +173,7 @@ func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 		))
 	}
 
-	s, err := c.provider.exchange(r.Context(), c.config(origin(r)+c.Callback), query.Get("code"), pending, c.Tenants)
+	s, err := c.provider.exchange(r.Context(), c.oauthConfig(origin(r)+c.Callback), query.Get("code"), pending, c.Tenants)
 	if _, ok := errors.AsType[*jwt.InvalidError](err); ok {
 		return caddyhttp.Error(http.StatusForbidden, err)
 	}
@@ -201,7 +201,7 @@ func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 }
 
 // checkCallbackIssuer checks the parameter iss of a callback. It is required if the provider advertises it (RFC 9207).
-func (c *client) checkCallbackIssuer(ctx context.Context, issuer string) error {
+func (c *oauthClient) checkCallbackIssuer(ctx context.Context, issuer string) error {
 	if issuer != "" && !c.isIssuer(issuer) {
 		return fmt.Errorf("the callback is from another issuer, %q", issuer)
 	}
@@ -214,18 +214,18 @@ func (c *client) checkCallbackIssuer(ctx context.Context, issuer string) error {
 }
 
 // isIssuer reports whether issuer is the configured one, or that of an allowed tenant.
-func (c *client) isIssuer(issuer string) bool {
+func (c *oauthClient) isIssuer(issuer string) bool {
 	return issuer == c.Issuer || slices.ContainsFunc(c.Tenants, func(tenant string) bool {
 		return issuer == jwt.TenantIssuer(c.Issuer, strings.ToLower(tenant))
 	})
 }
 
 // logOut ends the session, revokes its refresh token, and redirects to the provider's logout endpoint.
-func (c *client) logOut(w http.ResponseWriter, r *http.Request) error {
-	s := c.cookies.session(r)
+func (c *oauthClient) logOut(w http.ResponseWriter, r *http.Request) error {
+	s := c.cookies.readSession(r)
 	c.cookies.endSession(w, r)
 	if s != nil && s.Refresh != "" && !c.SkipRevocation {
-		c.provider.revoke(r.Context(), c.config(""), s)
+		c.provider.revoke(r.Context(), c.oauthConfig(""), s)
 	}
 
 	location := c.LoggedOut

@@ -29,20 +29,20 @@ type login struct {
 // loginMarker is a small cookie for the whole site that describes the cookie of a login. It lets other requests, which
 // do not receive that cookie, delete it.
 type loginMarker struct {
-	state string
-	size  int    // approximate size of both cookies
-	page  uint32 // checksum of the page that started the login
-	path  string // path of the login cookie
+	state        string
+	size         int    // approximate size of both cookies
+	pageChecksum uint32 // checksum of the page that started the login
+	path         string // path of the login cookie
 }
 
 // markerFormat is the format of a marker cookie's value: size, page and path.
 const markerFormat = "%d:%x:%s"
 
-func (c cookies) loginName(state string) string  { return c.name + ".login." + state }
-func (c cookies) markerName(state string) string { return c.name + ".pending." + state }
+func (c clientCookies) loginCookieName(state string) string  { return c.name + ".login." + state }
+func (c clientCookies) markerCookieName(state string) string { return c.name + ".pending." + state }
 
-// loginPath returns the path of a login cookie. Browsers accept a __Host- cookie only for the whole site.
-func (c cookies) loginPath(callback string) string {
+// loginCookiePath returns the path of a login cookie. Browsers accept a __Host- cookie only for the whole site.
+func (c clientCookies) loginCookiePath(callback string) string {
 	if strings.HasPrefix(strings.ToLower(c.name), "__host-") {
 		return "/"
 	}
@@ -50,40 +50,40 @@ func (c cookies) loginPath(callback string) string {
 }
 
 // setLogin stores a pending login in the browser.
-func (c cookies) setLogin(w http.ResponseWriter, r *http.Request, callback, state string, l *login) {
+func (c clientCookies) setLogin(w http.ResponseWriter, r *http.Request, callback, state string, l *login) {
 	const markerOverhead = 24 // numbers and separators
 	value := c.cipher.seal("login "+state, l)
 	maxAge := int(loginTimeout.Seconds())
 
 	page, _, _ := strings.Cut(l.Return, "?")
-	marker := loginMarker{page: crc32.ChecksumIEEE([]byte(page)), path: c.loginPath(callback)}
-	marker.size = len(c.loginName(state)) + len(value) + len(c.markerName(state)) + len(marker.path) + markerOverhead
+	marker := loginMarker{pageChecksum: crc32.ChecksumIEEE([]byte(page)), path: c.loginCookiePath(callback)}
+	marker.size = len(c.loginCookieName(state)) + len(value) + len(c.markerCookieName(state)) + len(marker.path) + markerOverhead
 
-	c.set(w, c.loginName(state), marker.path, value, maxAge)
-	c.set(w, c.markerName(state), "/", fmt.Sprintf(markerFormat, marker.size, marker.page, marker.path), maxAge)
+	c.set(w, c.loginCookieName(state), marker.path, value, maxAge)
+	c.set(w, c.markerCookieName(state), "/", fmt.Sprintf(markerFormat, marker.size, marker.pageChecksum, marker.path), maxAge)
 	c.evictLogins(w, r, marker)
 }
 
 // evictLogins deletes pending logins until the added one fits. Logins of the same page go first, so that a page that
 // keeps reloading does not displace other tabs. Otherwise the oldest go first, because browsers send cookies in that
 // order.
-func (c cookies) evictLogins(w http.ResponseWriter, r *http.Request, added loginMarker) {
+func (c clientCookies) evictLogins(w http.ResponseWriter, r *http.Request, added loginMarker) {
 	var samePage, otherPages []loginMarker
 	used := added.size
 	available := maxCookieBytes
 	for _, cookie := range r.Cookies() {
-		state, isMarker := strings.CutPrefix(cookie.Name, c.markerName(""))
+		state, isMarker := strings.CutPrefix(cookie.Name, c.markerCookieName(""))
 		if !isMarker {
 			available -= len(cookie.Name) + len(cookie.Value)
 			continue
 		}
 
 		m := loginMarker{state: state}
-		if _, err := fmt.Sscanf(cookie.Value, markerFormat, &m.size, &m.page, &m.path); err != nil {
+		if _, err := fmt.Sscanf(cookie.Value, markerFormat, &m.size, &m.pageChecksum, &m.path); err != nil {
 			continue
 		}
 		used += m.size
-		if m.page == added.page {
+		if m.pageChecksum == added.pageChecksum {
 			samePage = append(samePage, m)
 		} else {
 			otherPages = append(otherPages, m)
@@ -99,18 +99,18 @@ func (c cookies) evictLogins(w http.ResponseWriter, r *http.Request, added login
 	}
 }
 
-func (c cookies) deleteLogin(w http.ResponseWriter, path, state string) {
-	c.set(w, c.markerName(state), "/", "", -1)
-	c.set(w, c.loginName(state), path, "", -1)
+func (c clientCookies) deleteLogin(w http.ResponseWriter, path, state string) {
+	c.set(w, c.markerCookieName(state), "/", "", -1)
+	c.set(w, c.loginCookieName(state), path, "", -1)
 }
 
 // takeLogin returns the pending login for an OAuth state, and deletes its cookies. It returns nil if there is none.
-func (c cookies) takeLogin(w http.ResponseWriter, r *http.Request, callback, state string) *login {
-	cookie, err := r.Cookie(c.loginName(state))
+func (c clientCookies) takeLogin(w http.ResponseWriter, r *http.Request, callback, state string) *login {
+	cookie, err := r.Cookie(c.loginCookieName(state))
 	if err != nil {
 		return nil
 	}
-	c.deleteLogin(w, c.loginPath(callback), state)
+	c.deleteLogin(w, c.loginCookiePath(callback), state)
 
 	l := new(login)
 	if !c.cipher.open("login "+state, cookie.Value, l) {

@@ -139,8 +139,8 @@ func (p *provider) clientContext(ctx context.Context) context.Context {
 	return oidc.ClientContext(ctx, p.client)
 }
 
-// setEndpoint adds the provider's endpoints and client authentication method to config.
-func (p *provider) setEndpoint(ctx context.Context, config *oauth2.Config) (*metadata, error) {
+// discoverEndpoints adds the provider's endpoints and client authentication method to config.
+func (p *provider) discoverEndpoints(ctx context.Context, config *oauth2.Config) (*metadata, error) {
 	meta, err := p.discover(ctx)
 	if err != nil {
 		return nil, err
@@ -158,7 +158,7 @@ func (p *provider) setEndpoint(ctx context.Context, config *oauth2.Config) (*met
 func (p *provider) exchange(
 	ctx context.Context, config *oauth2.Config, code string, l *login, tenants []string,
 ) (*session, error) {
-	meta, err := p.setEndpoint(ctx, config)
+	meta, err := p.discoverEndpoints(ctx, config)
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +256,7 @@ func (s *session) refreshHash() [sha256.Size]byte { return sha256.Sum256([]byte(
 // refresh redeems the refresh token. If the new ID token cannot be verified, as when the keys are unavailable, the
 // error comes with the old session and the new refresh token, because the old token may be spent.
 func (p *provider) refresh(ctx context.Context, config *oauth2.Config, old *session) (*session, error) {
-	meta, err := p.setEndpoint(ctx, config)
+	meta, err := p.discoverEndpoints(ctx, config)
 	if err != nil {
 		return nil, err
 	}
@@ -328,7 +328,7 @@ func (p *provider) userInfo(
 // revoke invalidates the refresh token of a session, so that a copy of its cookie cannot be renewed (RFC 7009). A
 // failure is only reported, because the user must be able to log out while the provider is down.
 func (p *provider) revoke(ctx context.Context, config *oauth2.Config, s *session) {
-	meta, err := p.setEndpoint(ctx, config)
+	meta, err := p.discoverEndpoints(ctx, config)
 	if err != nil || meta.Revocation == "" {
 		return
 	}

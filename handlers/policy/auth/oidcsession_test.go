@@ -23,14 +23,14 @@ func (s *shop) change(b browser, fn func(*session)) {
 		b.t.Fatal(err)
 	}
 
-	c := cookies{name: s.policy.Cookie, cipher: box}
+	c := clientCookies{name: s.policy.Cookie, cipher: box}
 	at, _ := url.Parse(s.URL)
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
 	for _, cookie := range b.Jar.Cookies(at) {
 		r.AddCookie(cookie)
 	}
 
-	now := c.session(r)
+	now := c.readSession(r)
 	if now == nil {
 		b.t.Fatal("there is no session")
 	}
@@ -190,7 +190,7 @@ func TestOIDCCookies(t *testing.T) {
 	b.want(data, s.URL, 503, "there is no secret login")
 
 	w := httptest.NewRecorder()
-	cookies{name: "c", secure: true}.set(w, "c", "/", "v", 0)
+	clientCookies{name: "c", secure: true}.set(w, "c", "/", "v", 0)
 	if got, want := w.Header().Get("Set-Cookie"), "c=v; Path=/; HttpOnly; Secure; SameSite=Lax"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}

@@ -29,12 +29,12 @@ type keyWatch struct {
 	namespace, key, consumer string
 }
 
-// serveWatched passes a request to next for as long as its key is accepted.
-func (k *KeyAuth) serveWatched(
+// serveUntilRevoked passes a request to next for as long as its key is accepted.
+func (k *KeyAuth) serveUntilRevoked(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, key, consumer string,
 ) error {
-	watch := k.watches.Get().(*keyWatch)
-	watch.namespace = k.namespace(r)
+	watch := k.keyWatches.Get().(*keyWatch)
+	watch.namespace = k.keyNamespace(r)
 	watch.key = key
 	watch.consumer = consumer
 
@@ -47,7 +47,7 @@ func (k *KeyAuth) serveWatched(
 		// The watch can be reused only if the timer's function has never started.
 		if watch.timer.Stop() && !watch.fired.Load() {
 			*watch = keyWatch{timer: watch.timer}
-			k.watches.Put(watch)
+			k.keyWatches.Put(watch)
 		}
 	}()
 
@@ -77,12 +77,12 @@ func (w *watchedWriter) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// newWatch returns a *keyWatch for the pool. Its timer does not fire until serveWatched resets it.
+// newWatch returns a *keyWatch for the pool. Its timer does not fire until serveUntilRevoked resets it.
 func (k *KeyAuth) newWatch() any {
 	watch := new(keyWatch)
 	watch.timer = time.AfterFunc(math.MaxInt64, func() {
 		watch.fired.Store(true)
-		consumer, err := k.lookup(watch.ctx, watch.namespace, watch.key)
+		consumer, err := k.lookupConsumer(watch.ctx, watch.namespace, watch.key)
 		if err == nil && consumer.Name != watch.consumer {
 			err = resource.Errorf(resource.Unauthorized, "the key now belongs to another consumer")
 		}
