@@ -66,10 +66,10 @@ type KeyAuth struct {
 	Namespace string `json:"namespace,omitempty" use:"-"`
 
 	env            *policy.Env
-	challenge      string // the value of WWW-Authenticate
-	keyLocations   string // identifies the headers, parameter and cookie that are searched for keys
-	acceptsBareKey bool   // whether Authorization may have a key without a scheme
-	keyWatches     *sync.Pool
+	challenge      string     // the value of WWW-Authenticate
+	keyLocations   string     // identifies the headers, parameter and cookie that are searched for keys
+	acceptsBareKey bool       // whether Authorization may have a key without a scheme
+	keyWatches     *sync.Pool // reusable watches, which end an open request when its key is revoked
 
 	// isForOtherMethod reports whether another method of auth decides about a bearer token. It may be nil.
 	isForOtherMethod func(token string) bool
@@ -100,14 +100,15 @@ func (*KeyAuth) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_key_auth", New: func() caddy.Module { return new(KeyAuth) }}
 }
 
-// consumerApp is the part of the dgate app that key-auth requires in a site. Neither package can see the other's half,
-// so the compiler cannot check it. There is no fallback: the assertion panics.
+// consumerApp is the part of the dgate app that key-auth requires in a site. This package and the app's do not import
+// each other, so the compiler cannot check that the app implements it. If it does not, Provision panics.
 type consumerApp interface {
 	Consumers() policy.Consumers
 	RequireStore() error
 }
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. It validates the options, and derives the challenge from the headers that
+// can carry a key.
 func (k *KeyAuth) Provision(ctx caddy.Context) error {
 	k.env.LogWarnings(ctx, k)
 	k.env = cmp.Or(k.env, policy.SiteEnv())
@@ -174,7 +175,7 @@ const authorization = "Authorization"
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (k *KeyAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).MarkPersonal()
+	request.StateOf(r).MarkPersonal() // the response depends on the user, so caches must not share it
 	key, consumer, err := k.verifyKey(r)
 	if err == nil {
 		return k.admit(w, r, next, key, consumer)
@@ -229,6 +230,7 @@ func (k *KeyAuth) checkApplicationToken(r *http.Request, token string) error {
 		return resource.Errorf(resource.Unauthorized, "the request also has a token for another method")
 	}
 
+	// Look the token up as if it were a key. Only one that is entirely unknown is the application's own.
 	_, err := k.env.Consumers.Consumer(r.Context(), k.keyNamespace(r), token)
 	if _, hasOwner := errors.AsType[*moduledata.RejectedKeyError](err); hasOwner || err == nil {
 		return severalKeysError()
@@ -298,7 +300,7 @@ func (k *KeyAuth) admit(
 
 // setConsumer makes a consumer known to modules, placeholders, logs and metrics.
 func (k *KeyAuth) setConsumer(r *http.Request, c *policy.Consumer) {
-	if request.StateOf(r).Script.Identity.Consumer == nil { // a request counts once
+	if request.StateOf(r).Script.Identity.Consumer == nil { // count a request once, even if several steps check its key
 		policy.Count(r, requestsCounter, c.Plan)
 	}
 	request.SetIdentity(r, k, identity.OfConsumer(c))

@@ -30,7 +30,7 @@ func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
 	}
 
 	for _, name := range k.KeyHeader {
-		if name == authorization && len(r.Header[name]) == 1 {
+		if name == authorization && len(r.Header[name]) == 1 { // one bearer token, which may be a key or the application's own: decided below
 			token = bearerToken(r.Header[name][0])
 			continue
 		}
@@ -65,7 +65,8 @@ func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
 	return key, token, several
 }
 
-// removeKey removes a key from a request, and leaves every other byte as it is. It saves the key for later steps.
+// removeKey removes a key from a request, and leaves every other byte as it is. It saves the key in the request's
+// state, where later key-auth steps find it.
 func (k *KeyAuth) removeKey(r *http.Request, key string) {
 	request.StateOf(r).SetRemoved(&request.RemovedCredential{Places: k.keyLocations, Value: key})
 
@@ -89,6 +90,6 @@ func (k *KeyAuth) removeKey(r *http.Request, key string) {
 	}
 
 	if k.KeyCookie != "" {
-		dropCookies(r, 0, func(name string) bool { return name == k.KeyCookie })
+		dropCookies(r, 0, func(name string) bool { return name == k.KeyCookie }) // keep none of them
 	}
 }

@@ -66,11 +66,13 @@ func withIssuer(issuer string, t lint.Tokens) lint.Tokens {
 	return t
 }
 
+// placeOf tells package lint where a step is configured. A handler without env belongs to a site.
 func placeOf(env *policy.Env, where policy.LintContext) lint.Place {
 	return lint.Place{Site: env == nil || env.Site, Routed: where.Routed}
 }
 
-// decodeClaims returns the values of claims, without the numbers that a float64 holds exactly.
+// decodeClaims returns the values of each required claim, for package lint. Of the numbers, it keeps only those that
+// are too large for a float64 to hold exactly.
 func decodeClaims(claims map[string]json.RawMessage) map[string][]any {
 	decoded := make(map[string][]any, len(claims))
 	for name, data := range claims {

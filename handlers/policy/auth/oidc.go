@@ -106,7 +106,7 @@ type OIDC struct {
 	minFeatureLevel int // see requiredFeatureLevel
 	issuerRef       issuerRef
 	provider        *provider
-	assurance       assurance
+	assurance       assurance // how recent and how strong a login must be
 }
 
 // minClientSecret is the minimum length of a client secret. A shorter one could be brute-forced from a cookie.
@@ -140,7 +140,8 @@ func (*OIDC) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_oidc", New: func() caddy.Module { return new(OIDC) }}
 }
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. It validates the options, fills in their defaults, and acquires the
+// provider that handlers with the same issuer and client share.
 func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	o.env.LogWarnings(ctx, o)
 	o.env = cmp.Or(o.env, policy.SiteEnv())
@@ -284,9 +285,10 @@ const (
 // Cleanup implements [caddy.CleanerUpper].
 func (o *OIDC) Cleanup() error { return o.issuerRef.release() }
 
-// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+// ServeHTTP implements [caddyhttp.MiddlewareHandler]. It serves the callback and logout paths itself. Any other request
+// continues if its session meets the requirements, and starts a login if it has none.
 func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).MarkPersonal()
+	request.StateOf(r).MarkPersonal() // the response depends on the user, so caches must not share it
 	c, err := o.newClient(r)
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
@@ -299,7 +301,8 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		return c.logOut(w, r)
 	}
 
-	// A cookie that authenticate adds has a renewed session, and must reach the browser whatever later handlers do.
+	// If sessionClaims adds cookies, they hold a renewed session, and must reach the browser whatever later handlers
+	// do.
 	cookiesBefore := len(w.Header()["Set-Cookie"])
 	claims, err := c.sessionClaims(w, r)
 	if renewed := w.Header()["Set-Cookie"][cookiesBefore:]; len(renewed) > 0 {

@@ -39,7 +39,8 @@ func assuranceOf(params map[string]string, hints []string) (a assurance) {
 }
 
 // selectsLoginPage reports whether an entry of acr_values is one that IdentityServer defines to choose a login page,
-// and not a strength. These must work without the option hints, which a cluster accepts only after its upgrade.
+// and not a strength of authentication. Such entries are never enforced, even without the option hints, which a cluster
+// accepts only after its upgrade.
 func selectsLoginPage(value string) bool {
 	return strings.HasPrefix(value, "idp:") || strings.HasPrefix(value, "tenant:")
 }

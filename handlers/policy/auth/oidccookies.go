@@ -165,9 +165,9 @@ func (c clientCookies) setParts(w http.ResponseWriter, r *http.Request, text str
 		text = text[len(part):]
 
 		if part != "" {
-			c.set(w, c.partName(i), "/", part, 0)
+			c.set(w, c.partName(i), "/", part, 0) // until the browser closes
 		} else if _, err := r.Cookie(c.partName(i)); err == nil {
-			c.set(w, c.partName(i), "/", "", -1)
+			c.set(w, c.partName(i), "/", "", -1) // delete it
 		}
 	}
 }
@@ -183,11 +183,12 @@ type renewalWriter struct {
 	cookies []string
 }
 
+// newRenewalWriter wraps w so that the response keeps cookies, the Set-Cookie values of a renewed session.
 func newRenewalWriter(w http.ResponseWriter, cookies []string) *renewalWriter {
 	rw := &renewalWriter{cookies: slices.Clone(cookies)}
 	rw.ResponseWriter = w
 	rw.Hook = rw
-	rw.BeforeHeader(0) // error responses do not pass this writer
+	rw.BeforeHeader(0) // apply it now too, because error responses do not pass this writer
 	request.EditLast(w, rw.keepCookiesAndForbidCaching)
 	return rw
 }

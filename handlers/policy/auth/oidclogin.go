@@ -67,20 +67,22 @@ func (c *oauthClient) sessionClaims(w http.ResponseWriter, r *http.Request) (map
 	return claims, err
 }
 
-// currentSession returns the session of a request, renewed if it is due, or nil.
+// currentSession returns the session of a request, or nil if it has none or it has ended. If the session is due for
+// renewal, it renews it at the provider and sets the new cookies.
 func (c *oauthClient) currentSession(w http.ResponseWriter, r *http.Request) (*session, error) {
 	s := c.cookies.readSession(r)
 	now := time.Now()
 	switch {
 	case s == nil || now.Before(s.Renew):
 		return s, nil
+		// Without a refresh token, a session lasts until its end, and cannot be renewed.
 	case s.Refresh == "" && now.Before(s.End):
 		return s, nil
 	case s.Refresh == "":
 		return nil, nil
 	}
 
-	renewed, err := c.provider.renew(r.Context(), c.oauthConfig(""), s)
+	renewed, err := c.provider.renew(r.Context(), c.oauthConfig(""), s) // a renewal needs no redirect URL
 	if isRefreshRejected(err) {
 		return nil, nil
 	}
@@ -151,7 +153,8 @@ func (c *oauthClient) beginLogin(w http.ResponseWriter, r *http.Request, reason 
 	return nil
 }
 
-// finishLogin handles the callback from the provider.
+// finishLogin handles the callback from the provider. It exchanges the code for a session, stores that in cookies, and
+// redirects to the page where the login began.
 func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error {
 	query := originalURL(r).Query()
 	pending := c.cookies.takeLogin(w, r, c.Callback, query.Get("state"))
@@ -185,7 +188,7 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 	if err != nil {
 		return caddyhttp.Error(http.StatusBadGateway, err)
 	}
-	// Redirecting to the page with such a session would start a loop of logins.
+	// Reject a login that is too weak or too old here. The page would only start another one, in a loop.
 	if err := pending.Demands.check(claims); err != nil {
 		return caddyhttp.Error(http.StatusForbidden, err)
 	}
@@ -207,7 +210,7 @@ func (c *oauthClient) checkCallbackIssuer(ctx context.Context, issuer string) er
 	}
 
 	meta, err := c.provider.discover(ctx)
-	if err == nil && issuer == "" && meta.SendsIssuer == true {
+	if err == nil && issuer == "" && meta.SendsIssuer == true { // the metadata may hold any JSON value here
 		return errors.New("the callback lacks the parameter iss, which the provider advertises")
 	}
 	return err
@@ -225,7 +228,7 @@ func (c *oauthClient) logOut(w http.ResponseWriter, r *http.Request) error {
 	s := c.cookies.readSession(r)
 	c.cookies.endSession(w, r)
 	if s != nil && s.Refresh != "" && !c.SkipRevocation {
-		c.provider.revoke(r.Context(), c.oauthConfig(""), s)
+		c.provider.revoke(r.Context(), c.oauthConfig(""), s) // a revocation needs no redirect URL
 	}
 
 	location := c.LoggedOut

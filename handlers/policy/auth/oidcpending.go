@@ -22,7 +22,7 @@ type login struct {
 	Verifier, Nonce string
 	Return          string // path and query of the page that was opened
 	End             time.Time
-	// Demands are those of the step that began the login. Another step may serve the callback.
+	// Demands are the requirements of the step that began the login. Another step may serve the callback.
 	Demands assurance `json:",omitzero"`
 }
 
@@ -49,7 +49,8 @@ func (c clientCookies) loginCookiePath(callback string) string {
 	return (&url.URL{Path: callback}).EscapedPath()
 }
 
-// setLogin stores a pending login in the browser.
+// setLogin stores a pending login in the browser, with its marker, and deletes older ones if there is no room. state is
+// the OAuth parameter that identifies the login.
 func (c clientCookies) setLogin(w http.ResponseWriter, r *http.Request, callback, state string, l *login) {
 	const markerOverhead = 24 // numbers and separators
 	value := c.cipher.seal("login "+state, l)
@@ -99,6 +100,7 @@ func (c clientCookies) evictLogins(w http.ResponseWriter, r *http.Request, added
 	}
 }
 
+// deleteLogin deletes the cookie of a pending login, which has the given path, and its marker.
 func (c clientCookies) deleteLogin(w http.ResponseWriter, path, state string) {
 	c.set(w, c.markerCookieName(state), "/", "", -1)
 	c.set(w, c.loginCookieName(state), path, "", -1)
