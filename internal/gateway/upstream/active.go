@@ -80,9 +80,9 @@ func (c *checker) run(ctx context.Context) {
 		if prober, ok := c.pools.options.Load().Scripted.(Prober); ok {
 			p := &probe{checkedUpstream: *c.upstream.Load(), prober: prober}
 			result, passed := c.check(ctx, p)
-			if starting != nil && p.refused {
+			if starting != nil && p.connFailed {
 				repeat = starting
-			} else if c.record(ctx, result, passed, p.connected) {
+			} else if c.recordResult(ctx, result, passed, p.connected) {
 				prober.Changed(p.address, passed)
 			}
 		}
@@ -111,7 +111,7 @@ func (c *checker) check(ctx context.Context, p *probe) (result string, passed bo
 
 	// Without TLS, no version is negotiated, and the second port of a gRPC server often speaks only HTTP/1.1.
 	assumedH2C := c.Scheme == "" && p.target.Transport.HTTP2 && !p.target.Transport.TLS
-	if assumedH2C && p.refused && p.address != p.target.authority() {
+	if assumedH2C && p.connFailed && p.address != p.target.authority() {
 		p.target = p.target.withScheme("http")
 		return c.send(ctx, p)
 	}
@@ -184,8 +184,8 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 	return result, true
 }
 
-// record counts a result, and reports whether it has changed the state of the upstream.
-func (c *checker) record(ctx context.Context, result string, passed, connected bool) bool {
+// recordResult counts a result, and reports whether it has changed the state of the upstream.
+func (c *checker) recordResult(ctx context.Context, result string, passed, connected bool) bool {
 	tr := c.tracker
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
@@ -227,10 +227,10 @@ func (c *checker) record(ctx context.Context, result string, passed, connected b
 // probe is the transport of one check. All of its requests go to one address, also after a redirect to another host.
 type probe struct {
 	checkedUpstream
-	prober    Prober
-	address   string
-	connected bool // a request has reached the upstream's own port
-	refused   bool // the connection failed before the check timed out
+	prober     Prober
+	address    string
+	connected  bool // a request has reached the upstream's own port
+	connFailed bool // the connection failed before the check timed out
 }
 
 // RoundTrip implements [http.RoundTripper]. Only the upstream's own address gets the credential. A check on another
@@ -241,7 +241,7 @@ func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	if isOwnAddress || req.Response == nil {
 		// Without credentials the check is sent anyway: a missing secret is reported elsewhere, and is no fault of the
 		// upstream.
-		credentials, _ = p.target.auth.current(req.Context())
+		credentials, _ = p.target.auth.currentCredentials(req.Context())
 	}
 
 	out := req.Clone(req.Context())
@@ -257,13 +257,13 @@ func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	out.Close = !isSafe(out.Method) || out.ContentLength > 0
 
 	if isOwnAddress {
-		out = credentials.sign(out)
+		out = credentials.withCredential(out)
 	}
 	key := credentials.transportKey(p.target)
 	key.SkipVerify = key.TLS && p.service.Service.TLSSkipVerify // also if only the check uses TLS
 
 	res, err := p.prober.Probe(p.service, key, out)
 	p.connected = p.connected || (isOwnAddress && err == nil)
-	p.refused = err != nil && req.Context().Err() == nil // Caddy's DialError hides the exact cause
+	p.connFailed = err != nil && req.Context().Err() == nil // Caddy's DialError hides the exact cause
 	return res, err
 }

@@ -27,7 +27,7 @@ func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, to http.Round
 	base = &url.URL{Scheme: s.targets[0].Scheme, Host: s.targets[0].Host}
 	urlpath.Set(base, strings.TrimSuffix(s.targets[0].path, "/"))
 	request := Request{Service: s, Canary: canary, RouteHost: resource.Off} // there is no client
-	return base, &caller{pools: ps, request: request, relative: true}
+	return base, &caller{pools: ps, request: request, pathFromRequest: true}
 }
 
 // AsRoute returns a transport like one from [Pools.Caller], but with the settings that req has for the host and the
@@ -44,7 +44,7 @@ func AsRoute(to http.RoundTripper, req Request, host string) http.RoundTripper {
 
 	req.Service = c.request.Service
 	req.Canary = c.request.Canary
-	return &caller{pools: c.pools, request: req, relative: true, host: host}
+	return &caller{pools: c.pools, request: req, pathFromRequest: true, host: host}
 }
 
 // To returns a transport that sends requests with the route, path and host of x to another service.
@@ -58,12 +58,12 @@ func (x *Exchange) To(s *Service) http.RoundTripper {
 
 // caller sends the gateway's own requests to a service.
 type caller struct {
-	pools     *Pools
-	request   Request
-	relative  bool     // each request has its own path, which begins with that of the service
-	origin    bool     // the requests replace the client's; see [Pools.Origin]
-	host      string   // replaces the Host of each request, unless it is ""
-	scriptURL *url.URL // the upstream that a script has chosen, or nil
+	pools           *Pools
+	request         Request
+	pathFromRequest bool     // each request has its own path, which begins with that of the service
+	replacesClient  bool     // the requests replace the client's; see [Pools.Origin]
+	host            string   // replaces the Host of each request, unless it is ""
+	scriptURL       *url.URL // the upstream that a script has chosen, or nil
 }
 
 // RoundTrip implements [http.RoundTripper].
@@ -81,12 +81,12 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := x.Redirect(c.scriptURL); err != nil {
 		return nil, err
 	}
-	if c.relative {
+	if c.pathFromRequest {
 		x.Path = strings.TrimPrefix(r.URL.EscapedPath(), strings.TrimSuffix(x.Service.targets[0].path, "/"))
 	}
 
 	if sender, ok := forwarder.(Sender); ok && x.Proxied() == nil && sender.CanSend(r) {
-		return c.send(sender, x, r)
+		return c.roundTripWithSender(sender, x, r)
 	}
 
 	pipe := newResponsePipe(r)
@@ -120,7 +120,7 @@ func (c *caller) wrapError(ctx context.Context, err error) error {
 	}
 
 	// A 4xx would blame the client for a request that the Worker has made.
-	if c.origin && code >= http.StatusInternalServerError {
+	if c.replacesClient && code >= http.StatusInternalServerError {
 		return &httpmsg.StatusError{Status: code, Err: err}
 	}
 	return err
@@ -135,8 +135,8 @@ type Sender interface {
 	Send(r *http.Request, done func()) (*http.Response, error)
 }
 
-// send is RoundTrip with a [Sender].
-func (c *caller) send(sender Sender, x *Exchange, r *http.Request) (*http.Response, error) {
+// roundTripWithSender is RoundTrip with a [Sender].
+func (c *caller) roundTripWithSender(sender Sender, x *Exchange, r *http.Request) (*http.Response, error) {
 	var res *http.Response
 	prepared, err := x.prepare(nil, r)
 	if err == nil {

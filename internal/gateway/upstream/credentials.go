@@ -31,9 +31,9 @@ type Credentials struct {
 	index       uint64 // the store's index before the secrets were read
 }
 
-// sign returns r with the credential. It does not modify r, whose header may be logged. A response to TRACE would
-// show the credential to the client, so that method gets none.
-func (c *Credentials) sign(r *http.Request) *http.Request {
+// withCredential returns r with the credential. It does not modify r, whose header may be logged. A response to TRACE
+// would show the credential to the client, so that method gets none.
+func (c *Credentials) withCredential(r *http.Request) *http.Request {
 	if c == nil || c.value == nil || r.Method == http.MethodTrace {
 		return r
 	}
@@ -71,8 +71,8 @@ func newServiceAuth(res *resource.Service) *serviceAuth {
 	return &serviceAuth{res: res, credential: resource.CredentialOf(res)}
 }
 
-// current reads the secrets, unless the store is unchanged since the last time.
-func (a *serviceAuth) current(ctx context.Context) (*Credentials, error) {
+// currentCredentials reads the secrets, unless the store is unchanged since the last time.
+func (a *serviceAuth) currentCredentials(ctx context.Context) (*Credentials, error) {
 	if a == nil {
 		return nil, nil
 	}
@@ -153,7 +153,7 @@ func (a *serviceAuth) readSecret(ctx context.Context, field, name string, parse 
 
 // SecretsProblem says what is wrong with the credentials, or returns "".
 func (s *Service) SecretsProblem(ctx context.Context) string {
-	c, err := s.auth.current(ctx)
+	c, err := s.auth.currentCredentials(ctx)
 	if err != nil {
 		return err.Error() + "; requests get 503"
 	}

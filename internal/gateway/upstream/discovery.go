@@ -110,7 +110,7 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 		l.refreshSoon()
 	}
 	l.result.Store(&lookupResult{endpoints: endpoints, err: err})
-	ps.reportLookup(l, before)
+	ps.recordLookupEvents(l, before)
 
 	switch {
 	case err != nil && before.err == nil:
@@ -171,17 +171,17 @@ func (k lookupKey) query(ctx context.Context, server string, before []endpoint) 
 		_, records, err = resolver.LookupSRV(ctx, "", "", k.host)
 	}
 
-	resolved := false
+	anyResolved := false
 	for _, record := range records {
 		ips, recordErr := resolver.LookupNetIP(ctx, "ip", record.Target)
-		resolved = resolved || len(ips) > 0
-		if resolved || k.srv {
+		anyResolved = anyResolved || len(ips) > 0
+		if anyResolved || k.srv {
 			retained, lookupErr := recheckMissingFamilies(ctx, resolver, record.Target, ips, before)
 			ips = append(ips, retained...)
 			recordErr = cmp.Or(recordErr, lookupErr)
 		}
 		if ctx.Err() != nil {
-			return nil, withServer(cmp.Or(recordErr, ctx.Err()), server)
+			return nil, withActualServer(cmp.Or(recordErr, ctx.Err()), server)
 		}
 
 		err = cmp.Or(err, recordErr)
@@ -194,11 +194,11 @@ func (k lookupKey) query(ctx context.Context, server string, before []endpoint) 
 		}
 	}
 
-	if !resolved {
+	if !anyResolved {
 		endpoints = nil
 		err = cmp.Or(err, fmt.Errorf("%s has no records", k.host))
 	}
-	return endpoints, withServer(err, server)
+	return endpoints, withActualServer(err, server)
 }
 
 // recheckMissingFamilies queries each IP family in which a name had addresses before, but has none in ips. It returns
@@ -242,8 +242,8 @@ func resolverFor(server string) *net.Resolver {
 	}}
 }
 
-// withServer corrects a DNS error, which always names the system's server, even if another was asked.
-func withServer(err error, server string) error {
+// withActualServer corrects a DNS error, which always names the system's server, even if another was asked.
+func withActualServer(err error, server string) error {
 	dns, ok := errors.AsType[*net.DNSError](err)
 	if !ok || server == "" {
 		return err

@@ -33,12 +33,12 @@ func (ps *Pools) reportHealth(tr *tracker) {
 	})
 }
 
-// reportLookup records the latest result of a lookup in each namespace that uses it.
-func (ps *Pools) reportLookup(l *lookup, before *lookupResult) {
+// recordLookupEvents records the latest result of a lookup in each namespace that uses it.
+func (ps *Pools) recordLookupEvents(l *lookup, before *lookupResult) {
 	latest := l.result.Load()
 	changed := len(before.endpoints) > 0 && !slices.Equal(latest.endpoints, before.endpoints)
-	notable := changed || latest.err != nil || before.err != nil
-	if ps.Traffic == nil || !notable {
+	worthRecording := changed || latest.err != nil || before.err != nil
+	if ps.Traffic == nil || !worthRecording {
 		return
 	}
 

@@ -12,5 +12,5 @@ func (ps *Pools) Origin(req Request, scriptURL *url.URL) http.RoundTripper {
 	req.Hooks = nil
 	req.Steps = nil
 	req.Attempts = nil
-	return &caller{pools: ps, request: req, origin: true, scriptURL: scriptURL}
+	return &caller{pools: ps, request: req, replacesClient: true, scriptURL: scriptURL}
 }

@@ -11,5 +11,5 @@ func (x *Exchange) Again() *Exchange {
 	req.Hooks = nil
 	req.Replaced = nil
 	req.Attempts = new(Attempts)
-	return &Exchange{Request: req, pools: x.pools, pool: x.pool, targets: x.targets, turn: x.turn, scripted: x.scripted}
+	return &Exchange{Request: req, pools: x.pools, pool: x.pool, targets: x.targets, turn: x.turn, scriptChoseTargets: x.scriptChoseTargets}
 }

@@ -337,7 +337,7 @@ func (x *Exchange) recordHealth(result attemptResult) {
 		tr.recordFailure(x.began, cause, result.evidence == unreachable)
 	}
 
-	// Passive checks remember the failure. Suspect ones wait for countSuspects, when all attempts are over.
+	// Passive checks remember the failure. Suspect ones wait for recordSuspectFailures, when all attempts are over.
 	switch {
 	case result.evidence == unreachable:
 		tr.addPassiveFailure(x.passiveCheck(), true)
@@ -349,9 +349,9 @@ func (x *Exchange) recordHealth(result attemptResult) {
 	}
 }
 
-// countSuspects gives passive checks the failures on working connections. If several upstreams have failed in that way
-// and none has responded, the request is the likely cause, and passive checks count none of them.
-func (x *Exchange) countSuspects(responded bool) {
+// recordSuspectFailures gives passive checks the failures on working connections. If several upstreams have failed in
+// that way and none has responded, the request is the likely cause, and passive checks count none of them.
+func (x *Exchange) recordSuspectFailures(responded bool) {
 	if responded || len(x.suspects) == 1 {
 		for _, tr := range x.suspects {
 			tr.addPassiveFailure(x.passiveCheck(), false)
