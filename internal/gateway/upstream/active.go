@@ -73,10 +73,11 @@ func (c *checker) run(ctx context.Context) {
 	ticker := time.NewTicker(cmp.Or(time.Duration(c.Interval), checkInterval))
 	defer ticker.Stop()
 
-	// The upstream may be a site of this process that is not listening yet. A first check that is refused during
-	// startup therefore does not count, and is repeated when startup ends.
+	// The upstream may be a site of this process that is not listening yet. A first check whose connection fails during
+	// startup therefore does not count, and is repeated when startup ends, which closes the channel starting.
 	for starting := c.pools.options.Load().pendingStartup(); ; starting = nil {
 		var repeat <-chan struct{}
+		// Scripted is the forwarder for all of the gateway's own requests, not only those of scripts.
 		if prober, ok := c.pools.options.Load().Scripted.(Prober); ok {
 			p := &probe{checkedUpstream: *c.upstream.Load(), prober: prober}
 			result, passed := c.check(ctx, p)
@@ -109,7 +110,8 @@ func (c *checker) check(ctx context.Context, p *probe) (result string, passed bo
 	p.target = p.target.withScheme(c.Scheme)
 	result, passed = c.send(ctx, p)
 
-	// Without TLS, no version is negotiated, and the second port of a gRPC server often speaks only HTTP/1.1.
+	// Without TLS, no HTTP version is negotiated, and a gRPC server's separate port for checks often speaks only
+	// HTTP/1.1. So a check that has failed there with cleartext HTTP/2 (h2c) is repeated with HTTP/1.1.
 	assumedH2C := c.Scheme == "" && p.target.Transport.HTTP2 && !p.target.Transport.TLS
 	if assumedH2C && p.connFailed && p.address != p.target.authority() {
 		p.target = p.target.withScheme("http")
@@ -184,7 +186,8 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 	return result, true
 }
 
-// recordResult counts a result, and reports whether it has changed the state of the upstream.
+// recordResult counts the result of a check, and reports whether the upstream has gone down or recovered because of it.
+// connected means that the check got a response from the upstream's own port. [tracker] explains the conditions.
 func (c *checker) recordResult(ctx context.Context, result string, passed, connected bool) bool {
 	tr := c.tracker
 	tr.mu.Lock()
@@ -199,7 +202,8 @@ func (c *checker) recordResult(ctx context.Context, result string, passed, conne
 	}
 	tr.lastCheck = result
 
-	// The check has reached an upstream that is skipped as unreachable, so the skip shrinks to its shortest length.
+	// Requests skip this upstream because they could not connect, but the check could. So the next request may try it
+	// after the shortest wait.
 	if connected && tr.condition()&skipped != 0 && tr.unreachable {
 		tr.until = tr.skipChangedAt.Add(firstSkip)
 	}
@@ -238,6 +242,7 @@ type probe struct {
 func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	var credentials *Credentials
 	isOwnAddress := req.URL.Host == p.target.authority()
+	// Response is nil for the first request of a check, and set for one that follows a redirect.
 	if isOwnAddress || req.Response == nil {
 		// Without credentials the check is sent anyway: a missing secret is reported elsewhere, and is no fault of the
 		// upstream.
@@ -245,6 +250,7 @@ func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 
 	out := req.Clone(req.Context())
+	// After a redirect, Host is empty. It becomes the redirect's host, or the upstream's name in place of its address.
 	if out.Host == "" {
 		out.Host = req.URL.Host
 		if out.Host == p.address {

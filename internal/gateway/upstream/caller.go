@@ -66,7 +66,8 @@ type caller struct {
 	scriptURL       *url.URL // the upstream that a script has chosen, or nil
 }
 
-// RoundTrip implements [http.RoundTripper].
+// RoundTrip implements [http.RoundTripper]. It runs an exchange for r. A forwarder writes its response instead of
+// returning it, so it runs on another goroutine and writes to a pipe, unless it is a [Sender] that accepts r.
 func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = telemetry.InjectTrace(r)
 	if c.host != "" {
@@ -75,7 +76,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	x := c.pools.NewExchange(r.Context(), c.request)
-	forwarder := c.pools.options.Load().Scripted
+	forwarder := c.pools.options.Load().Scripted // for the gateway's own requests
 	x.Attempts = new(Attempts)
 	x.Traced = telemetry.Traced(r.Context())
 	if err := x.Redirect(c.scriptURL); err != nil {
@@ -85,6 +86,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 		x.Path = strings.TrimPrefix(r.URL.EscapedPath(), strings.TrimSuffix(x.Service.targets[0].path, "/"))
 	}
 
+	// Proxied is nil unless the service has a `proxy` object, which needs Caddy's reverse proxy.
 	if sender, ok := forwarder.(Sender); ok && x.Proxied() == nil && sender.CanSend(r) {
 		return c.roundTripWithSender(sender, x, r)
 	}
@@ -119,7 +121,8 @@ func (c *caller) wrapError(ctx context.Context, err error) error {
 		err = fmt.Errorf("service %s: %w", name, err)
 	}
 
-	// A 4xx would blame the client for a request that the Worker has made.
+	// An error with a status decides the client's response. A 4xx is left out, because it would blame the client for a
+	// request that a script has made.
 	if c.replacesClient && code >= http.StatusInternalServerError {
 		return &httpmsg.StatusError{Status: code, Err: err}
 	}
@@ -135,10 +138,10 @@ type Sender interface {
 	Send(r *http.Request, done func()) (*http.Response, error)
 }
 
-// roundTripWithSender is RoundTrip with a [Sender].
+// roundTripWithSender is RoundTrip without the goroutine and the pipe.
 func (c *caller) roundTripWithSender(sender Sender, x *Exchange, r *http.Request) (*http.Response, error) {
 	var res *http.Response
-	prepared, err := x.prepare(nil, r)
+	prepared, err := x.prepare(nil, r) // there is no ResponseWriter
 	if err == nil {
 		res, err = sender.Send(prepared, x.finish)
 	}
@@ -183,7 +186,7 @@ func (rp *responsePipe) serve(log *zap.Logger, handler func() error) {
 			err = fmt.Errorf("panic: %v", x)
 		}
 
-		if rp.res.StatusCode == 0 && err != nil {
+		if rp.res.StatusCode == 0 && err != nil { // no header has been written
 			rp.failed <- err
 			return
 		}

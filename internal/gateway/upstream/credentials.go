@@ -71,7 +71,8 @@ func newServiceAuth(res *resource.Service) *serviceAuth {
 	return &serviceAuth{res: res, credential: resource.CredentialOf(res)}
 }
 
-// currentCredentials reads the secrets, unless the store is unchanged since the last time.
+// currentCredentials returns the service's credentials, or nil if it has none. It reads the secrets again only if the
+// store has changed since the last call.
 func (a *serviceAuth) currentCredentials(ctx context.Context) (*Credentials, error) {
 	if a == nil {
 		return nil, nil
@@ -80,7 +81,8 @@ func (a *serviceAuth) currentCredentials(ctx context.Context) (*Credentials, err
 		return nil, errors.New("secrets are not available here")
 	}
 
-	// This is not the index of the routing table, which writers of secrets do not wait for.
+	// The index comes from the store, because a change of a secret is acknowledged before the routing table has caught
+	// up.
 	index, err := a.pools.Secrets.Applied(ctx)
 	if err != nil {
 		return nil, err
@@ -91,7 +93,9 @@ func (a *serviceAuth) currentCredentials(ctx context.Context) (*Credentials, err
 		return last, nil
 	}
 
-	var view *overlay.View // not the request's view, because the result is shared
+	// A candidate's service reads secrets through an overlay of the candidate's changes, and others read the stored
+	// ones (a nil view). This replaces the request's view, because all requests share the result.
+	var view *overlay.View
 	if a.overlay != nil {
 		view = a.overlay.View(overlay.InCanary)
 	}

@@ -126,7 +126,8 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	}
 }
 
-// resolve asks the DNS servers in order, until one has the name. A list that is too long is cut, with an error.
+// resolve asks the DNS servers in order, until one has the name. before is the previous result. A list that is too long
+// is cut, and returned with an error.
 func (k lookupKey) resolve(ctx context.Context, before []endpoint) (endpoints []endpoint, err error) {
 	for server := range strings.SplitSeq(k.servers, ",") {
 		endpoints, err = k.query(ctx, server, before)
@@ -158,7 +159,8 @@ func (k lookupKey) resolve(ctx context.Context, before []endpoint) (endpoints []
 	return endpoints, err
 }
 
-// query queries one DNS server, or those of the system. SRV targets that do not exist are left out, with an error.
+// query asks one DNS server for the endpoints, or those of the system if server is "". before is the previous result.
+// If only some SRV targets can be resolved, it returns their endpoints together with an error.
 func (k lookupKey) query(ctx context.Context, server string, before []endpoint) (endpoints []endpoint, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -175,6 +177,8 @@ func (k lookupKey) query(ctx context.Context, server string, before []endpoint) 
 	for _, record := range records {
 		ips, recordErr := resolver.LookupNetIP(ctx, "ip", record.Target)
 		anyResolved = anyResolved || len(ips) > 0
+		// Earlier addresses may fill gaps in the answer, but count only if some record resolves. With SRV, a later one
+		// may.
 		if anyResolved || k.srv {
 			retained, lookupErr := recheckMissingFamilies(ctx, resolver, record.Target, ips, before)
 			ips = append(ips, retained...)

@@ -26,6 +26,7 @@ func (ps *Pools) reportHealth(tr *tracker) {
 		Task:      "upstream",
 		Name:      tr.key.address + " of " + tr.key.service,
 	}
+	// The function tells the event log whether the upstream still exists.
 	ps.Traffic.Events.Set(subject, err, func() bool {
 		ps.mu.Lock()
 		defer ps.mu.Unlock()
@@ -33,7 +34,7 @@ func (ps *Pools) reportHealth(tr *tracker) {
 	})
 }
 
-// recordLookupEvents records the latest result of a lookup in each namespace that uses it.
+// recordLookupEvents records a lookup's failure, recovery or new addresses in each namespace that uses it.
 func (ps *Pools) recordLookupEvents(l *lookup, before *lookupResult) {
 	latest := l.result.Load()
 	changed := len(before.endpoints) > 0 && !slices.Equal(latest.endpoints, before.endpoints)
