@@ -19,7 +19,7 @@ func requiresClientCertificates(server *caddyhttp.Server) bool {
 	if len(server.TLSConnPolicies) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(serverNames(server), func(name string) bool {
+	return !slices.ContainsFunc(serverNamesOfCurrentRoute(server), func(name string) bool {
 		return acceptsUnverifiedClients(server, name)
 	})
 }
@@ -47,8 +47,9 @@ func acceptsUnverifiedClients(server *caddyhttp.Server, name string) bool {
 	return false // the handshake fails
 }
 
-// serverNames returns the TLS server names that lead to the route that is being provisioned. "" stands for any name.
-func serverNames(server *caddyhttp.Server) (names []string) {
+// serverNamesOfCurrentRoute returns the TLS server names that lead to the route that is being provisioned. "" stands
+// for any name.
+func serverNamesOfCurrentRoute(server *caddyhttp.Server) (names []string) {
 	// Caddy clears HandlersRaw once it has provisioned a route, so the first route that has it is the current one.
 	i := slices.IndexFunc(server.Routes, func(route caddyhttp.Route) bool { return len(route.HandlersRaw) > 0 })
 	hasMatchers := i >= 0 && len(server.Routes[i].MatcherSets) > 0

@@ -19,7 +19,7 @@ func precedingOIDCLogin(ctx caddy.Context, server *caddyhttp.Server) *oidcLogin 
 	for _, routes := range enclosingRoutes(ctx, server) {
 		for _, route := range routes {
 			isCurrent := len(route.HandlersRaw) > 0 // see hasAuthenticator
-			if l := loginOf(route); l != nil && (isCurrent || len(route.MatcherSets) == 0) {
+			if l := firstOIDCLogin(route); l != nil && (isCurrent || len(route.MatcherSets) == 0) {
 				return l
 			}
 			if isCurrent {
@@ -30,8 +30,8 @@ func precedingOIDCLogin(ctx caddy.Context, server *caddyhttp.Server) *oidcLogin 
 	return nil
 }
 
-// loginOf returns the first dgate_oidc handler of a route, unless dgate_admin precedes it.
-func loginOf(route caddyhttp.Route) *oidcLogin {
+// firstOIDCLogin returns the first dgate_oidc handler of a route, unless dgate_admin precedes it.
+func firstOIDCLogin(route caddyhttp.Route) *oidcLogin {
 	for _, handler := range route.Handlers {
 		if m, ok := handler.(caddy.Module); ok && m.CaddyModule().ID.Name() == "dgate_oidc" {
 			var l oidcLogin

@@ -72,7 +72,7 @@ func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 }
 
 func parseRehearsalQuery(query url.Values) (*candidate.Record, error) {
-	d, err := readDuration(query, "rehearse")
+	d, err := parseDurationParam(query, "rehearse")
 	if err != nil {
 		return nil, err
 	}
@@ -83,12 +83,12 @@ func parseRehearsalQuery(query url.Values) (*candidate.Record, error) {
 			record.AcceptUntested = append(record.AcceptUntested, strings.Split(list, ",")...)
 		}
 	}
-	return record, readPercentage(query, "maxUndecided", &record.MaxUndecided)
+	return record, parsePercentageParam(query, "maxUndecided", &record.MaxUndecided)
 }
 
-// ignoredParameters warns about the parameters of a rehearsal or canary that have no effect. They are not errors,
-// because earlier releases accepted them.
-func ignoredParameters(query url.Values) (warnings lint.Findings) {
+// ignoredParameterWarnings warns about the parameters of a rehearsal or canary that have no effect. They are not
+// errors, because earlier releases accepted them.
+func ignoredParameterWarnings(query url.Values) (warnings lint.Findings) {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch name {
 		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict",
@@ -119,7 +119,7 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		DefaultMaxErrors: query.Get("maxErrors") == "",
 	}
 
-	if err := readPercentage(query, "maxErrors", &record.MaxErrors); err != nil {
+	if err := parsePercentageParam(query, "maxErrors", &record.MaxErrors); err != nil {
 		return nil, err
 	}
 	if query.Has("max4xx") { // reject an empty value, so that an unset CI variable cannot disable the check
@@ -166,7 +166,7 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		return record, nil
 	}
 
-	step, err := readDuration(query, "step")
+	step, err := parseDurationParam(query, "step")
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +208,7 @@ func parseShares(list string) ([]float64, error) {
 	return shares, nil
 }
 
-func readDuration(query url.Values, name string) (time.Duration, error) {
+func parseDurationParam(query url.Values, name string) (time.Duration, error) {
 	d, err := duration.Parse(query.Get(name))
 	if err != nil || d < time.Second || d > maxDuration {
 		return 0, resource.Errorf(resource.BadRequest, "%s must be from 1s to 24h, not %q", name, query.Get(name))
@@ -216,8 +216,9 @@ func readDuration(query url.Values, name string) (time.Duration, error) {
 	return d, nil
 }
 
-// readPercentage parses the named query parameter into value. An empty or missing parameter leaves value unchanged.
-func readPercentage(query url.Values, name string, value *float64) (err error) {
+// parsePercentageParam parses the named query parameter into value. An empty or missing parameter leaves value
+// unchanged.
+func parsePercentageParam(query url.Values, name string, value *float64) (err error) {
 	if text := query.Get(name); text != "" {
 		if *value, err = parsePercentage(text); err != nil {
 			return resource.Errorf(resource.BadRequest, "%s must be a percentage such as 1%%, not %q", name, text)

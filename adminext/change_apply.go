@@ -28,7 +28,7 @@ func apply(c *call) (*reply, error) {
 	if err != nil {
 		return nil, batch.Locate(err, changes)
 	}
-	return c.warnedReply(http.StatusOK, body, warnings), nil
+	return c.replyWithWarnings(http.StatusOK, body, warnings), nil
 }
 
 // readBatch decodes the operations in the request body.
@@ -47,7 +47,7 @@ func (c *call) readBatch() ([]change.Change, error) {
 	if c.origin().Source == "" && slices.ContainsFunc(changes, namesProject) {
 		c.r = c.r.WithContext(state.AsDeployment(c.r.Context()))
 	}
-	return changes, c.checkOldPrune(changes)
+	return changes, c.rejectPruneByOldCLI(changes)
 }
 
 // applyOrPlan applies the changes, or only reports their effects if dryRun is set.
@@ -79,11 +79,11 @@ func applyBodyOf(changes []change.Change, results change.Results) adminapi.Appli
 
 // planChanges returns the response body and the warnings of a dry run.
 func (c *call) planChanges(changes []change.Change) (body adminapi.Applied, warnings lint.Findings, err error) {
-	plan, err := c.plan(changes)
+	planWithoutApplying, err := c.plan(changes)
 	if err == nil && change.IsUnattended(c.r.Context()) {
-		err = change.MarkOld(c.db, changes, plan.Warnings, c.plan)
+		err = change.MarkOld(c.db, changes, planWithoutApplying.Warnings, c.plan)
 	}
-	return c.planBody(changes, plan), plan.Warnings, err
+	return c.planBody(changes, planWithoutApplying), planWithoutApplying.Warnings, err
 }
 
 // planBody builds the response body for changes that were not applied.

@@ -37,16 +37,16 @@ type upload struct {
 	Upstream string `json:"upstream"`
 	Security bool   `json:"security"`
 
-	target resource.Namespace // the stored namespace to import into; zero if it does not exist
+	storedNamespace resource.Namespace // the stored namespace to import into; zero if it does not exist
 }
 
 // conversion holds the resources read from an upload.
 type conversion struct {
-	format   string
-	objects  []resource.Object
-	required required.Namespaces
-	warnings lint.Findings
-	kong     *kong.Result // nil for other formats
+	format             string
+	objects            []resource.Object
+	requiredNamespaces required.Namespaces
+	warnings           lint.Findings
+	kong               *kong.Result // nil for other formats
 }
 
 type importResult struct {
@@ -73,7 +73,7 @@ func importFile(c *call) (*reply, error) {
 		return nil, err
 	}
 	if conv.kong != nil && conv.kong.Workspace != "" {
-		err := c.db.View(func(r *state.Reader) error { return checkWorkspace(r, file.Namespace, conv.kong) })
+		err := c.db.View(func(r *state.Reader) error { return checkSameKongWorkspace(r, file.Namespace, conv.kong) })
 		if err != nil {
 			return nil, err
 		}
@@ -88,12 +88,12 @@ func importFile(c *call) (*reply, error) {
 	}
 
 	// Check access first, because an error of WithRequired would name the routes of the namespace.
-	for _, n := range conv.required {
+	for _, n := range conv.requiredNamespaces {
 		if err := c.rights.checkNamespace(n.Name); err != nil {
 			return nil, err
 		}
 	}
-	changes, keptWarnings, err := change.WithRequired(c.db, conv.required, changes)
+	changes, keptWarnings, err := change.WithRequired(c.db, conv.requiredNamespaces, changes)
 	if err != nil {
 		return nil, err
 	}
@@ -115,11 +115,11 @@ func importFile(c *call) (*reply, error) {
 
 	warnings = append(warnings, conv.warnings...)
 	warnings = append(warnings, applyWarnings...)
-	return c.warnedReply(http.StatusOK, importResult{Applied: body, Format: conv.format}, warnings), nil
+	return c.replyWithWarnings(http.StatusOK, importResult{Applied: body, Format: conv.format}, warnings), nil
 }
 
-// checkWorkspace fails if the namespace has routes or keys from another workspace of Kong.
-func checkWorkspace(r *state.Reader, namespace string, result *kong.Result) error {
+// checkSameKongWorkspace fails if the namespace has routes or keys from another workspace of Kong.
+func checkSameKongWorkspace(r *state.Reader, namespace string, result *kong.Result) error {
 	for _, kind := range []string{"route", "key"} {
 		for record, err := range r.List(kind, namespace) {
 			obj := resource.MustKind(kind).New()
@@ -165,13 +165,13 @@ func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 		if !found {
 			return err
 		}
-		return json.Unmarshal(record.Data, &file.target)
+		return json.Unmarshal(record.Data, &file.storedNamespace)
 	})
 	if err != nil {
 		return file, nil, err
 	}
 
-	warnings, err = c.checkUnknownFields(data, file)
+	warnings, err = c.checkUnknownFields2(data, file)
 	return file, warnings, err
 }
 
@@ -255,8 +255,8 @@ func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 	}
 
 	api.Merge(nil, nil)
-	if u.target.DenyByDefault {
-		api.DenyByDefault(func(string) bool { return openapi.HasGuard(&u.target) })
+	if u.storedNamespace.DenyByDefault {
+		api.DenyByDefault(func(string) bool { return openapi.HasGuard(&u.storedNamespace) })
 	}
 	for _, route := range api.Routes {
 		conv.objects = append(conv.objects, route)
@@ -271,7 +271,7 @@ func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 func (u upload) fromKong() (conversion, error) {
 	usesEnv := false
 	result, err := kong.Convert([]kong.File{{Name: u.Name, Content: u.Content}}, kong.Options{
-		DenyByDefault: u.target.DenyByDefault, Namespace: u.Namespace, MaxPasswords: maxUploadPasswords,
+		DenyByDefault: u.storedNamespace.DenyByDefault, Namespace: u.Namespace, MaxPasswords: maxUploadPasswords,
 		Getenv: func(string) string {
 			usesEnv = true
 			return ""
@@ -294,11 +294,11 @@ func (u upload) fromKong() (conversion, error) {
 func (u upload) fromResourceFile() (conversion, error) {
 	listed, err := manifest.ReadUpload(u.Name, u.Content, u.Namespace)
 	if err == nil {
-		u.target.Name = u.Namespace // the namespace may not be stored yet
-		err = listed.CheckGuards(func() (*resource.Namespace, error) { return &u.target, nil })
+		u.storedNamespace.Name = u.Namespace // the namespace may not be stored yet
+		err = listed.CheckGuards(func() (*resource.Namespace, error) { return &u.storedNamespace, nil })
 	}
 
-	conv := conversion{format: "resources", required: listed.Resources.Required(), warnings: listed.Warnings}
+	conv := conversion{format: "resources", requiredNamespaces: listed.Resources.Required(), warnings: listed.Warnings}
 	for _, r := range listed.Resources {
 		conv.objects = append(conv.objects, r.Object)
 	}

@@ -134,7 +134,7 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 		effects[i].Version = ch.If.Version
 	}
 	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: effects}
-	return c.warnedReply(http.StatusOK, body, slices.Concat(keptWarnings, deniedWarnings).Few()), nil
+	return c.replyWithWarnings(http.StatusOK, body, slices.Concat(keptWarnings, deniedWarnings).Few()), nil
 }
 
 // unlistedFromFiles returns the unlisted resources without a project that, according to the history, were stored from

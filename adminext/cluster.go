@@ -216,7 +216,7 @@ func (c *call) operationReply(err error, warnings ...lint.Finding) (*reply, erro
 	status.FaultTolerance = faultTolerance(status.Members)
 	status.Next = nextSteps(status)
 
-	return c.warnedReply(http.StatusOK, status, warnings), nil
+	return c.replyWithWarnings(http.StatusOK, status, warnings), nil
 }
 
 // withConflictStatus gives a Conflict or InUse error the HTTP status 409, unless err already has an explicit status. By

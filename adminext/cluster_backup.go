@@ -181,7 +181,7 @@ func previewRestore(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.warnedReply(http.StatusOK, struct{}{}, warnings), nil
+	return c.replyWithWarnings(http.StatusOK, struct{}{}, warnings), nil
 }
 
 // readBackup calls the given function with the request body. It enforces the size limit and the read deadlines for

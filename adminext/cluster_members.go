@@ -67,7 +67,7 @@ func clusterRemove(c *call) (*reply, error) {
 
 // deleteMember handles DELETE /cluster/members/<id>, for compatibility with clients of the Rust version of DGate.
 func deleteMember(c *call) (*reply, error) {
-	return c.removeMember(c.key[0], c.r.URL.Query().Get("force") == "true")
+	return c.removeMember(c.pathParams[0], c.r.URL.Query().Get("force") == "true")
 }
 
 func (c *call) removeMember(name string, force bool) (*reply, error) {

@@ -19,8 +19,8 @@ func (c *call) fromOldCLI() bool {
 	return strings.HasPrefix(c.r.UserAgent(), "DGate CLI ") && c.r.Header.Get("X-DGate-Accept") == ""
 }
 
-// checkOldPrune rejects a batch with which an old dgate-cli would prune the member of a project.
-func (c *call) checkOldPrune(changes []change.Change) error {
+// rejectPruneByOldCLI rejects a batch with which an old dgate-cli would prune the member of a project.
+func (c *call) rejectPruneByOldCLI(changes []change.Change) error {
 	if !c.fromOldCLI() || c.origin().Source != "file" {
 		return nil
 	}

@@ -62,10 +62,10 @@ func raftAdminMethods(command string) methods {
 
 // runRaftAdmin runs the command that is the last segment of the path.
 func runRaftAdmin(c *call) (*reply, error) {
-	run, ok := raftAdmin[c.key[0]]
+	run, ok := raftAdmin[c.pathParams[0]]
 	if !ok {
 		return nil, resource.Errorf(
-			resource.BadRequest, "unknown command %q; available: %s", c.key[0],
+			resource.BadRequest, "unknown command %q; available: %s", c.pathParams[0],
 			strings.Join(slices.Sorted(maps.Keys(raftAdmin)), ", "),
 		)
 	}

@@ -128,7 +128,7 @@ func getV1(c *call) (*reply, error) {
 func (c *call) keyV1() (resource.Key, error) {
 	fields := c.kind.KeyFields()
 	values := make([]string, len(fields))
-	values[len(fields)-1] = c.key[0]
+	values[len(fields)-1] = c.pathParams[0]
 	for i, f := range fields[:len(fields)-1] {
 		values[i] = c.r.URL.Query().Get(f)
 	}

@@ -27,7 +27,7 @@ func explainRequest(c *call) (*reply, error) {
 			Err:     err,
 		}
 	}
-	warnings, err := c.checkUnknownFields(data, request)
+	warnings, err := c.checkUnknownFields2(data, request)
 	if err != nil {
 		return nil, err
 	}
@@ -50,5 +50,5 @@ func explainRequest(c *call) (*reply, error) {
 			return !c.rights.coversNamespace(o.Namespace)
 		})
 	}
-	return c.warnedReply(http.StatusOK, answer, warnings), nil
+	return c.replyWithWarnings(http.StatusOK, answer, warnings), nil
 }

@@ -53,8 +53,8 @@ type call struct {
 	lintOptions      lint.Options // what to do about warnings
 	isDryRunByReader bool         // true in a dry run by a read-only token
 
-	kind *resource.Kind // the kind in the path; nil for other endpoints
-	key  []string       // decoded path parameters, such as namespace and name
+	kind       *resource.Kind // the kind in the path; nil for other endpoints
+	pathParams []string       // decoded path parameters, such as namespace and name
 }
 
 // ServeHTTP implements [http.Handler].
@@ -317,16 +317,16 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 		// Listing this path in nodePaths would cause an initialization cycle.
 		return methods{http.MethodGet: {run: openAPI, storeless: true, need: permRead}}, nil
 	case len(segments) >= 3 && pathEquals(segments[:3], "api", "v1", "instances"):
-		c.key = segments[3:]
-		return instanceMethods(c.key)
+		c.pathParams = segments[3:]
+		return instanceMethods(c.pathParams)
 	case isMemberPath(segments):
-		c.key = segments[2:]
+		c.pathParams = segments[2:]
 		return methods{http.MethodDelete: {run: deleteMember, need: permAdmin}}, nil
 	case isHistoryPath(segments):
-		c.key = segments[1:]
+		c.pathParams = segments[1:]
 		return historyMethods(segments), nil
 	case isRaftAdminPath(segments):
-		c.key = segments[1:]
+		c.pathParams = segments[1:]
 		return raftAdminMethods(segments[1]), nil
 	}
 
@@ -339,9 +339,9 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	}
 
 	c.kind = kind
-	c.key = segments[3:]
+	c.pathParams = segments[3:]
 	found, err := c.methodsOfKind(kind)
-	isSubresource := len(c.key) > len(kind.KeyFields())
+	isSubresource := len(c.pathParams) > len(kind.KeyFields())
 	if isManagedByKeysRole(kind.Name) && !isSubresource {
 		found = found.admittingKeysRole()
 	}
@@ -351,7 +351,7 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 // methodsOfKind returns the resource endpoints for the path in c.key.
 func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 	// Segments after the key fields name a subresource, such as the health of a service.
-	subresource := c.key[min(len(c.key), len(kind.KeyFields())):]
+	subresource := c.pathParams[min(len(c.pathParams), len(kind.KeyFields())):]
 	switch {
 	case kind.Name == "service" && pathEquals(subresource, healthSegment):
 		return serviceHealthMethods, nil
@@ -362,7 +362,7 @@ func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 	}
 
 	inCollection := kind.Scope == resource.InCollection
-	switch len(c.key) {
+	switch len(c.pathParams) {
 	case 0:
 		if inCollection {
 			return v1Documents, nil

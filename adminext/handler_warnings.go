@@ -52,8 +52,8 @@ func (c *call) reportedFindings(all lint.Findings) (findings lint.Findings, mess
 	return findings, messages
 }
 
-// warnedReply is like [dataReply], with warnings.
-func (c *call) warnedReply(status int, data any, warnings lint.Findings) *reply {
+// replyWithWarnings is like [dataReply], with warnings.
+func (c *call) replyWithWarnings(status int, data any, warnings lint.Findings) *reply {
 	findings, messages := c.reportedFindings(warnings)
 	return jsonReply(status, objectBody{Data: data, Findings: findings, Status: status, Warnings: messages})
 }

@@ -83,7 +83,7 @@ func testModule(c *call) (*reply, error) {
 			Err:     err,
 		}
 	}
-	warnings, err := c.checkUnknownFields(data, request)
+	warnings, err := c.checkUnknownFields2(data, request)
 	if err != nil {
 		return nil, err
 	}
@@ -111,5 +111,5 @@ func testModule(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.warnedReply(http.StatusOK, answer, warnings), nil
+	return c.replyWithWarnings(http.StatusOK, answer, warnings), nil
 }

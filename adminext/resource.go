@@ -182,5 +182,5 @@ func (c *call) objectReply(status int, obj resource.Object, warnings lint.Findin
 	if err != nil {
 		return nil, err
 	}
-	return c.warnedReply(status, json.RawMessage(data), warnings), nil
+	return c.replyWithWarnings(status, json.RawMessage(data), warnings), nil
 }

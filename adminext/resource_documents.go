@@ -67,7 +67,7 @@ func listDocumentsV1(c *call) (*reply, error) {
 }
 
 func listDocuments(c *call) (*reply, error) {
-	key := c.kind.KeyOf(c.key[0], c.key[1], "")
+	key := c.kind.KeyOf(c.pathParams[0], c.pathParams[1], "")
 	if _, err := c.collectionOf(key); err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func listDocuments(c *call) (*reply, error) {
 }
 
 func getDocumentV1(c *call) (*reply, error) {
-	key, err := c.documentKeyFromQuery(c.key[0])
+	key, err := c.documentKeyFromQuery(c.pathParams[0])
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func putDocumentV1(c *call) (*reply, error) {
 
 // putDataV1 stores the request body as the data of the document whose ID is in the URL path.
 func putDataV1(c *call) (*reply, error) {
-	key, err := c.documentKeyFromQuery(c.key[0])
+	key, err := c.documentKeyFromQuery(c.pathParams[0])
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (c *call) storeDocumentV1(obj resource.Object, warnings lint.Findings) (*re
 }
 
 func deleteDocumentV1(c *call) (*reply, error) {
-	key, err := c.documentKeyFromQuery(c.key[0])
+	key, err := c.documentKeyFromQuery(c.pathParams[0])
 	if err != nil {
 		return nil, err
 	}

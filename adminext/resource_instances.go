@@ -49,7 +49,7 @@ func instanceMethods(key []string) (methods, error) {
 }
 
 func (c *call) instancesKey() resource.Key {
-	return resource.Key{Kind: state.Instances, Namespace: c.key[0], Name: c.key[1]}
+	return resource.Key{Kind: state.Instances, Namespace: c.pathParams[0], Name: c.pathParams[1]}
 }
 
 func listInstances(c *call) (*reply, error) {

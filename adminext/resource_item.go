@@ -14,7 +14,7 @@ var itemMethods = methods{
 	http.MethodDelete: {run: deleteItem, need: permWrite},
 }
 
-func getItem(c *call) (*reply, error) { return c.get(c.kind.KeyOf(c.key...)) }
+func getItem(c *call) (*reply, error) { return c.get(c.kind.KeyOf(c.pathParams...)) }
 
 func putItem(c *call) (*reply, error) {
 	obj, body, err := c.decodeItem()
@@ -40,7 +40,7 @@ func putItem(c *call) (*reply, error) {
 }
 
 func deleteItem(c *call) (*reply, error) {
-	key := c.kind.KeyOf(c.key...)
+	key := c.kind.KeyOf(c.pathParams...)
 	if c.kind.CheckKey(key) != nil {
 		return nil, notFound(c.kind)
 	}
@@ -54,7 +54,7 @@ func deleteItem(c *call) (*reply, error) {
 // For other kinds, it rejects unknown fields, and also returns the body.
 func (c *call) decodeItem() (obj resource.Object, body []byte, err error) {
 	if c.kind.Scope == resource.InCollection {
-		obj, err = c.decodeData(c.kind.KeyOf(c.key...))
+		obj, err = c.decodeData(c.kind.KeyOf(c.pathParams...))
 		return obj, nil, err
 	}
 
@@ -72,11 +72,11 @@ func (c *call) decodeItem() (obj resource.Object, body []byte, err error) {
 func (c *call) setKeyFromPath(obj resource.Object) error {
 	var errs []error
 	for i, value := range c.kind.KeyValues(obj.Key()) {
-		if value != "" && value != c.key[i] {
+		if value != "" && value != c.pathParams[i] {
 			errs = append(errs, resource.Invalid(c.kind.KeyFields()[i], value, "does not match the path"))
 		}
 	}
 
-	obj.SetKey(c.kind.KeyOf(c.key...))
+	obj.SetKey(c.kind.KeyOf(c.pathParams...))
 	return resource.ValidationError(errors.Join(errs...))
 }

@@ -36,7 +36,7 @@ var consumerUsageMethods = methods{
 
 // serveConsumerUsage lists a consumer's quotas and LLM tokens. A DELETE first resets their counters.
 func serveConsumerUsage(c *call) (*reply, error) {
-	key := c.kind.KeyOf(c.key[:len(c.key)-1]...)
+	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...)
 	record, err := c.read(key)
 	if err != nil {
 		return nil, err

@@ -71,7 +71,7 @@ type NameStatus struct {
 var domainStatusMethods = methods{http.MethodGet: {run: getDomainStatus, need: permReadAll}}
 
 func getDomainStatus(c *call) (*reply, error) {
-	key := c.kind.KeyOf(c.key[:len(c.key)-1]...)
+	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...)
 	if _, err := c.read(key); err != nil {
 		return nil, err
 	}

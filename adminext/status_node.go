@@ -48,7 +48,7 @@ var nodePaths = []struct {
 		[]string{"candidate"},
 		methods{
 			http.MethodGet:    {run: candidateReport, need: permRead},
-			http.MethodPut:    {run: tryCandidate, need: permWrite},
+			http.MethodPut:    {run: startCandidate, need: permWrite},
 			http.MethodDelete: {run: endCandidate, need: permWrite},
 		},
 	},

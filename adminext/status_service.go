@@ -59,7 +59,7 @@ var serviceHealthMethods = methods{http.MethodGet: {run: getServiceHealth, need:
 const healthSegment = "health"
 
 func getServiceHealth(c *call) (*reply, error) {
-	key := c.kind.KeyOf(c.key[:len(c.key)-1]...)
+	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...)
 	if _, err := c.read(key); err != nil {
 		return nil, err
 	}
