@@ -207,7 +207,7 @@ func (u upload) convert() (conv conversion, err error) {
 	case conv.format != "resources":
 		// Mark the resources as imported. Their source is recorded as "upload" rather than the file name, because two
 		// uploads with the same name may be unrelated.
-		owner := reimport.New(conv.format, "upload", nil, conv.objects)
+		owner := reimport.New(conv.format, "upload", nil, conv.objects) // nil: no resources of an earlier import
 		for _, obj := range conv.objects {
 			owner.Mark(obj)
 		}
