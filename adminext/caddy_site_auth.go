@@ -30,7 +30,7 @@ func acceptsUnverifiedClients(server *caddyhttp.Server, name string) bool {
 	for _, policy := range server.TLSConnPolicies {
 		unevaluatedMatchers := len(policy.MatchersRaw)
 		var sni caddytls.MatchServerName
-		if name != "" && json.Unmarshal(policy.MatchersRaw["sni"], &sni) == nil {
+		if name != "" && json.Unmarshal(policy.MatchersRaw["sni"], &sni) == nil { // "" stands for any name, which sni cannot decide
 			if !sni.Match(&tls.ClientHelloInfo{ServerName: name}) {
 				continue
 			}
@@ -54,6 +54,7 @@ func serverNamesOfCurrentRoute(server *caddyhttp.Server) (names []string) {
 	i := slices.IndexFunc(server.Routes, func(route caddyhttp.Route) bool { return len(route.HandlersRaw) > 0 })
 	hasMatchers := i >= 0 && len(server.Routes[i].MatcherSets) > 0
 	hostIsServerName := server.StrictSNIHost != nil && *server.StrictSNIHost
+	// Without a matcher, or if the Host header may differ from the server name, any name can lead to the route.
 	if !hasMatchers || !hostIsServerName {
 		return []string{""}
 	}

@@ -18,7 +18,9 @@ type oidcLogin struct {
 func precedingOIDCLogin(ctx caddy.Context, server *caddyhttp.Server) *oidcLogin {
 	for _, routes := range enclosingRoutes(ctx, server) {
 		for _, route := range routes {
-			isCurrent := len(route.HandlersRaw) > 0 // see hasAuthenticator
+			// Caddy clears HandlersRaw once it has provisioned a route, so the first route that has it is the current
+			// one.
+			isCurrent := len(route.HandlersRaw) > 0
 			if l := firstOIDCLogin(route); l != nil && (isCurrent || len(route.MatcherSets) == 0) {
 				return l
 			}
@@ -32,6 +34,8 @@ func precedingOIDCLogin(ctx caddy.Context, server *caddyhttp.Server) *oidcLogin 
 
 // firstOIDCLogin returns the first dgate_oidc handler of a route, unless dgate_admin precedes it.
 func firstOIDCLogin(route caddyhttp.Route) *oidcLogin {
+	// The route has Handlers if it has been provisioned, and HandlersRaw otherwise. The JSON round trip reads the
+	// handler's options without importing its package.
 	for _, handler := range route.Handlers {
 		if m, ok := handler.(caddy.Module); ok && m.CaddyModule().ID.Name() == "dgate_oidc" {
 			var l oidcLogin

@@ -60,6 +60,7 @@ func serveUpstreams(w http.ResponseWriter, r *http.Request, caddyHandler caddy.A
 	if err := json.Unmarshal(body.Bytes(), &list); err != nil {
 		return err
 	}
+	// Caddy's proxies know DGate's services only by one dummy address, which is not a real upstream.
 	list = slices.DeleteFunc(list, func(up upstreamStatus) bool { return up.Address == upstream.Placeholder })
 
 	// Add the counters to the addresses that Caddy has listed, and then append the other addresses.
@@ -91,7 +92,7 @@ func serviceUpstreams() map[string]upstreamStatus {
 			all[up.Address] = upstreamStatus{
 				Address:  up.Address,
 				Requests: sum.Requests + up.Requests,
-				Fails:    sum.Fails + up.Counted,
+				Fails:    sum.Fails + up.Counted, // the failures that passive health checks remember
 			}
 		}
 	}

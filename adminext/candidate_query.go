@@ -62,6 +62,7 @@ func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 		return nil, err
 	}
 
+	// A client can opt in to the second version of the rules by which candidates are judged.
 	if text := query.Get("rules"); query.Has("rules") {
 		if text != strconv.Itoa(candidate.Rules2) {
 			return nil, resource.Errorf(resource.BadRequest, "rules must be %d, not %q", candidate.Rules2, text)
@@ -105,7 +106,8 @@ func ignoredParameterWarnings(query url.Values) (warnings lint.Findings) {
 	return warnings
 }
 
-// parseCanaryQuery parses the shares, the limits and the schedule of a canary.
+// parseCanaryQuery parses the shares, the limits and the schedule of a canary. A share is the fraction of the traffic
+// that gets the change during one stage.
 func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 	shares, err := parseShares(query.Get("canary"))
 	if err != nil {
@@ -171,8 +173,9 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		return nil, err
 	}
 	record.Schedule = &candidate.Schedule{Shares: shares, Step: step, MinRequests: candidate.Enough}
-	record.Awaited = query["await"]
+	record.Awaited = query["await"] // changes that must reach an upstream before the promotion
 
+	// A conclusive canary does not promote itself while a rate is above its limit or cannot be judged.
 	if text := query.Get("conclusive"); query.Has("conclusive") {
 		if record.Conclusive, err = strconv.ParseBool(text); err != nil {
 			return nil, resource.Errorf(resource.BadRequest, "conclusive must be true or false, not %q", text)

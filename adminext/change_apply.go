@@ -31,7 +31,8 @@ func apply(c *call) (*reply, error) {
 	return c.replyWithWarnings(http.StatusOK, body, warnings), nil
 }
 
-// readBatch decodes the operations in the request body.
+// readBatch decodes the operations in the request body. If they deploy a project, it marks the context of c.r as a
+// deployment.
 func (c *call) readBatch() ([]change.Change, error) {
 	data, err := readUpTo(batch.MaxBody, batch.Hint, c.w, c.r)
 	if err != nil {
@@ -81,6 +82,7 @@ func applyBodyOf(changes []change.Change, results change.Results) adminapi.Appli
 func (c *call) planChanges(changes []change.Change) (body adminapi.Applied, warnings lint.Findings, err error) {
 	planWithoutApplying, err := c.plan(changes)
 	if err == nil && change.IsUnattended(c.r.Context()) {
+		// Mark the warnings that the live configuration has too, and that the changes therefore do not cause.
 		err = change.MarkOld(c.db, changes, planWithoutApplying.Warnings, c.plan)
 	}
 	return c.planBody(changes, planWithoutApplying), planWithoutApplying.Warnings, err

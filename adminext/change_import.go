@@ -87,7 +87,8 @@ func importFile(c *call) (*reply, error) {
 		}
 	}
 
-	// Check access first, because an error of WithRequired would name the routes of the namespace.
+	// WithRequired adds changes that give the namespaces which the file requires their safe defaults. Check access
+	// first, because its error would name the routes of the namespace.
 	for _, n := range conv.requiredNamespaces {
 		if err := c.rights.checkNamespace(n.Name); err != nil {
 			return nil, err
@@ -254,8 +255,9 @@ func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 		conv.objects = append(conv.objects, service)
 	}
 
-	api.Merge(nil, nil)
+	api.Merge(nil, nil) // an upload has no existing routes to merge with
 	if u.storedNamespace.DenyByDefault {
+		// The namespace refuses routes without a guard, unless it has a guard of its own.
 		api.DenyByDefault(func(string) bool { return openapi.HasGuard(&u.storedNamespace) })
 	}
 	for _, route := range api.Routes {
@@ -268,6 +270,7 @@ func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 	return conv, nil
 }
 
+// fromKong converts a declarative configuration of Kong. All environment variables in it are empty.
 func (u upload) fromKong() (conversion, error) {
 	usesEnv := false
 	result, err := kong.Convert([]kong.File{{Name: u.Name, Content: u.Content}}, kong.Options{
@@ -291,6 +294,7 @@ func (u upload) fromKong() (conversion, error) {
 	return conv, nil
 }
 
+// fromResourceFile reads one of DGate's own resource files.
 func (u upload) fromResourceFile() (conversion, error) {
 	listed, err := manifest.ReadUpload(u.Name, u.Content, u.Namespace)
 	if err == nil {
