@@ -55,7 +55,7 @@ var builtinLimits = map[string][]builtinLimit{
 			}),
 			{"replace", (*VM).limitReplace},
 			{"replaceAll", (*VM).limitReplace},
-			{"localeCompare", (*VM).localeCompare},
+			{"localeCompare", (*VM).wrapLocaleCompare},
 		},
 		withCheck((*VM).checkSplit, "split"),
 		withCheck(func(vm *VM, name string, call *goja.FunctionCall) {
@@ -70,7 +70,7 @@ var builtinLimits = map[string][]builtinLimit{
 			{"join", func(vm *VM, o *goja.Object, _ string) error { return vm.limitJoin(o, lengthProperty) }},
 			replaced("flat", 0, (*VM).flat),
 			depthLimited("toString"),
-			{"toLocaleString", (*VM).arrayToLocaleString},
+			{"toLocaleString", (*VM).replaceArrayToLocaleString},
 		},
 		withCheck((*VM).checkKeys, "keys"),
 		withCheck((*VM).checkConcat, "concat"),

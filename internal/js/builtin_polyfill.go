@@ -105,9 +105,9 @@ func (vm *VM) localizeNumbers(class string) error {
 	)
 }
 
-// localeCompare wraps String.prototype.localeCompare to limit the length of its receiver, and to use Intl when given
-// locales or options.
-func (vm *VM) localeCompare(proto *goja.Object, name string) error {
+// wrapLocaleCompare wraps String.prototype.wrapLocaleCompare to limit the length of its receiver, and to use Intl when
+// given locales or options.
+func (vm *VM) wrapLocaleCompare(proto *goja.Object, name string) error {
 	plain := jsval.Native(proto.Get(name))
 	localized := localePolyfill.method(vm, name)
 	return vm.defineChecked(proto, name, 1, func(call goja.FunctionCall) goja.Value {
@@ -120,9 +120,9 @@ func (vm *VM) localeCompare(proto *goja.Object, name string) error {
 	}, vm.checkNormalized)
 }
 
-// arrayToLocaleString replaces Array.prototype.toLocaleString with a version that passes its arguments on to the
+// replaceArrayToLocaleString replaces Array.prototype.toLocaleString with a version that passes its arguments on to the
 // elements, and that limits the array's length and nesting depth.
-func (vm *VM) arrayToLocaleString(proto *goja.Object, name string) error {
+func (vm *VM) replaceArrayToLocaleString(proto *goja.Object, name string) error {
 	if err := vm.defineMethod(proto, name, 0, localePolyfill.method(vm, "Array")); err != nil {
 		return err
 	}

@@ -24,12 +24,12 @@ func (vm *VM) installMatching() error {
 			return match(call)
 		}
 
-		if vm.cannotMatch(m, call.This.(*goja.Object), call.Argument(0)) {
+		if vm.isRuledOutInLinearTime(m, call.This.(*goja.Object), call.Argument(0)) {
 			return goja.Null()
 		}
 
 		found := match(call)
-		vm.completeMatch(m, call.Argument(0), found)
+		vm.addIndicesAndGroupNames(m, call.Argument(0), found)
 		return found
 	}
 	execFn := vm.Func("exec", 1, exec)

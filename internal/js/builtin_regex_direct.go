@@ -104,13 +104,13 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, all bool) *directMatc
 		return nil
 	}
 
-	units := codeUnits(s)
-	if w.Has('u') && slices.ContainsFunc(units, utf16.IsSurrogate) {
+	textUnits := codeUnits(s)
+	if w.Has('u') && slices.ContainsFunc(textUnits, utf16.IsSurrogate) {
 		return nil
 	}
 
 	found := &directMatches{perMatch: 1, global: w.Has('g')}
-	err := rx.FindRunesMatches(units, 0, func(m regexp2.MatchView) bool {
+	err := rx.FindRunesMatches(textUnits, 0, func(m regexp2.MatchView) bool {
 		found.add(m)
 		return (all || found.global) && !vm.halt.Load()
 	})
@@ -142,16 +142,16 @@ func codeUnits(s goja.String) []rune {
 // add appends the positions of a match and of its groups.
 func (d *directMatches) add(m regexp2.MatchView) {
 	d.perMatch = m.GroupCount()
-	previous := 0
+	previousGroupStart := 0
 	for i := range d.perMatch {
 		start, length, matched := m.GroupRange(i)
 		// Like goja's exec, treat a group that ends before the previous one starts as a leftover of an earlier
 		// repetition.
-		if !matched || start+length < previous {
+		if !matched || start+length < previousGroupStart {
 			start = -1
 			length = 0
 		} else if i > 0 {
-			previous = start
+			previousGroupStart = start
 		}
 		d.captures = append(d.captures, capture{start, start + length})
 	}

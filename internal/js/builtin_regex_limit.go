@@ -37,7 +37,7 @@ func init() {
 // that timed out is therefore retried until the attempts have used a quarter of matchLimit in CPU time.
 func (vm *VM) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.FunctionCall) goja.Value {
 	return func(call goja.FunctionCall) goja.Value {
-		cpuAtStart := vm.slot.used()
+		cpuAtStart := vm.slot.cpuUsed()
 		for {
 			v, err := tryMatch(exec, call)
 			switch {
@@ -45,9 +45,9 @@ func (vm *VM) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.Func
 				vm.stopIfInterrupted()
 				return v
 			case err == regexp2.ErrBacktrackingStackLimit: //nolint:errorlint // tryMatch does not wrap
-				vm.stopMatch("the backtracking limit")
-			case vm.slot.used()-cpuAtStart >= matchLimit/4:
-				vm.stopMatch(matchTimeLimit())
+				vm.stopForMatchLimit("the backtracking limit")
+			case vm.slot.cpuUsed()-cpuAtStart >= matchLimit/4:
+				vm.stopForMatchLimit(matchTimeLimit())
 			}
 			vm.stopIfInterrupted()
 		}
@@ -57,8 +57,8 @@ func (vm *VM) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.Func
 // matchTimeLimit describes matchLimit for use in an error message.
 func matchTimeLimit() string { return "the time limit of " + matchLimit.String() }
 
-// stopMatch stops the script because a match exceeded the named limit.
-func (vm *VM) stopMatch(limit string) {
+// stopForMatchLimit stops the script because a match exceeded the named limit.
+func (vm *VM) stopForMatchLimit(limit string) {
 	if vm.slot.interrupt(CPU) {
 		vm.exceededMatchLimit = limit
 	}
@@ -85,9 +85,9 @@ func tryMatch(exec func(goja.FunctionCall) goja.Value, call goja.FunctionCall) (
 	return exec(call), nil
 }
 
-// cannotMatch reports whether re is certain not to match text. It uses Go's linear-time regexp engine; see
+// isRuledOutInLinearTime reports whether re is certain not to match text. It uses Go's linear-time regexp engine; see
 // [regex.Linear].
-func (vm *VM) cannotMatch(m *regexMatcher, re *goja.Object, text goja.Value) bool {
+func (vm *VM) isRuledOutInLinearTime(m *regexMatcher, re *goja.Object, text goja.Value) bool {
 	s, ok := text.(goja.String)
 	// Skip the check if lastIndex is not zero. Otherwise, each step of a global search would rescan the whole string.
 	if m.linear == nil || !ok || !re.Get("lastIndex").StrictEquals(vm.rt.ToValue(0)) {

@@ -51,9 +51,9 @@ func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 	return p
 }
 
-// shareRegex replaces the arguments of a RegExp constructor call with a cached regular expression, so that the pattern
-// is not compiled again.
-func (vm *VM) shareRegex(call *goja.ConstructorCall, source, flags string) {
+// useSharedRegex replaces the arguments of a RegExp constructor call with a cached regular expression, so that the
+// pattern is not compiled again.
+func (vm *VM) useSharedRegex(call *goja.ConstructorCall, source, flags string) {
 	// Share only in top-level code, during which vm.hooks is still nil, and not for subclasses.
 	if vm.hooks != nil || (call.NewTarget != nil && call.NewTarget != vm.regex) {
 		return

@@ -63,13 +63,13 @@ func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 		vm.installOriginalGetters()
 		call.Arguments = []goja.Value{vm.rt.ToValue(translated), vm.rt.ToValue(gojaFlags)}
 	}
-	vm.shareRegex(call, translated, gojaFlags)
+	vm.useSharedRegex(call, translated, gojaFlags)
 }
 
 // warnAboutPattern logs the warning, if any, for a pattern that was built at run time. It logs at most once per
 // program. The pattern may contain a secret, so the log shows its position instead of its text.
 func (vm *VM) warnAboutPattern(w regex.Written) {
-	if vm.prog.regexes.warned.Load() || vm.prog.firstRun {
+	if vm.prog.regexes.warned.Load() || vm.prog.inTrialRun {
 		return
 	}
 	if warning := regex.Warning(w); warning != "" && !vm.prog.regexes.warned.Swap(true) {
@@ -178,8 +178,9 @@ func (vm *VM) matcherOf(re goja.Value) *regexMatcher {
 	return m
 }
 
-// completeMatch adds the features that goja lacks to a match result: match indices and duplicate named groups.
-func (vm *VM) completeMatch(m *regexMatcher, text, found goja.Value) {
+// addIndicesAndGroupNames adds the features that goja lacks to a match result: match indices and duplicate named
+// groups.
+func (vm *VM) addIndicesAndGroupNames(m *regexMatcher, text, found goja.Value) {
 	match, ok := found.(*goja.Object)
 	if !ok {
 		return
@@ -194,7 +195,7 @@ func (vm *VM) completeMatch(m *regexMatcher, text, found goja.Value) {
 	}
 
 	if m.Matcher != nil {
-		_ = match.Set("indices", vm.indices(m, vm.toString(text), int(match.Get("index").ToInteger())))
+		_ = match.Set("indices", vm.matchIndices(m, vm.toString(text), int(match.Get("index").ToInteger())))
 	}
 }
 
@@ -221,8 +222,8 @@ func (vm *VM) setGroup(groups *goja.Object, name string, v goja.Value) {
 	}
 }
 
-// indices builds the indices array of a match.
-func (vm *VM) indices(m *regexMatcher, text goja.String, matchStart int) goja.Value {
+// matchIndices builds the indices array of a match.
+func (vm *VM) matchIndices(m *regexMatcher, text goja.String, matchStart int) goja.Value {
 	// The matcher counts characters, but JavaScript counts code units.
 	var characters []rune
 	var offsets []int // code unit offset of each character
@@ -249,7 +250,7 @@ func (vm *VM) indices(m *regexMatcher, text goja.String, matchStart int) goja.Va
 
 	groups, err := m.Groups(characters, start)
 	if err != nil {
-		vm.stopMatch(matchTimeLimit())
+		vm.stopForMatchLimit(matchTimeLimit())
 	}
 
 	var all []any

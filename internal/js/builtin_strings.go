@@ -17,13 +17,13 @@ import (
 func (vm *VM) checkConcatenation(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	if s, ok := v.(goja.String); ok {
-		vm.checkRope(s)
+		vm.checkStringFitsHeap(s)
 	}
 	return v
 }
 
-// checkRope stops the script if s is longer than the heap limit.
-func (vm *VM) checkRope(s goja.String) {
+// checkStringFitsHeap stops the script if s is longer than the heap limit.
+func (vm *VM) checkStringFitsHeap(s goja.String) {
 	if float64(s.Length()) > float64(vm.limits.Heap) {
 		vm.slot.interrupt(Heap)
 		vm.stopIfInterrupted()
@@ -60,7 +60,7 @@ func (vm *VM) joinTemplate(call goja.FunctionCall) goja.Value {
 	rope := parts[0]
 	for _, s := range parts[1:] {
 		rope = rope.Concat(s)
-		vm.checkRope(rope)
+		vm.checkStringFitsHeap(rope)
 	}
 	return rope
 }
@@ -115,7 +115,7 @@ func (vm *VM) repeated(s goja.String, n int) goja.String {
 }
 
 // pad implements String.prototype.padStart and padEnd.
-func (vm *VM) pad(method string, call goja.FunctionCall, start bool) goja.Value {
+func (vm *VM) pad(method string, call goja.FunctionCall, atStart bool) goja.Value {
 	s := vm.thisString(method, call)
 	length := call.Argument(0).ToFloat()
 	if !(length >= float64(s.Length()+1)) { // also true for NaN
@@ -136,7 +136,7 @@ func (vm *VM) pad(method string, call goja.FunctionCall, start bool) goja.Value 
 
 	n := int(length) - s.Length()
 	fill := vm.repeated(filler, n/filler.Length()+1).Substring(0, n)
-	if start {
+	if atStart {
 		return fill.Concat(s)
 	}
 	return s.Concat(fill)
@@ -154,7 +154,7 @@ func (vm *VM) limitReplace(proto *goja.Object, name string) error {
 		if jsval.IsObject(call.Argument(1)) {
 			vm.checkLength(name, s, maxArray) // goja collects all matches before it calls the replacer function
 		}
-		if vm.replacedLength(name, original, s, call) > maxString {
+		if vm.maxReplacedLength(name, original, s, call) > maxString {
 			vm.Throw(tooLong(name, maxString))
 		}
 		return jsval.Must(original(s, call.Arguments...))
@@ -168,9 +168,9 @@ func mayDelegate(call goja.FunctionCall) bool {
 	return jsval.IsObject(call.This) && jsval.IsObject(call.Argument(0))
 }
 
-// replacedLength returns an upper bound on the length of s.replace(pattern, replacement), or 0 if no check is needed. A
-// replacer function needs none, because it can be interrupted.
-func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, call goja.FunctionCall) float64 {
+// maxReplacedLength returns an upper bound on the length of s.replace(pattern, replacement), or 0 if no check is
+// needed. A replacer function needs none, because it can be interrupted.
+func (vm *VM) maxReplacedLength(name string, replace goja.Callable, s goja.String, call goja.FunctionCall) float64 {
 	replacement, ok := call.Argument(1).(goja.String)
 	if !ok {
 		return 0

@@ -35,12 +35,12 @@ type Program struct {
 	standardObjects bool
 
 	// Engine.runTrial sets these from a first run of the top-level code.
-	firstRun   bool              // true until that run has ended
-	hookMask   uint32            // bit i is set if hook i is defined
-	memberMask uint32            // as in VM
-	warnings   lint.Findings     // warnings about how the module defines its hooks
-	data       map[string][]byte // JSON of the exports that Options.Data names
-	unset      []unsetVariable   // the variables that the run did not find in process.env
+	inTrialRun     bool              // true until that run has ended
+	hookMask       uint32            // bit i is set if hook i is defined
+	memberMask     uint32            // as in VM
+	warnings       lint.Findings     // warnings about how the module defines its hooks
+	data           map[string][]byte // JSON of the exports that Options.Data names
+	unsetVariables []unsetVariable   // the variables that the run did not find in process.env
 
 	// All VMs of the program share these.
 	regexes              *sharedRegexes
@@ -106,7 +106,7 @@ func (e *Engine) CheckWithSecrets(
 		err = nil
 	}
 
-	for _, u := range p.unset {
+	for _, u := range p.unsetVariables {
 		if !isSecret(u.name) {
 			continue
 		}
@@ -172,7 +172,7 @@ func (e *Engine) runTrial(ctx context.Context, p *Program, lim Limits, entry Sou
 	}
 
 	e.watchdog.remove(&vm.slot)
-	p.firstRun = false
+	p.inTrialRun = false
 	p.data = vm.data
 	p.memberMask = vm.memberMask
 	for i, fn := range vm.hooks {
@@ -236,7 +236,7 @@ func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 
 	return &Program{
 		Script:               script,
-		firstRun:             true,
+		inTrialRun:           true,
 		entry:                sources[0].Name,
 		entryFile:            sources[0].File(),
 		standardObjects:      sources[0].StandardObjects,

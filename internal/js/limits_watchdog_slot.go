@@ -123,8 +123,8 @@ func (s *slot) leave() (fired Kind) {
 // entered reports whether a script is running.
 func (s *slot) entered() bool { return s.stretch.Load() != 0 }
 
-// used returns the CPU time charged to the script since the last [slot.enter], or 0 if no script is running.
-func (s *slot) used() (spent time.Duration) {
+// cpuUsed returns the CPU time charged to the script since the last [slot.enter], or 0 if no script is running.
+func (s *slot) cpuUsed() (spent time.Duration) {
 	if !s.entered() {
 		return 0
 	}

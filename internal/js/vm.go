@@ -167,7 +167,7 @@ func (vm *VM) Logger() *zap.Logger { return vm.log }
 func WarnOnce(vm *VM, message string) {
 	// Engine.Check and Engine.Compile run the top-level code without a logger. Do not mark the message as logged then,
 	// so that it appears when a pool runs that code again with the module's logger.
-	if vm.prog.firstRun {
+	if vm.prog.inTrialRun {
 		return
 	}
 	if _, logged := vm.prog.warned.LoadOrStore(message, true); !logged {

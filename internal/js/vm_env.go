@@ -56,8 +56,8 @@ func (vm *VM) stopRecording() {
 		_ = r.env.SetPrototype(r.self.Prototype()) // if the script has frozen it, the recorder stays and does nothing
 	}
 	vm.recorder = nil
-	if vm.prog.firstRun {
-		vm.prog.unset = vm.unset
+	if vm.prog.inTrialRun {
+		vm.prog.unsetVariables = vm.unset
 	}
 }
 

@@ -196,7 +196,7 @@ func (b *bundleArg) member(h hookName) goja.Value {
 // warn adds a message to [Program.Warnings], without duplicates. It does nothing once the program has been validated,
 // so the VMs that a pool creates later never modify the shared program.
 func (b *bundleArg) warn(position, format string, args ...any) {
-	if p := b.vm.prog; p.firstRun {
+	if p := b.vm.prog; p.inTrialRun {
 		found := lint.AmbiguousHook.New("%s: %s", cmp.Or(position, p.entryFile), fmt.Sprintf(format, args...))
 		if !slices.Contains(p.warnings, found) {
 			p.warnings = append(p.warnings, found)

@@ -63,7 +63,7 @@ func (vm *VM) load(ctx context.Context) error {
 		}
 	}
 
-	if r.err == nil && vm.prog.firstRun {
+	if r.err == nil && vm.prog.inTrialRun {
 		vm.data = map[string][]byte{}
 		for _, name := range vm.engine.data {
 			if r.err == nil {
