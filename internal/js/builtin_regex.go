@@ -14,13 +14,14 @@ import (
 // other built-ins to call it. goja has fast paths that bypass exec, but it disables them once RegExp.prototype is
 // modified. builtin_regex_direct.go has interruptible substitutes for two of them.
 
-// installMatching wraps RegExp.prototype.exec to enforce the limits in builtin_regex_limit.go.
+// installMatching wraps RegExp.prototype.exec to enforce the limits in builtin_regex_limit.go, and gives split and
+// replace shortcuts that avoid calling it. It also removes the legacy method compile.
 func (vm *VM) installMatching() error {
 	proto := vm.regexPrototype()
 	match := vm.limitMatch(jsval.Native(proto.Get("exec")))
 	exec := func(call goja.FunctionCall) goja.Value {
 		m := vm.matcherOf(call.This)
-		if m == nil {
+		if m == nil { // the pattern was not translated for goja
 			return match(call)
 		}
 
@@ -75,6 +76,7 @@ func (vm *VM) splitWithExec(
 	exec func(goja.FunctionCall) goja.Value, re *goja.Object, call goja.FunctionCall,
 ) goja.Value {
 	s := vm.toString(call.Argument(0))
+	// Search with a global, non-sticky copy of re, so that each exec finds the next separator.
 	flags := strings.NewReplacer("y", "", "g", "", "d", "", "v", "u").Replace(re.Get("flags").String()) + "g"
 	splitter, err := vm.rt.New(vm.builtin("RegExp"), re, vm.rt.ToValue(flags))
 	if err != nil {
@@ -106,6 +108,7 @@ func (vm *VM) splitWithExec(
 			continue
 		case matchStart < s.Length():
 			parts = append(parts, s.Substring(partStart, matchStart))
+			// Capture groups become parts too.
 			for i := range found.Get("length").ToInteger() - 1 {
 				parts = append(parts, found.Get(vm.rt.ToValue(i+1).String()))
 			}
@@ -148,8 +151,8 @@ func (vm *VM) checkPattern(v goja.Value) {
 
 func newRegExp(vm *VM) goja.Value { return vm.installRegExpLimits() }
 
-// installRegExpLimits returns a RegExp constructor that checks patterns before compiling them. The constructor is
-// created on first use, because goja's RegExp built-ins take 15 KiB per VM.
+// installRegExpLimits returns a RegExp constructor that checks patterns before compiling them. Its first call creates
+// the constructor and limits matching. That is deferred, because goja's RegExp built-ins take 15 KiB per VM.
 func (vm *VM) installRegExpLimits() *goja.Object {
 	if vm.regex == nil {
 		vm.regex = vm.checkedConstructor("RegExp", vm.translatePattern)

@@ -92,9 +92,10 @@ type directMatches struct {
 	global   bool      // whether the expression has the g flag
 }
 
-// findDirectly returns the first match of re in s, or every match if all is true or re is global.
+// findDirectly returns the first match of re in s, or every match if all is true or re is global. It returns nil if the
+// search must be left to goja.
 func (vm *VM) findDirectly(re *goja.Object, s goja.String, all bool) *directMatches {
-	if vm.matcherOf(re) != nil {
+	if vm.matcherOf(re) != nil { // a translated pattern needs the wrapped exec
 		return nil
 	}
 
@@ -105,7 +106,7 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, all bool) *directMatc
 	}
 
 	textUnits := codeUnits(s)
-	if w.Has('u') && slices.ContainsFunc(textUnits, utf16.IsSurrogate) {
+	if w.Has('u') && slices.ContainsFunc(textUnits, utf16.IsSurrogate) { // regexp2 would see a surrogate pair as two characters
 		return nil
 	}
 
@@ -157,14 +158,14 @@ func (d *directMatches) add(m regexp2.MatchView) {
 	}
 }
 
-// splitDirectly implements RegExp.prototype[Symbol.split] without a limit.
+// splitDirectly implements RegExp.prototype[Symbol.split] without a limit. It returns nil to leave the call to exec.
 func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value {
 	s, ok := call.Argument(0).(goja.String)
 	if !ok || s.Length() == 0 || !goja.IsUndefined(call.Argument(1)) {
 		return nil
 	}
 
-	found := vm.findDirectly(re, s, true)
+	found := vm.findDirectly(re, s, true) // all matches, even without the g flag
 	if found == nil {
 		return nil
 	}
@@ -187,7 +188,7 @@ func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value 
 	return vm.rt.NewArray(append(parts, s.Substring(partStart, s.Length()))...)
 }
 
-// replaceDirectly implements RegExp.prototype[Symbol.replace].
+// replaceDirectly implements RegExp.prototype[Symbol.replace]. It returns nil to leave the call to exec.
 func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Value {
 	s, isText := call.Argument(0).(goja.String)
 	template, isTemplate := call.Argument(1).(goja.String)
@@ -196,7 +197,7 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 		return nil
 	}
 
-	found := vm.findDirectly(re, s, false)
+	found := vm.findDirectly(re, s, false) // only the first match, unless re is global
 	if found == nil {
 		return nil
 	}
@@ -209,7 +210,7 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 
 	var b goja.StringBuilder
 	b.Grow(s.Length())
-	copied := 0
+	copied := 0 // the offset in s up to which b has the result
 	for match := range slices.Chunk(found.captures, found.perMatch) {
 		vm.stopIfInterrupted()
 		b.WriteSubstring(s, copied, match[0].start)
@@ -242,6 +243,7 @@ func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match [
 		}
 		vm.stopIfInterrupted()
 
+		// The reference, which ends before template[end], stands for this part of source.
 		source := s
 		part := match[0]
 		end := i + 2
@@ -257,7 +259,7 @@ func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match [
 		default:
 			var group int
 			group, end = groupNumber(template, i+1, len(match))
-			if group == 0 {
+			if group == 0 { // not a reference, so the $ stays
 				continue
 			}
 			part = match[group]

@@ -222,7 +222,8 @@ func (vm *VM) setGroup(groups *goja.Object, name string, v goja.Value) {
 	}
 }
 
-// matchIndices builds the indices array of a match.
+// matchIndices builds the indices array, which the d flag adds to a match: the start and end of each group. It runs the
+// match again from matchStart to find them.
 func (vm *VM) matchIndices(m *regexMatcher, text goja.String, matchStart int) goja.Value {
 	// The matcher counts characters, but JavaScript counts code units.
 	var characters []rune

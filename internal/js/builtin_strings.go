@@ -12,8 +12,8 @@ import (
 )
 
 // checkConcatenation receives the result of + or += and returns it unchanged. It stops the script if the result is a
-// string longer than the heap limit. The watchdog cannot detect such a string, because goja allocates it only on the
-// first read.
+// string longer than the heap limit. The watchdog cannot detect such a string, because it is a rope: goja only links
+// the parts, and allocates the whole on the first read.
 func (vm *VM) checkConcatenation(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	if s, ok := v.(goja.String); ok {
@@ -176,8 +176,8 @@ func (vm *VM) maxReplacedLength(name string, replace goja.Callable, s goja.Strin
 		return 0
 	}
 
-	template := strings.ReplaceAll(replacement.String(), "$$", "")
-	contextRefs := strings.Count(template, "$`") + strings.Count(template, "$'")
+	template := strings.ReplaceAll(replacement.String(), "$$", "")               // $$ is a literal dollar sign
+	contextRefs := strings.Count(template, "$`") + strings.Count(template, "$'") // text before or after the match
 	groupRefs := float64(strings.Count(template, "$") - contextRefs)
 	length := float64(s.Length())
 	// perMatch is the length of one replacement, excluding capture groups.
@@ -187,6 +187,7 @@ func (vm *VM) maxReplacedLength(name string, replace goja.Callable, s goja.Strin
 	}
 
 	pattern, ok := call.Argument(0).(*goja.Object)
+	// A pattern that is not an object is plain text, whose occurrences can be counted.
 	if !ok {
 		text := vm.toString(call.Argument(0))
 		matches := 1
@@ -277,13 +278,13 @@ func (vm *VM) checkSplit(name string, call *goja.FunctionCall) {
 	}
 
 	s := vm.coerceThis(call)
-	if s == nil || s.Length() <= maxArray {
+	if s == nil || s.Length() <= maxArray { // too short to have too many parts
 		return
 	}
 
 	separator := call.Argument(0)
 	if jsval.IsObject(separator) {
-		vm.checkLength(name, s, maxArray)
+		vm.checkLength(name, s, maxArray) // a pattern's matches cannot be counted in advance
 	}
 
 	if limit := call.Argument(1); !goja.IsUndefined(limit) {

@@ -51,7 +51,7 @@ type Program struct {
 // Has reports whether the program defines the hook at the given index of Options.Hooks.
 func (p *Program) Has(hook int) bool { return p.hookMask&(1<<hook) != 0 }
 
-// Member is like [VM.Member].
+// Member reports whether the given hook is a method of the default export that is listed in Options.Members.
 func (p *Program) Member(hook int) bool { return p.memberMask&(1<<hook) != 0 }
 
 // Data returns the JSON encoding of an export named by Options.Data, or nil if the export is missing or is a function.
@@ -87,7 +87,7 @@ func (e *Engine) CheckWithSecrets(
 	ctx context.Context, src Source, lim Limits, isSecret func(name string) bool,
 ) (warnings lint.Findings, err error) {
 	lim = lim.withDefaults()
-	p, err := e.build([]Source{src}, true)
+	p, err := e.build([]Source{src}, true) // imports of other modules become stubs
 	if err != nil {
 		return nil, err
 	}
@@ -96,10 +96,12 @@ func (e *Engine) CheckWithSecrets(
 	if vm != nil && vm.abandonedWork {
 		warnings.Add(lint.TopLevelWork, "", warnAbandonedWork)
 	}
+	// The module imports no other module, so Compile can reuse this program.
 	if err == nil && p.SelfContained {
 		e.programs.put(contentHash([]Source{src}, uint64(lim.CPU)), p)
 	}
 
+	// A failure after using a stub might not happen with the real module.
 	failed, ok := errors.AsType[*Error](err)
 	usedStub := ok && p.Stubbed && failed.usedStub
 	if usedStub && failed.Kind != Cancelled {
@@ -139,7 +141,7 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 			return p, nil
 		}
 
-		p, err := e.build(sources, false)
+		p, err := e.build(sources, false) // no stubs: a missing import is an error
 		if err != nil {
 			return nil, err
 		}
@@ -154,7 +156,7 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 	if err == nil {
 		e.cache.Invalidate(key) // e.programs keeps the result from now on
 	}
-	if err != nil && KindOf(err) == 0 && ctx.Err() != nil {
+	if err != nil && KindOf(err) == 0 && ctx.Err() != nil { // Kind 0: not an error of a script
 		return nil, contextError(ctx)
 	}
 	return p, err
@@ -165,7 +167,7 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 func (e *Engine) runTrial(ctx context.Context, p *Program, lim Limits, entry Source) (*VM, error) {
 	vm, err := e.newVM(ctx, p, lim, nil)
 	if failed, ok := errors.AsType[*Error](err); ok && failed.Kind == NotFunction {
-		failed.Line, failed.Column = compiler.FindName(entry, strings.Fields(failed.Message)[0])
+		failed.Line, failed.Column = compiler.FindName(entry, strings.Fields(failed.Message)[0]) // the message starts with the hook's name
 	}
 	if err != nil {
 		return nil, err

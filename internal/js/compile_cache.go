@@ -40,6 +40,7 @@ func (c *weakCache[T]) put(key [32]byte, v *T) {
 	c.ring[slot].Store(v)
 	runtime.AddCleanup(v, func(index *sync.Map) { index.CompareAndDelete(key, w) }, c.index)
 
+	// Drop the strong reference after keepUnused, unless a newer value has taken its slot.
 	owner := weak.Make(c)
 	time.AfterFunc(keepUnused, func() {
 		if r := owner.Value(); r != nil {
@@ -58,6 +59,7 @@ func (e *Engine) compileCached(sources []Source, stubs bool) (*compiler.Script, 
 		stubbed
 	)
 
+	// A source with the name of a host module would change what the entry module imports.
 	shadowsHostModule := slices.ContainsFunc(sources[1:], func(s Source) bool { return e.modules[s.Name] != nil })
 	entryOnlyKey := contentHash(sources[:1], selfContained)
 	if script := e.scripts.get(entryOnlyKey); script != nil && !shadowsHostModule {
