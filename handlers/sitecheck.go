@@ -78,7 +78,7 @@ func checkSites(ctx caddy.Context) []siteFinding {
 	if c == nil {
 		return nil
 	}
-	return slices.Concat(c.hiddenDirectives(), c.rulesOfOtherProxies(), c.unguardedProxies(), c.unequalSites())
+	return slices.Concat(c.findHiddenDirectives(), c.findRoutesSkippingProxyRules(), c.findUnguardedProxies(), c.findUnequallyProtectedRoutes())
 }
 
 // WarnOfOpenSites logs how sites let requests avoid their own rules, or the guards of routes. The dgate app calls it
@@ -143,8 +143,8 @@ func auditOpenSites(ctx caddy.Context, report *audit.Report) {
 	}
 }
 
-// hiddenDirectives finds the rules and proxies that come too late, because dgate runs before them.
-func (c *siteCheck) hiddenDirectives() []siteFinding {
+// findHiddenDirectives finds the rules and proxies that come too late, because dgate runs before them.
+func (c *siteCheck) findHiddenDirectives() []siteFinding {
 	var found []siteFinding
 	for _, s := range c.sites {
 		if !c.withGateway[s] {

@@ -18,8 +18,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// unguardedProxies finds the guarded routes whose requests can also reach their service through a reverse_proxy.
-func (c *siteCheck) unguardedProxies() []siteFinding {
+// findUnguardedProxies finds the guarded routes whose requests can also reach their service through a reverse_proxy.
+func (c *siteCheck) findUnguardedProxies() []siteFinding {
 	var found []siteFinding
 	for _, namespace := range slices.Sorted(maps.Keys(c.table.Namespaces)) {
 		eachRoute(c.table.Namespaces[namespace], func(route *gateway.Route) {
@@ -57,7 +57,7 @@ func (c *siteCheck) findUnguardedSite(route *gateway.Route) (_ *site.Site, path 
 		changesPath := route.Resource.StripPath || route.Resource.Rewrite != "" || target.HasPath()
 
 		for _, s := range c.proxySites[address] {
-			probe := proxyProbe{siteCheck: c, site: s, route: route, address: address, anyPath: changesPath}
+			probe := proxyProbe{siteCheck: c, site: s, route: route, address: address, routeChangesPath: changesPath}
 			if path := probe.findOpenPath(); path != "" {
 				return s, path
 			}
@@ -69,20 +69,20 @@ func (c *siteCheck) findUnguardedSite(route *gateway.Route) (_ *site.Site, path 
 // proxyProbe follows the requests of one route through one site.
 type proxyProbe struct {
 	*siteCheck
-	site    *site.Site
-	route   *gateway.Route
-	address string // of the route's service
-	anyPath bool   // every path counts as one of the route's
+	site             *site.Site
+	route            *gateway.Route
+	address          string // of the route's service
+	routeChangesPath bool   // every path counts as one of the route's
 }
 
 // findOpenPath returns the path of a request that reaches a reverse_proxy for the service, or "".
 func (p *proxyProbe) findOpenPath() string {
 	var paths []string
-	if p.anyPath {
+	if p.routeChangesPath {
 		paths = slices.Clone(p.site.Paths)
 	}
 	for _, pattern := range p.route.Resource.Paths {
-		paths = append(paths, samplesOf(p.site, pattern)...)
+		paths = append(paths, samplePathsFor(p.site, pattern)...)
 	}
 
 	for _, host := range p.site.Hosts {
@@ -111,7 +111,7 @@ func (p *proxyProbe) reachesProxy(host, path string) bool {
 
 		// A site without dgate that has a rule of its own is a second entrance, such as one for staff.
 		isOtherEntrance := !p.withGateway[p.site] && site.AccessTo(stops[:i+1]).Level == site.AllowList
-		isOfRoute := p.anyPath || p.hasPath(path) || p.hasPath(stop.Path)
+		isOfRoute := p.routeChangesPath || p.routeMayMatchPath(path) || p.routeMayMatchPath(stop.Path)
 		if isOfRoute && !isOtherEntrance {
 			return true
 		}
@@ -122,7 +122,7 @@ func (p *proxyProbe) reachesProxy(host, path string) bool {
 // isServedBy reports whether a dgate handler finds the route for a host and a path.
 func (p *proxyProbe) isServedBy(h *Gateway, host, path string) bool {
 	hasNamespace := slices.Contains(p.namespacesOf(h, host), p.route.Resource.Namespace)
-	return hasNamespace && servesHost(p.route, host) && p.hasPath(path)
+	return hasNamespace && servesHost(p.route, host) && p.routeMayMatchPath(path)
 }
 
 // isDeclaredPublic reports whether a public route would take a path from the guarded one, and send it to the same
@@ -148,14 +148,14 @@ func (p *proxyProbe) isDeclaredPublic(host, path string) bool {
 	return true
 }
 
-// hasPath reports whether one of the route's patterns may match path.
-func (p *proxyProbe) hasPath(path string) bool {
-	return slices.ContainsFunc(p.route.Resource.Paths, func(pattern string) bool { return mayMatch(pattern, path) })
+// routeMayMatchPath reports whether one of the route's patterns may match path.
+func (p *proxyProbe) routeMayMatchPath(path string) bool {
+	return slices.ContainsFunc(p.route.Resource.Paths, func(pattern string) bool { return patternMayMatch(pattern, path) })
 }
 
 // isProxyTo reports whether a sample ends at a reverse_proxy that dials an address.
 func isProxyTo(stop site.Stop, address string) bool {
-	return stop.Reached && stop.Role == site.Proxy && slices.Contains(addressesOf(stop.Handler), address)
+	return stop.Reached && stop.Role == site.Proxy && slices.Contains(proxyAddressesOf(stop.Handler), address)
 }
 
 // sitesByUpstream lists the sites under the addresses that their proxies dial.
@@ -164,7 +164,7 @@ func sitesByUpstream(sites []*site.Site) map[string][]*site.Site {
 	for _, s := range sites {
 		var addresses []string
 		for _, handler := range s.Handlers() {
-			addresses = append(addresses, addressesOf(handler)...)
+			addresses = append(addresses, proxyAddressesOf(handler)...)
 		}
 
 		slices.Sort(addresses)
@@ -175,8 +175,8 @@ func sitesByUpstream(sites []*site.Site) map[string][]*site.Site {
 	return byAddress
 }
 
-// addressesOf returns the static upstreams of a reverse proxy, or nil for another handler.
-func addressesOf(handler caddyhttp.MiddlewareHandler) []string {
+// proxyAddressesOf returns the static upstreams of a reverse proxy, or nil for another handler.
+func proxyAddressesOf(handler caddyhttp.MiddlewareHandler) []string {
 	proxy, ok := handler.(*reverseproxy.Handler)
 	if !ok {
 		return nil

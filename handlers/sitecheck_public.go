@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// rulesOfOtherProxies finds the public routes whose requests would otherwise reach the same service through a
+// findRoutesSkippingProxyRules finds the public routes whose requests would otherwise reach the same service through a
 // reverse_proxy with a rule. That happens when a new handle block for dgate takes them from a block with a login.
-func (c *siteCheck) rulesOfOtherProxies() []siteFinding {
+func (c *siteCheck) findRoutesSkippingProxyRules() []siteFinding {
 	var found []siteFinding
 	for _, namespace := range slices.Sorted(maps.Keys(c.table.Namespaces)) {
 		n := c.table.Namespaces[namespace]

@@ -10,16 +10,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 )
 
-// samplesOf returns sample paths with which to follow a route's pattern through a site: the pattern itself, and the
-// site's own paths that fall within it. Each is also tried with the prefixes that the site strips.
-func samplesOf(s *site.Site, pattern string) []string {
+// samplePathsFor returns sample paths with which to follow a route's pattern through a site: the pattern itself, and
+// the site's own paths that fall within it. Each is also tried with the prefixes that the site strips.
+func samplePathsFor(s *site.Site, pattern string) []string {
 	paths := []string{pattern}
 	for _, prefix := range s.StrippedPrefixes {
 		paths = append(paths, prefix+pattern)
 	}
 
 	for _, sitePath := range s.Paths {
-		isWithin := func(prefix string) bool { return mayMatch(prefix+pattern, sitePath) }
+		isWithin := func(prefix string) bool { return patternMayMatch(prefix+pattern, sitePath) }
 		if isWithin("") || slices.ContainsFunc(s.StrippedPrefixes, isWithin) {
 			paths = append(paths, sitePath)
 		}
@@ -27,8 +27,8 @@ func samplesOf(s *site.Site, pattern string) []string {
 	return paths
 }
 
-// mayMatch reports whether a path has the literal start of a route's pattern.
-func mayMatch(pattern, path string) bool {
+// patternMayMatch reports whether a path has the literal start of a route's pattern.
+func patternMayMatch(pattern, path string) bool {
 	if i := strings.IndexAny(pattern, "{*"); i >= 0 {
 		return strings.HasPrefix(path, pattern[:i])
 	}
@@ -70,13 +70,13 @@ func arrivalsFor(route *gateway.Route, s *site.Site, host string, sources ...*si
 	for _, pattern := range route.Resource.Paths {
 		var paths []string
 		for _, source := range sources {
-			paths = append(paths, samplesOf(source, pattern)...)
+			paths = append(paths, samplePathsFor(source, pattern)...)
 		}
 		slices.Sort(paths)
 
 		for _, path := range slices.Compact(paths) {
 			for _, a := range arrivalsAt(s, host, path) {
-				if mayMatch(pattern, a.path) {
+				if patternMayMatch(pattern, a.path) {
 					all = append(all, a)
 				}
 			}

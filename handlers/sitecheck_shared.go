@@ -24,8 +24,8 @@ type entrances struct {
 	open      []entrance // with a path that no allow list protects
 }
 
-// unequalSites finds the public routes that one site protects better than another.
-func (c *siteCheck) unequalSites() []siteFinding {
+// findUnequallyProtectedRoutes finds the public routes that one site protects better than another.
+func (c *siteCheck) findUnequallyProtectedRoutes() []siteFinding {
 	byNamespace := c.findEntrances()
 
 	var found []siteFinding
@@ -41,7 +41,7 @@ func (c *siteCheck) unequalSites() []siteFinding {
 				return
 			}
 
-			if message := all.compare(route); message != "" {
+			if message := all.describeMissingRule(route); message != "" {
 				found = append(found, siteFinding{
 					rule:       lint.SharedBySites,
 					message:    message,
@@ -60,20 +60,20 @@ func (c *siteCheck) unequalSites() []siteFinding {
 
 // findEntrances returns the entrances by namespace. Of the hosts of a site that behave alike, it lists only the first.
 func (c *siteCheck) findEntrances() map[string]*entrances {
-	type kind struct {
+	type entranceKind struct {
 		gateway   *Gateway
 		namespace string
 		level     site.Level
 	}
-	seen := map[kind]bool{}
+	seen := map[entranceKind]bool{}
 	byNamespace := map[string]*entrances{}
 
 	add := func(e entrance, level site.Level) {
 		for _, namespace := range c.namespacesOf(e.gateway, e.host) {
-			if seen[kind{e.gateway, namespace, level}] {
+			if seen[entranceKind{e.gateway, namespace, level}] {
 				continue
 			}
-			seen[kind{e.gateway, namespace, level}] = true
+			seen[entranceKind{e.gateway, namespace, level}] = true
 
 			all := cmp.Or(byNamespace[namespace], new(entrances))
 			byNamespace[namespace] = all
@@ -103,8 +103,9 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 	return byNamespace
 }
 
-// compare returns a message if the route has a rule at one entrance that it lacks at that of another site or host.
-func (es *entrances) compare(route *gateway.Route) string {
+// describeMissingRule returns a message if the route has a rule at one entrance that it lacks at that of another site
+// or host.
+func (es *entrances) describeMissingRule(route *gateway.Route) string {
 	for _, protected := range es.protected {
 		for _, open := range es.open {
 			fix := fixFor(route, protected, open)

@@ -22,7 +22,7 @@ func isUnservedHost(ctx caddy.Context, r *http.Request) bool {
 			return false
 		}
 
-		n, reached := gatewaysFor(server.Routes, r)
+		n, reached := countGateways(server.Routes, r)
 		if reached {
 			return false
 		}
@@ -31,8 +31,8 @@ func isUnservedHost(ctx caddy.Context, r *http.Request) bool {
 	return gateways > 0
 }
 
-// gatewaysFor counts the dgate handlers in routes, and reports whether a request for the host of r can reach one.
-func gatewaysFor(routes caddyhttp.RouteList, r *http.Request) (count int, reached bool) {
+// countGateways counts the dgate handlers in routes, and reports whether a request for the host of r can reach one.
+func countGateways(routes caddyhttp.RouteList, r *http.Request) (count int, reached bool) {
 	for _, route := range routes {
 		for _, handler := range route.Handlers {
 			n := 0
@@ -42,7 +42,7 @@ func gatewaysFor(routes caddyhttp.RouteList, r *http.Request) (count int, reache
 				n = 1
 				leadsToGateway = true
 			case *caddyhttp.Subroute:
-				n, leadsToGateway = gatewaysFor(h.Routes, r)
+				n, leadsToGateway = countGateways(h.Routes, r)
 			}
 
 			count += n

@@ -87,7 +87,7 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 	for _, m := range ctx.Modules() {
 		if h, ok := m.(*reverseproxy.Handler); ok {
 			u.hasTransport = h.Transport != nil // Caddy creates the default transport later
-			if err := u.protect(ctx, h); err != nil {
+			if err := u.applyEgressGuard(ctx, h); err != nil {
 				return err
 			}
 		}
@@ -104,8 +104,8 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 	return u.app.RequireStore()
 }
 
-// protect applies the egress guard to the reverse proxy.
-func (u *Upstreams) protect(ctx caddy.Context, h *reverseproxy.Handler) error {
+// applyEgressGuard applies the egress guard to the reverse proxy.
+func (u *Upstreams) applyEgressGuard(ctx caddy.Context, h *reverseproxy.Handler) error {
 	if h.Transport == nil {
 		rt := new(reverseproxy.HTTPTransport)
 		if err := rt.Provision(ctx); err != nil {

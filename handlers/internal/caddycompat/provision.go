@@ -18,7 +18,7 @@ import (
 //nolint:gochecknoglobals // they guard Caddy's globals
 var (
 	provisioning sync.Mutex
-	health       upstreamHealth
+	healthMetric upstreamHealth
 )
 
 // Provision provisions a reverse proxy and redacts its log.
@@ -27,7 +27,7 @@ func Provision(ctx caddy.Context, h *reverseproxy.Handler) error {
 	defer provisioning.Unlock()
 
 	err := errors.Join(h.Provision(ctx), redact.Proxy(h))
-	health.find(ctx.GetMetricsRegistry())
+	healthMetric.findGauge(ctx.GetMetricsRegistry())
 	return err
 }
 
@@ -41,6 +41,6 @@ func ProvisionService(ctx caddy.Context, h *reverseproxy.Handler) error {
 func ProvisionAny(ctx caddy.Context, h caddy.Provisioner) error {
 	provisioning.Lock()
 	defer provisioning.Unlock()
-	defer health.restore(health.read())
+	defer healthMetric.restore(healthMetric.read())
 	return h.Provision(ctx)
 }

@@ -18,8 +18,8 @@ type upstreamHealth struct {
 	registry *prometheus.Registry // contains only the gauge
 }
 
-// find looks up the gauge in Caddy's registry.
-func (u *upstreamHealth) find(registry *prometheus.Registry) {
+// findGauge looks up the gauge in Caddy's registry.
+func (u *upstreamHealth) findGauge(registry *prometheus.Registry) {
 	if u.gauge != nil {
 		return
 	}
@@ -66,12 +66,12 @@ func (u *upstreamHealth) restore(values map[string]float64) {
 func SaveHealth() (restore func()) {
 	provisioning.Lock()
 	defer provisioning.Unlock()
-	before := health.read()
+	before := healthMetric.read()
 
 	return func() {
 		provisioning.Lock()
 		defer provisioning.Unlock()
-		health.restore(before)
+		healthMetric.restore(before)
 	}
 }
 
@@ -90,8 +90,8 @@ func (c HealthCollector) Collect(out chan<- prometheus.Metric) {
 	}
 
 	provisioning.Lock()
-	reported := health.read()
-	hasGauge := health.gauge != nil
+	reported := healthMetric.read()
+	hasGauge := healthMetric.gauge != nil
 	provisioning.Unlock()
 
 	desc := prometheus.NewDesc(healthName, healthHelp, []string{"upstream"}, nil)

@@ -14,7 +14,7 @@ import (
 // planAdmission describes each step to package admission. Chains that begin with their guards need no gate.
 func (c *compiled) planAdmission(chain *gateway.Chain) {
 	// Going backward shows for each step whether a guard still follows it.
-	guardAhead := false
+	laterStepIsGuard := false
 	guardPending := false
 	for i, st := range slices.Backward(c.steps) {
 		source := chain.Steps[st.index]
@@ -29,11 +29,11 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 			NeedsAdmission:   st.traits.NeedsAdmission,
 			MayReachUpstream: st.traits.MayReachUpstream,
 			Public:           source.Public,
-			GuardAhead:       guardAhead,
+			GuardAhead:       laterStepIsGuard,
 			GuardPending:     guardPending,
 			Exempt:           source.Public || lastGuard || servesLogin,
 		}
-		guardAhead = guardAhead || st.traits.Admits
+		laterStepIsGuard = laterStepIsGuard || st.traits.Admits
 	}
 
 	// A step that may serve content is gated. An exempt step is gated only if it follows such a step.

@@ -6,9 +6,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
-// cacheSafe reports whether a cache may stand before a step, which it then skips on a hit. That requires the step to
-// treat all requests for a URL alike. Limits and mirrors are the exception: after a cache, they are meant for misses.
-func cacheSafe(traits *policyinfo.Traits, condition string) bool {
+// mayFollowCache reports whether a cache may stand before a step, which it then skips on a hit. That requires the step
+// to treat all requests for a URL alike. Limits and mirrors are the exception: after a cache, they are meant for
+// misses.
+func mayFollowCache(traits *policyinfo.Traits, condition string) bool {
 	switch {
 	case !traits.CacheSafe:
 		return false

@@ -21,7 +21,7 @@ func TestCacheSafeSteps(t *testing.T) {
 		data, _ := json.Marshal(options)
 		_, _, err := spec.Decode(new(policy.Env), data)
 		traits := policyinfo.TraitsOf(spec.Name, data)
-		if got := cacheSafe(&traits, when); err != nil || got != want {
+		if got := mayFollowCache(&traits, when); err != nil || got != want {
 			t.Errorf("%s when %q: got %v, %v", data, when, got, err)
 		}
 	}

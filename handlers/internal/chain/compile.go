@@ -19,9 +19,9 @@ import (
 
 // compiled is a chain that is ready to run, unless it has an error. Routes with equal steps share it.
 type compiled struct {
-	steps    []step
-	personal bool // whether its responses may depend on more than the method and the URL
-	err      error
+	steps       []step
+	uncacheable bool // whether its responses may depend on more than the method and the URL
+	err         error
 
 	errorWriters []step // those with a [policy.ErrorWriter]
 
@@ -36,9 +36,9 @@ type compiled struct {
 
 	when *condition.Condition // of a route, in a chain without steps
 
-	parts []partKey
-	refs  atomic.Int64 // the set and the requests in flight
-	round int          // the last call of Keep that listed it
+	parts         []partKey
+	refs          atomic.Int64 // the set and the requests in flight
+	lastKeepRound int          // the last call of Keep that listed it
 }
 
 // step is one compiled policy or module of a chain.
@@ -67,7 +67,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c := newCompiled()
 	if chain.When != "" {
 		c.when, c.err = s.loadCondition(c, "when", chain.When)
-		c.personal = !dependsOnlyOnURL(c.when.Reads())
+		c.uncacheable = !dependsOnlyOnURL(c.when.Reads())
 		return c
 	}
 
@@ -85,17 +85,17 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		if st.when.Reads().Does(policyinfo.Captures) || st.traits.Reads.Does(policyinfo.Captures) {
 			c.readsCaptures = true
 			mayVary := !st.traits.Limits && !capturesDependOnlyOnURL(chain, steps)
-			c.personal = c.personal || mayVary
+			c.uncacheable = c.uncacheable || mayVary
 		}
 	}
 
 	// A cache is bypassed if a later step may respond differently to requests for the same URL.
-	c.steps = arrange(chain, steps)
+	c.steps = groupExclusiveSteps(chain, steps)
 	for i, st := range slices.Backward(c.steps) {
-		if cacher, ok := st.handler.(policy.Cacher); ok && c.personal {
+		if cacher, ok := st.handler.(policy.Cacher); ok && c.uncacheable {
 			c.steps[i].handler = cacher.Bypassed()
 		}
-		c.personal = c.personal || !cacheSafe(&st.traits, chain.Steps[st.index].When)
+		c.uncacheable = c.uncacheable || !mayFollowCache(&st.traits, chain.Steps[st.index].When)
 	}
 
 	c.collectHeaders()
@@ -120,9 +120,9 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	return c
 }
 
-// arrange returns the steps in the order in which they run. The steps of an exclusive policy form a group at the
-// position of the first, with the namespace's steps at the end. The step that runs skips the rest of its group.
-func arrange(chain *gateway.Chain, steps []step) []step {
+// groupExclusiveSteps returns the steps in the order in which they run. The steps of an exclusive policy form a group
+// at the position of the first, with the namespace's steps at the end. The step that runs skips the rest of its group.
+func groupExclusiveSteps(chain *gateway.Chain, steps []step) []step {
 	arranged := make([]step, 0, len(steps))
 	for _, st := range steps {
 		group := []step{st}

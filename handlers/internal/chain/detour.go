@@ -40,19 +40,19 @@ func (e *End) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 // ServeService implements [gateway.ServiceSteps].
 func (e *End) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Request) error {
 	previous := new(run)
-	after := -1
+	lastDone := -1
 	if chain := m.Chain(); chain != nil {
-		after = chain.Common - 1
+		lastDone = chain.Common - 1
 	}
 
 	if abandoned := request.StateOf(r).Chain; abandoned != nil {
 		previous.chain.Edits = abandoned.Edits
 	}
-	return request.WithStatus(e.Chains.resume(m, previous, after, w, r, e))
+	return request.WithStatus(e.Chains.resumeChain(m, previous, lastDone, w, r, e))
 }
 
-// diverted reports whether a hook has chosen a service other than the one that this chain belongs to.
-func (l *link) diverted(state *request.State) bool {
+// hookChoseOtherService reports whether a hook has chosen a service other than the one that this chain belongs to.
+func (l *link) hookChoseOtherService(state *request.State) bool {
 	if !l.chain.Source.Open {
 		return false
 	}
@@ -60,8 +60,9 @@ func (l *link) diverted(state *request.State) bool {
 	return service != "" && service != l.chain.Match.Route.Names.Service
 }
 
-// detour continues the request in the chain of the chosen service, following the step whose index is after.
-func (l *link) detour(after int, w http.ResponseWriter, r *http.Request) error {
+// continueInChosenChain continues the request in the chain of the chosen service, following the step whose index is
+// after.
+func (l *link) continueInChosenChain(lastDone int, w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r)
 	state.Script.Admission.GuardsUnknown() // if this fails, the guards of no service have seen the request
 	service := state.Script.Decisions().Service
@@ -76,12 +77,12 @@ func (l *link) detour(after int, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return l.set.resume(m, l.run, after, w, r, l.last)
+	return l.set.resumeChain(m, l.run, lastDone, w, r, l.last)
 }
 
-// resume is like Serve, for a request that has already passed the steps up to the index after in the run previous.
-func (s *Set) resume(
-	m gateway.Match, previous *run, after int, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler,
+// resumeChain is like Serve, for a request that has already passed the steps up to the index after in the run previous.
+func (s *Set) resumeChain(
+	m gateway.Match, previous *run, lastDone int, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler,
 ) error {
 	state := request.StateOf(r)
 	state.Names = m.Names()
@@ -114,7 +115,7 @@ func (s *Set) resume(
 	var commonHeaders []string
 	entry := &run.links[0]
 	for _, st := range c.steps {
-		if st.index <= after {
+		if st.index <= lastDone {
 			entry.from = max(entry.from, int16(st.next))
 		}
 		if st.index < m.Chain().Common {

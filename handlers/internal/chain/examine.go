@@ -17,15 +17,15 @@ func (c *compiled) markForCaches(chain *gateway.Chain) {
 	cacheFollows := chain.Open // a chosen service may have one
 	for i, st := range slices.Backward(c.steps) {
 		if cacheFollows {
-			c.steps[i].examinesClient = c.mayExamine(&st, chain.Steps[st.index].Policy)
+			c.steps[i].examinesClient = c.mayExamineClient(&st, chain.Steps[st.index].Policy)
 			c.steps[i].splitsCache = st.when != nil && !st.traits.KeepsRequest
 		}
 		cacheFollows = cacheFollows || st.traits.Caches
 	}
 }
 
-// mayExamine reports whether a step may find out who a client is, or tell the upstream about it.
-func (c *compiled) mayExamine(st *step, policyName string) bool {
+// mayExamineClient reports whether a step may find out who a client is, or tell the upstream about it.
+func (c *compiled) mayExamineClient(st *step, policyName string) bool {
 	switch t := &st.traits; {
 	case t.ChecksAddress: // a list of addresses only admits or rejects
 		return false
@@ -48,9 +48,9 @@ func (c *compiled) describesClient(reads policyinfo.Reads) bool {
 	return reads.May(policyinfo.Client) || reads.Cookies != nil || slices.ContainsFunc(reads.Headers, fromClient)
 }
 
-// watchIdentity is called when a step runs, and returns the handler that follows it. If the step may have examined the
+// recordForCache is called when a step runs, and returns the handler that follows it. If the step may have examined the
 // client and passes the request on without identifying a user, that is recorded for the cache.
-func (st *step) watchIdentity(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
+func (st *step) recordForCache(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
 	if st.splitsCache {
 		request.StateOf(r).Chain.NoteEdit(st.index)
 	}
@@ -60,16 +60,16 @@ func (st *step) watchIdentity(r *http.Request, next caddyhttp.Handler) caddyhttp
 
 	loginBefore := request.LoginOf(r)
 	return caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		if request.LoginOf(r) == loginBefore && !st.namesInHeaders(r.Header) {
+		if request.LoginOf(r) == loginBefore && !st.namesUserInHeaders(r.Header) {
 			request.StateOf(r).Script.Examined = true
 		}
 		return next.ServeHTTP(w, r)
 	})
 }
 
-// namesInHeaders reports whether a step has named the user in an identity header, as forward_auth does. That is not
+// namesUserInHeaders reports whether a step has named the user in an identity header, as forward_auth does. That is not
 // enough if it may also pass on a header or cookie of the client.
-func (st *step) namesInHeaders(h http.Header) bool {
+func (st *step) namesUserInHeaders(h http.Header) bool {
 	return !st.traits.Reads.Does(policyinfo.Headers) &&
 		slices.ContainsFunc(st.traits.IdentityHeaders, func(name string) bool { return h.Get(name) != "" })
 }

@@ -20,7 +20,7 @@ func Describe(source resource.Step, lintCtx policy.LintContext) *lint.Step {
 		st.Advice = append(policy.Findings(handler, lintCtx), notes.Warnings...)
 		st.Traits = policyinfo.TraitsOf(source.Policy, source.Options)
 	}
-	st.BypassesCache = !cacheSafe(&st.Traits, source.When)
+	st.BypassesCache = !mayFollowCache(&st.Traits, source.When)
 
 	if hint := options.VariableHint(string(source.Options)); hint != "" {
 		st.Advice.Add(lint.UnexpandedVariable, "", "uses the name of a variable, not its value: %s", hint)

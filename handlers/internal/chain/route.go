@@ -29,7 +29,7 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading
 	}
 
 	// A cache in front of the gateway cannot know which route another request for this URL would get.
-	if c.personal {
+	if c.uncacheable {
 		request.StateOf(r).MarkPersonal()
 	}
 

@@ -71,7 +71,7 @@ func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, las
 
 // newRun returns a run with one link for the start of the chain, followed by one for each step.
 func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last caddyhttp.Handler) *run {
-	if c.personal {
+	if c.uncacheable {
 		state.MarkPersonal()
 	}
 
@@ -166,8 +166,8 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		progress.Accept()
 	}
 
-	if int(l.after) < l.chain.Source.Common && l.diverted(state) {
-		return l.detour(int(l.after), w, r)
+	if int(l.after) < l.chain.Source.Common && l.hookChoseOtherService(state) {
+		return l.continueInChosenChain(int(l.after), w, r)
 	}
 
 	for i := int(l.from); i < len(l.steps); i++ {
@@ -215,7 +215,7 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 		info.Guard = st.traits.Admits
 		info.ServesRefused = l.chain.Source.Steps[st.index].ServesRefused
 		r = request.PassIdentity(&l.chain.Match, r)
-		rest := st.watchIdentity(r, l)
+		rest := st.recordForCache(r, l)
 		return l.chain.Source.Scripts[st.index].Serve(w, r, info, denied, func(
 			w http.ResponseWriter, r *http.Request,
 		) error {
@@ -224,7 +224,7 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 	}
 
 	state.Enter(&l.chain, st.index)
-	err := st.serve(w, r, state, st.watchIdentity(r, st.noteSetHeaders(l)))
+	err := st.serve(w, r, state, st.recordForCache(r, st.noteSetHeaders(l)))
 	stoppedHere := err != nil && state.Policy != "" && state.Chain == &l.chain && int(state.Index) == st.index
 	if !stoppedHere {
 		return err
@@ -255,8 +255,8 @@ func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.Sta
 // passes the request to the final handler.
 func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.State) error {
 	// A step of the service has chosen another service. The service's other steps have run nevertheless.
-	if l.diverted(state) {
-		return l.detour(l.chain.Source.Common-1, w, r)
+	if l.hookChoseOtherService(state) {
+		return l.continueInChosenChain(l.chain.Source.Common-1, w, r)
 	}
 
 	state.Script.Admission.LeaveChain()

@@ -78,12 +78,12 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 	s.round++
 	for _, chain := range chains {
 		if !chain.OnDemand || s.chains[chain.Key] != nil {
-			s.add(chain).round = s.round
+			s.add(chain).lastKeepRound = s.round
 		}
 	}
 
 	for key, c := range s.chains {
-		if c.round != s.round {
+		if c.lastKeepRound != s.round {
 			s.mu.Lock()
 			delete(s.chains, key)
 			s.mu.Unlock()
