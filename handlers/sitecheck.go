@@ -94,7 +94,7 @@ func WarnOfOpenSites(ctx caddy.Context, logger *zap.Logger) {
 	var entries []entry
 	routes := map[entry][]string{}
 	for _, f := range checkSites(ctx) {
-		e := entry{f.rule, f.message}
+		e := entry{rule: f.rule, message: f.message}
 		if _, seen := routes[e]; !seen {
 			entries = append(entries, e)
 			routes[e] = nil

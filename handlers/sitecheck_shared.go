@@ -94,7 +94,7 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 			for _, path := range s.Paths {
 				for _, a := range arrivalsAt(s, host, path) {
 					if !a.gateway.ByPort { // its port selects the namespace, so sites share none
-						add(entrance{s, host, a.gateway}, a.access.Level)
+						add(entrance{site: s, host: host, gateway: a.gateway}, a.access.Level)
 					}
 				}
 			}
