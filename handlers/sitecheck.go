@@ -19,14 +19,15 @@ import (
 )
 
 // The files sitecheck*.go find the ways in which a site lets requests avoid one of its rules, or the guard of a route.
-// The log and audit report the same findings.
+// A rule is a directive that restricts access, such as basic_auth. The checks follow samples: imaginary requests, which
+// are never sent. The log and audit report the same findings.
 
 // siteFinding is a finding about a site, or about one route on it.
 type siteFinding struct {
 	rule    lint.Rule
 	message string
 
-	namespaces []string // the namespaces that the finding concerns
+	namespaces []string // those that the finding concerns; exactly one if route is set
 	route      string   // "" if it concerns the site itself
 }
 
@@ -189,7 +190,7 @@ func effectAndFix(hidden *site.Hidden) string {
 
 func hasFallthrough(handler caddyhttp.MiddlewareHandler) bool { return handler.(*Gateway).Fallthrough }
 
-// namespacesOf returns the namespaces whose routes a handler may serve for the host of a sample.
+// namespacesOf returns the namespaces whose routes a handler may serve for a host, which may contain wildcards.
 func (c *siteCheck) namespacesOf(h *Gateway, host string) []string {
 	if h.Namespace != "" {
 		return []string{h.Namespace}
@@ -203,7 +204,8 @@ func (c *siteCheck) namespacesOf(h *Gateway, host string) []string {
 		return names
 	}
 
-	// A wildcard stands for the hosts of many domains.
+	// A wildcard stands for the hosts of many domains. With by_port, only domains that list ports count, and without it
+	// only the others.
 	for domain := range c.table.Domains.All() {
 		hasPorts := len(domain.Ports) > 0
 		overlaps := func(pattern string) bool { return matchesHost(host, pattern) || matchesHost(pattern, host) }
@@ -221,7 +223,8 @@ func matchesHost(pattern, host string) bool {
 	return matches
 }
 
-// eachRoute calls visit for the routes of a namespace, in order of name. A split route is visited once for each share.
+// eachRoute calls visit for the routes of a namespace, in order of name. A route that splits its traffic is visited
+// once for each branch.
 func eachRoute(n *gateway.Namespace, visit func(*gateway.Route)) {
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
 		for _, way := range n.Routes[name].Ways() {

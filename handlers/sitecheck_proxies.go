@@ -52,8 +52,8 @@ func (c *siteCheck) findUnguardedSite(route *gateway.Route) (_ *site.Site, path 
 	for _, target := range route.Service.URLTargets() {
 		address := comparableAddress(target.Dial)
 
-		// If the route changes the path, the service knows the guarded paths by other names, so any request may be for
-		// one.
+		// If the route changes the path, the service knows the guarded paths by other names, so any request might reach
+		// one of them.
 		changesPath := route.Resource.StripPath || route.Resource.Rewrite != "" || target.HasPath()
 
 		for _, s := range c.proxySites[address] {
@@ -72,7 +72,7 @@ type proxyProbe struct {
 	site             *site.Site
 	route            *gateway.Route
 	address          string // of the route's service
-	routeChangesPath bool   // every path counts as one of the route's
+	routeChangesPath bool   // if so, every path counts as one of the route's
 }
 
 // findOpenPath returns the path of a request that reaches a reverse_proxy for the service, or "".
@@ -102,6 +102,7 @@ func (p *proxyProbe) reachesProxy(host, path string) bool {
 		h := handler.(*Gateway)
 		return h.Fallthrough && !p.isServedBy(h, host, path)
 	}
+	// The stops are the handlers that the imaginary request meets in the site, in order.
 	stops := p.site.Follow(site.Sample{Host: host, Path: path, FallsThrough: fallsThrough})
 
 	for i, stop := range stops {
@@ -109,7 +110,8 @@ func (p *proxyProbe) reachesProxy(host, path string) bool {
 			continue
 		}
 
-		// A site without dgate that has a rule of its own is a second entrance, such as one for staff.
+		// A site that has no dgate, but an allow list of its own, is a deliberate second entrance, such as one for
+		// staff.
 		isOtherEntrance := !p.withGateway[p.site] && site.AccessTo(stops[:i+1]).Level == site.AllowList
 		isOfRoute := p.routeChangesPath || p.routeMayMatchPath(path) || p.routeMayMatchPath(stop.Path)
 		if isOfRoute && !isOtherEntrance {
@@ -125,8 +127,8 @@ func (p *proxyProbe) isServedBy(h *Gateway, host, path string) bool {
 	return hasNamespace && servesHost(p.route, host) && p.routeMayMatchPath(path)
 }
 
-// isDeclaredPublic reports whether a public route would take a path from the guarded one, and send it to the same
-// service.
+// isDeclaredPublic reports whether, for each method of the guarded route, a public route wins this path and sends it to
+// the same service.
 func (p *proxyProbe) isDeclaredPublic(host, path string) bool {
 	methods := p.route.Resource.Methods
 	if len(methods) == 0 {
@@ -153,7 +155,8 @@ func (p *proxyProbe) routeMayMatchPath(path string) bool {
 	return slices.ContainsFunc(p.route.Resource.Paths, func(pattern string) bool { return patternMayMatch(pattern, path) })
 }
 
-// isProxyTo reports whether a sample ends at a reverse_proxy that dials an address.
+// isProxyTo reports whether a request that is followed through a site reaches, at this stop, a reverse_proxy that dials
+// address.
 func isProxyTo(stop site.Stop, address string) bool {
 	return stop.Reached && stop.Role == site.Proxy && slices.Contains(proxyAddressesOf(stop.Handler), address)
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // findRoutesSkippingProxyRules finds the public routes whose requests would otherwise reach the same service through a
-// reverse_proxy with a rule. That happens when a new handle block for dgate takes them from a block with a login.
+// reverse_proxy with an access rule. That happens when a new handle block for dgate takes them from a block with a
+// login.
 func (c *siteCheck) findRoutesSkippingProxyRules() []siteFinding {
 	var found []siteFinding
 	for _, namespace := range slices.Sorted(maps.Keys(c.table.Namespaces)) {
@@ -51,6 +52,7 @@ func (c *siteCheck) findSkippedRule(route *gateway.Route) (_ *site.Site, rule st
 
 		for _, s := range c.proxySites[address] {
 			for _, a := range c.arrivalsOfRoute(s, route) {
+				// A higher level is a stricter rule.
 				if proxy := accessToProxy(s, a.sample, address); proxy.Level > a.access.Level {
 					return s, proxy.Rule
 				}
@@ -60,7 +62,7 @@ func (c *siteCheck) findSkippedRule(route *gateway.Route) (_ *site.Site, rule st
 	return nil, ""
 }
 
-// arrivalsOfRoute returns the samples that reach a route through a site.
+// arrivalsOfRoute returns the sample requests that reach a route through a site.
 func (c *siteCheck) arrivalsOfRoute(s *site.Site, route *gateway.Route) []arrival {
 	if !c.withGateway[s] {
 		return nil
@@ -77,7 +79,8 @@ func (c *siteCheck) arrivalsOfRoute(s *site.Site, route *gateway.Route) []arriva
 	return all
 }
 
-// accessToProxy returns the rule that a sample would pass on its way to a proxy, if the site had no dgate.
+// accessToProxy returns the access rule that a sample request would pass on its way to a proxy that dials address, if
+// the site had no dgate. It returns the zero value if no such proxy is reached.
 func accessToProxy(s *site.Site, sample site.Sample, address string) site.Access {
 	sample.WithoutGateway = true
 	stops := s.Follow(sample)

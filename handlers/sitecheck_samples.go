@@ -63,8 +63,8 @@ func arrivalsAt(s *site.Site, host, path string) []arrival {
 	return all
 }
 
-// arrivalsFor returns the arrivals at a host of a site that have a path of the route. The sites in sources supply the
-// samples.
+// arrivalsFor follows sample requests through a host of the site s, and returns those that reach a dgate handler with a
+// path of the route. The sample paths come from the route and from the sites in sources.
 func arrivalsFor(route *gateway.Route, s *site.Site, host string, sources ...*site.Site) []arrival {
 	var all []arrival
 	for _, pattern := range route.Resource.Paths {

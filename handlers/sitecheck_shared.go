@@ -52,7 +52,7 @@ func (c *siteCheck) findUnequallyProtectedRoutes() []siteFinding {
 		})
 	}
 
-	// The shares of a split have the same finding.
+	// A route that splits its traffic was visited once for each branch, each time with the same finding.
 	return slices.CompactFunc(found, func(a, b siteFinding) bool {
 		return a.route == b.route && a.namespaces[0] == b.namespaces[0]
 	})
@@ -77,6 +77,8 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 
 			all := cmp.Or(byNamespace[namespace], new(entrances))
 			byNamespace[namespace] = all
+			// The levels ascend from Open to AllowList. One in between is both: stricter than some sites, and weaker
+			// than others.
 			if level > site.Open {
 				all.protected = append(all.protected, e)
 			}
@@ -134,6 +136,7 @@ func fixFor(route *gateway.Route, protected, open entrance) string {
 	if open.host == site.AnyHost && !open.site.SharesPortWith(protected.site) && servesHost(route, protected.host) {
 		return "give each site its own namespace"
 	}
+	// Otherwise, a route with hosts is served only where its author has asked for it.
 	if len(route.Resource.Hosts) > 0 {
 		return ""
 	}

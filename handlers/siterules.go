@@ -58,6 +58,7 @@ func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
 		for directive, isMeantFor := range earlyDirectiveRules {
 			isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
 			for _, place := range site.Find(server, isDirective) {
+				// Later lists the site's access rules that run after this directive.
 				i := slices.IndexFunc(place.Later, isMeantFor)
 				if i < 0 {
 					continue

@@ -28,6 +28,7 @@ func isUnservedHost(ctx caddy.Context, r *http.Request) bool {
 		}
 		gateways += n
 	}
+	// A configuration without any dgate handler says nothing about hosts.
 	return gateways > 0
 }
 

@@ -66,7 +66,8 @@ func (u *Upstreams) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return nil
 }
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. A service that is missing or unsupported causes only a warning, because it
+// may be stored or changed later.
 func (u *Upstreams) Provision(ctx caddy.Context) error {
 	if u.Namespace == "" {
 		u.Namespace = resource.DefaultNamespace
@@ -104,7 +105,7 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 	return u.app.RequireStore()
 }
 
-// applyEgressGuard applies the egress guard to the reverse proxy.
+// applyEgressGuard keeps the reverse proxy from dialing forbidden addresses, such as Caddy's admin endpoint.
 func (u *Upstreams) applyEgressGuard(ctx caddy.Context, h *reverseproxy.Handler) error {
 	if h.Transport == nil {
 		rt := new(reverseproxy.HTTPTransport)
@@ -150,6 +151,7 @@ func (u *Upstreams) dialAddresses(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 
+	// unsupported describes a setting of the service that an address cannot express, such as TLS.
 	dials, unsupported := service.Dials(ctx)
 	if slices.ContainsFunc(dials, func(dial string) bool { return strings.HasPrefix(dial, "unix/") }) {
 		// The transport of the reverse proxy would not ask whether the socket is allowed.

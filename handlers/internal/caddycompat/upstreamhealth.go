@@ -49,6 +49,7 @@ func (u *upstreamHealth) read() map[string]float64 {
 	families, _ := u.registry.Gather() // a single gauge cannot be inconsistent
 	for _, family := range families {
 		for _, m := range family.GetMetric() {
+			// The only label is the upstream's address.
 			values[m.GetLabel()[0].GetValue()] = m.GetGauge().GetValue()
 		}
 	}
@@ -82,7 +83,8 @@ type HealthCollector func() map[string]bool
 // metric.
 func (HealthCollector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect implements [prometheus.Collector].
+// Collect implements [prometheus.Collector]. It skips the addresses that Caddy's own gauge has, which would be
+// duplicates.
 func (c HealthCollector) Collect(out chan<- prometheus.Metric) {
 	healthByAddress := c()
 	if len(healthByAddress) == 0 {

@@ -11,9 +11,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// planAdmission describes each step to package admission. Chains that begin with their guards need no gate.
+// planAdmission describes each step to package admission, which keeps a step from serving content before the guards
+// have admitted the request. A step that it must watch is "gated". Chains that begin with their guards need no gate.
 func (c *compiled) planAdmission(chain *gateway.Chain) {
-	// Going backward shows for each step whether a guard still follows it.
+	// Going backward shows for each step whether a guard still follows it. guardPending is narrower: this step or a
+	// later one is a guard that covers the rest of the chain.
 	laterStepIsGuard := false
 	guardPending := false
 	for i, st := range slices.Backward(c.steps) {

@@ -17,7 +17,8 @@ func mayFollowCache(traits *policyinfo.Traits, condition string) bool {
 		return true
 	}
 
-	// A step without a phase can do anything.
+	// A step with a condition is safe only if the URL decides whether it runs. One that declares no phase might do
+	// anything.
 	return traits.HasPhase && dependsOnlyOnURL(when.Reads(condition))
 }
 

@@ -36,8 +36,8 @@ type compiled struct {
 
 	when *condition.Condition // of a route, in a chain without steps
 
-	parts         []partKey
-	refs          atomic.Int64 // the set and the requests in flight
+	parts         []partKey    // the cached handlers and conditions that it uses
+	refs          atomic.Int64 // counts the Set and the requests in flight
 	lastKeepRound int          // the last call of Keep that listed it
 }
 
@@ -62,9 +62,10 @@ func newCompiled() *compiled {
 	return c
 }
 
-// compile builds the steps of a chain, or the condition of a route. It stores any error in the result.
+// compile builds the steps of a chain, or the condition of a route. It stores any error in the result's field err.
 func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c := newCompiled()
+	// Such a chain holds only the condition of a route. "when" and "use" are the field names for error messages.
 	if chain.When != "" {
 		c.when, c.err = s.loadCondition(c, "when", chain.When)
 		c.uncacheable = !dependsOnlyOnURL(c.when.Reads())
@@ -81,6 +82,8 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		steps[i].index = i
 	}
 
+	// Captures are the placeholders {re.*}. If they may vary for one URL, so may the response of a step that reads
+	// them, unless the step is a limit.
 	for _, st := range steps {
 		if st.when.Reads().Does(policyinfo.Captures) || st.traits.Reads.Does(policyinfo.Captures) {
 			c.readsCaptures = true
@@ -113,15 +116,17 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		c.findSetHeaders()
 	}
 
-	// Such a chain can result only from concurrent changes.
+	// A step needs token counts, but none reports them. Validation rejects that, so it can result only from concurrent
+	// changes.
 	if i := slices.IndexFunc(steps, func(st step) bool { return st.traits.NeedsUsage }); i >= 0 && !c.reportsUsage {
 		c.err = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
 	}
 	return c
 }
 
-// groupExclusiveSteps returns the steps in the order in which they run. The steps of an exclusive policy form a group
-// at the position of the first, with the namespace's steps at the end. The step that runs skips the rest of its group.
+// groupExclusiveSteps returns the steps in the order in which they run. Of the steps of an exclusive policy, only the
+// first whose condition holds may run. They form a group at the position of the first, and the step that runs skips the
+// rest of its group.
 func groupExclusiveSteps(chain *gateway.Chain, steps []step) []step {
 	arranged := make([]step, 0, len(steps))
 	for _, st := range steps {
@@ -134,6 +139,8 @@ func groupExclusiveSteps(chain *gateway.Chain, steps []step) []step {
 				continue
 			}
 
+			// The first chain.Inherited steps come from the namespace. They go last, so that the route's own steps
+			// override them.
 			group = slices.Concat(steps[chain.Inherited:], steps[:chain.Inherited])
 			group = slices.DeleteFunc(group, func(other step) bool { return !samePolicy(other) })
 		}

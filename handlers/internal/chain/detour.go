@@ -40,11 +40,12 @@ func (e *End) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 // ServeService implements [gateway.ServiceSteps].
 func (e *End) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Request) error {
 	previous := new(run)
-	lastDone := -1
+	lastDone := -1 // the index of the last step that the request has passed; -1 for none
 	if chain := m.Chain(); chain != nil {
 		lastDone = chain.Common - 1
 	}
 
+	// The request leaves its current chain, but a cache must still know which steps have edited it.
 	if abandoned := request.StateOf(r).Chain; abandoned != nil {
 		previous.chain.Edits = abandoned.Edits
 	}
@@ -53,15 +54,15 @@ func (e *End) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Reque
 
 // hookChoseOtherService reports whether a hook has chosen a service other than the one that this chain belongs to.
 func (l *link) hookChoseOtherService(state *request.State) bool {
-	if !l.chain.Source.Open {
+	if !l.chain.Source.Open { // no hook of the route can choose a service
 		return false
 	}
 	service := state.Script.Decisions().Service
 	return service != "" && service != l.chain.Match.Route.Names.Service
 }
 
-// continueInChosenChain continues the request in the chain of the chosen service, following the step whose index is
-// after.
+// continueInChosenChain continues the request in the chain of the chosen service, after the step with the index
+// lastDone.
 func (l *link) continueInChosenChain(lastDone int, w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r)
 	state.Script.Admission.GuardsUnknown() // if this fails, the guards of no service have seen the request
@@ -80,7 +81,8 @@ func (l *link) continueInChosenChain(lastDone int, w http.ResponseWriter, r *htt
 	return l.set.resumeChain(m, l.run, lastDone, w, r, l.last)
 }
 
-// resumeChain is like Serve, for a request that has already passed the steps up to the index after in the run previous.
+// resumeChain is like Serve, for a request that has already passed the steps up to the index lastDone in the run
+// previous.
 func (s *Set) resumeChain(
 	m gateway.Match, previous *run, lastDone int, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler,
 ) error {
@@ -111,7 +113,8 @@ func (s *Set) resumeChain(
 		s.setCaptures(when, r)
 	}
 
-	// As in begin, but the identity headers of the common steps were removed at the start, and may be verified by now.
+	// Skip the steps that have run, and remove forged identity headers as a new run does. The headers of the steps
+	// common to both chains stay: they were removed at the start, so any value by now comes from a step.
 	var commonHeaders []string
 	entry := &run.links[0]
 	for _, st := range c.steps {
@@ -133,6 +136,7 @@ func (s *Set) resumeChain(
 	}
 
 	run.saveClientRequest(state, r)
+	// The copy of the client's headers has only just been made, and must not include those that steps have set.
 	if previous.clientHeaders == nil {
 		for _, name := range commonHeaders {
 			delete(run.clientHeaders, name)

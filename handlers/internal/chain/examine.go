@@ -14,7 +14,7 @@ import (
 
 // markForCaches finds the steps that a later cache must know about.
 func (c *compiled) markForCaches(chain *gateway.Chain) {
-	cacheFollows := chain.Open // a chosen service may have one
+	cacheFollows := chain.Open // a hook may choose another service, whose chain may have a cache
 	for i, st := range slices.Backward(c.steps) {
 		if cacheFollows {
 			c.steps[i].examinesClient = c.mayExamineClient(&st, chain.Steps[st.index].Policy)
