@@ -18,18 +18,18 @@ import (
 type data struct {
 	cfg           Config
 	identity      atomic.Pointer[raft.ServerID]
-	files         *disk.Log         // nil if Config.Memory is set
-	commit        *disk.CommitIndex // nil if Config.Memory is set
+	logFile       *disk.Log         // nil if Config.Memory is set
+	commitIndex   *disk.CommitIndex // nil if Config.Memory is set
 	logs          raft.LogStore
 	stable        raft.StableStore
 	db            *state.DB
-	retrying      *disk.RetryingStore // wraps logs and stable, for use while raft is stopped
+	retryingLog   *disk.RetryingStore // wraps logs and stable, for use while raft is stopped
 	snaps         *disk.Snapshots
 	pledge        *form.Pledge
 	snapshotStats snapshotStats
 
-	partial       atomic.Bool   // the state is new or was lost, and has yet to catch up with the cluster
-	caughtUpIndex atomic.Uint64 // the index at which this process caught up, or 0
+	stateIncomplete atomic.Bool   // the state is new or was lost, and has yet to catch up with the cluster
+	caughtUpIndex   atomic.Uint64 // the index at which this process caught up, or 0
 
 	rebuildReason  string                 // why the state was rebuilt, or ""
 	behindAtStart  bool                   // at startup, the log had entries that db had not applied
@@ -72,7 +72,7 @@ func (d *data) configuration() (raft.Configuration, error) {
 	// The last configuration entry after the snapshot, if any, is newer than the snapshot's.
 	for i := last; i >= first && i > 0; i-- {
 		var entry raft.Log
-		if err := d.retrying.GetLog(i, &entry); err != nil {
+		if err := d.retryingLog.GetLog(i, &entry); err != nil {
 			return none, fmt.Errorf("read log: %w", err)
 		}
 		if entry.Type == raft.LogConfiguration {

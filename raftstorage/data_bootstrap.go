@@ -17,22 +17,22 @@ import (
 // currentTermKey is the key under which raft keeps its term.
 var currentTermKey = []byte("CurrentTerm")
 
-// bootstrap makes this node the only voter of a new cluster. Unlike raft.BootstrapCluster, it can complete a bootstrap
-// that was interrupted between writing the term and writing the first entry.
-func (d *data) bootstrap(address string) (raft.Configuration, error) {
+// bootstrapAlone makes this node the only voter of a new cluster. Unlike raft.BootstrapCluster, it can complete a
+// bootstrap that was interrupted between writing the term and writing the first entry.
+func (d *data) bootstrapAlone(address string) (raft.Configuration, error) {
 	alone := raft.Configuration{
 		Servers: []raft.Server{{Suffrage: raft.Voter, ID: d.id(), Address: raft.ServerAddress(address)}},
 	}
 	return alone, d.bootstrapAs(alone.Servers)
 }
 
-// bootstrapAs bootstraps a cluster of the given servers. Raft must be stopped; see [store.restart].
+// bootstrapAs bootstraps a cluster of the given servers. Raft must be stopped; see [store.restartRaft].
 func (d *data) bootstrapAs(servers []raft.Server) error {
-	if last, err := d.retrying.LastIndex(); err != nil || last > 0 {
+	if last, err := d.retryingLog.LastIndex(); err != nil || last > 0 {
 		return errors.Join(errors.New("bootstrap: a log already exists"), err)
 	}
 
-	term, err := d.retrying.GetUint64(currentTermKey)
+	term, err := d.retryingLog.GetUint64(currentTermKey)
 	if err != nil && !disk.IsNilOrNotFound(err) {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
@@ -42,22 +42,22 @@ func (d *data) bootstrapAs(servers []raft.Server) error {
 		)
 	}
 
-	if err := d.retrying.SetUint64(currentTermKey, 1); err != nil {
+	if err := d.retryingLog.SetUint64(currentTermKey, 1); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 
 	conf := raft.Configuration{Servers: servers}
 	entry := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(conf)}
-	if err := d.retrying.StoreLog(entry); err != nil {
+	if err := d.retryingLog.StoreLog(entry); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 	return nil
 }
 
-// checkClusterID verifies that the cluster-id file matches the state's cluster ID, and writes the file if needed.
-// [Node.Recover] changes the ID in the state first, so the file may be outdated. A mismatch is therefore accepted if
-// that recovery is unfinished, or if the file holds the cluster's original ID ([state.DB.SealID]).
-func (d *data) checkClusterID() error {
+// verifyAndSaveClusterID verifies that the cluster-id file matches the state's cluster ID, and writes the file if
+// needed. [Node.Recover] changes the ID in the state first, so the file may be outdated. A mismatch is therefore
+// accepted if that recovery is unfinished, or if the file holds the cluster's original ID ([state.DB.SealID]).
+func (d *data) verifyAndSaveClusterID() error {
 	id := d.db.ClusterID()
 	if d.cfg.Memory || id == "" {
 		return d.saveClusterID()
@@ -85,7 +85,7 @@ func (d *data) checkClusterID() error {
 func (d *data) syncClusterIDFile() {
 	id := d.db.ClusterID()
 	if savedID := d.savedClusterID.Load(); id == "" || savedID == nil || *savedID == id {
-		// There is no new ID to write, or checkClusterID has not verified the file yet.
+		// There is no new ID to write, or verifyAndSaveClusterID has not verified the file yet.
 		return
 	}
 

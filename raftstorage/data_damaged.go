@@ -47,7 +47,7 @@ func (d *data) openOrSetAside(c *Cluster) error {
 		return err
 	}
 
-	dir, moveErr := setAside(d.cfg, time.Now())
+	dir, moveErr := moveFilesAside(d.cfg, time.Now())
 	if moveErr != nil {
 		return errors.Join(err, moveErr)
 	}
@@ -68,12 +68,12 @@ func (d *data) closeFiles() (err error) {
 		err = d.db.Close()
 		d.db = nil
 	}
-	if d.files != nil {
-		err = errors.Join(err, d.files.Close())
-		d.files = nil
+	if d.logFile != nil {
+		err = errors.Join(err, d.logFile.Close())
+		d.logFile = nil
 	}
 
-	err = errors.Join(err, d.commit.Close())
+	err = errors.Join(err, d.commitIndex.Close())
 	d.behindAtStart = false
 	d.snapshotStats.snapshotIndex.Store(0)
 	d.snapshotStats.snapshotTime.Store(0)
@@ -94,14 +94,14 @@ func (d *data) checkSetAside(c *Cluster, err error) error {
 		return err // without the ID, the node would not know which cluster to rejoin
 	}
 
-	if limitErr := d.checkAsideLimit(); limitErr != nil {
+	if limitErr := d.checkSetAsideLimit(); limitErr != nil {
 		return fmt.Errorf("%w; %w", err, limitErr)
 	}
 	return nil
 }
 
-// checkAsideLimit returns an error if files have been set aside so often that an operator must intervene.
-func (d *data) checkAsideLimit() error {
+// checkSetAsideLimit returns an error if files have been set aside so often that an operator must intervene.
+func (d *data) checkSetAsideLimit() error {
 	existing, err := filepath.Glob(d.cfg.path(damagedDir + "*"))
 	if err != nil || len(existing) >= maxDamaged {
 		return fmt.Errorf(
@@ -134,12 +134,12 @@ func hasOtherMembers(cfg Config) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return name != strings.TrimSpace(string(self)) })
 }
 
-// setAside moves a server's files, except for encryption keys, into a new directory. The node then starts with a new
-// server ID. It keeps the cluster ID, so that it rejoins that cluster instead of forming another.
+// moveFilesAside moves a server's files, except for encryption keys, into a new directory. The node then starts with a
+// new server ID. It keeps the cluster ID, so that it rejoins that cluster instead of forming another.
 //
 // The steps are ordered so that a crash never leaves the old server ID with an empty log. Such a server would have
 // forgotten its votes and the entries that it acknowledged.
-func setAside(cfg Config, now time.Time) (dir string, err error) {
+func moveFilesAside(cfg Config, now time.Time) (dir string, err error) {
 	id, err := os.ReadFile(cfg.path(clusterIDFile))
 	if err != nil {
 		return "", fmt.Errorf("data directory: %w", err)

@@ -66,7 +66,7 @@ func (d *data) finishDrop() error {
 		return err
 	}
 
-	if err := errors.Join(d.markPartial(), d.commit.Reset()); err != nil {
+	if err := errors.Join(d.markStateIncomplete(), d.commitIndex.Reset()); err != nil {
 		return err
 	}
 

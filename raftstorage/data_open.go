@@ -26,7 +26,7 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	if d.pledge, err = form.Open(d.cfg.path(form.File)); err != nil {
 		return err
 	}
-	if d.commit, err = disk.ReadCommitIndex(d.cfg.dir()); err != nil {
+	if d.commitIndex, err = disk.ReadCommitIndex(d.cfg.dir()); err != nil {
 		return err
 	}
 
@@ -38,7 +38,7 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	if err != nil {
 		return err
 	}
-	id, err := serverID(d.cfg, fresh)
+	id, err := loadOrCreateServerID(d.cfg, fresh)
 	if err != nil {
 		return err
 	}
@@ -71,18 +71,18 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	if err := d.checkConsistency(); err != nil {
 		return err
 	}
-	return d.replay()
+	return d.replayCommitted()
 }
 
 // openLog opens or creates the log and the snapshot store.
 func (d *data) openLog() (err error) {
-	if d.files, err = disk.OpenLog(d.cfg.dir()); err != nil {
+	if d.logFile, err = disk.OpenLog(d.cfg.dir()); err != nil {
 		return err
 	}
 
-	d.logs = d.files
-	d.stable = d.files
-	d.retrying = d.newRetryingStore(d.stop)
+	d.logs = d.logFile
+	d.stable = d.logFile
+	d.retryingLog = d.newRetryingStore(d.stop)
 	d.snaps, err = disk.OpenSnapshots(d.cfg.dir(), newLogger(d.cfg.Logger))
 	return err
 }
@@ -92,7 +92,7 @@ func (d *data) openMemoryLog() {
 	logs := raft.NewInmemStore()
 	d.logs = logs
 	d.stable = logs
-	d.retrying = d.newRetryingStore(d.stop)
+	d.retryingLog = d.newRetryingStore(d.stop)
 	d.snaps = &disk.Snapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
 }
 
@@ -122,7 +122,7 @@ func (d *data) openMemory() error {
 	d.cfg.Dir = dir
 	d.openMemoryLog()
 	if d.db, err = state.Open(dir, state.Options{}); err != nil {
-		return errors.Join(err, removeMemory(dir))
+		return errors.Join(err, removeTempDir(dir))
 	}
 
 	d.setID(raft.ServerID(newServerID()))
@@ -130,7 +130,7 @@ func (d *data) openMemory() error {
 	return err
 }
 
-func removeMemory(dir string) error {
+func removeTempDir(dir string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return fmt.Errorf("temporary directory: %w", err)
 	}
@@ -146,7 +146,7 @@ func (d *data) newRetryingStore(stop <-chan struct{}) *disk.RetryingStore {
 	}
 
 	return disk.NewRetryingStore(disk.Options{
-		Logs: logs, Stable: stable, Logger: d.log, Pause: d.cfg.timing.retry, Stop: stop, Grown: d.logGrew,
+		Logs: logs, Stable: stable, Logger: d.log, Pause: d.cfg.timing.retry, Stop: stop, Grown: d.onLogAppend,
 		Stall: d.cfg.timing.stall,
 	})
 }
@@ -154,7 +154,7 @@ func (d *data) newRetryingStore(stop <-chan struct{}) *disk.RetryingStore {
 // isFresh reports whether the data directory is new. It returns an error if the log is missing although a state or
 // snapshot exists. The state may then be the last copy of the data, and opening it might discard it.
 func (d *data) isFresh() (bool, error) {
-	last, err := d.retrying.LastIndex()
+	last, err := d.retryingLog.LastIndex()
 	if err != nil {
 		return false, fmt.Errorf("read log: %w", err)
 	}
@@ -166,7 +166,7 @@ func (d *data) isFresh() (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list snapshots: %w", err)
 	}
-	term, err := d.retrying.GetUint64(currentTermKey)
+	term, err := d.retryingLog.GetUint64(currentTermKey)
 	if err != nil && !disk.IsNilOrNotFound(err) {
 		return false, fmt.Errorf("read log: %w", err)
 	}
@@ -206,7 +206,7 @@ func (d *data) initDirectory(c *Cluster, fresh bool) error {
 		if c != nil && c.Advertise != "" {
 			address = c.Advertise // raftNode.correctAddress updates this later if needed
 		}
-		_, err := d.bootstrap(address)
+		_, err := d.bootstrapAlone(address)
 		return errors.Join(err, atomicfile.Remove(path))
 	}
 
@@ -227,7 +227,7 @@ func (d *data) restoreNewestSnapshot() error {
 	for _, meta := range list {
 		err := d.restoreSnapshot(meta)
 		if err == nil {
-			d.snapshotStats.snapshotRestored(meta)
+			d.snapshotStats.recordRestored(meta)
 			return nil
 		}
 		if state.NoSpace(err) {
@@ -245,7 +245,7 @@ func (d *data) restoreNewestSnapshot() error {
 		return nil
 	}
 
-	first, err := d.retrying.FirstIndex()
+	first, err := d.retryingLog.FirstIndex()
 	if err == nil && first == 1 {
 		return nil // the log starts at entry 1, so no snapshot is needed
 	}
@@ -271,8 +271,8 @@ func (d *data) restoreSnapshot(meta *raft.SnapshotMeta) error {
 
 // logBounds returns the first and last index of the log, or 0 if it is empty.
 func (d *data) logBounds() (first, last uint64, err error) {
-	if first, err = d.retrying.FirstIndex(); err == nil {
-		last, err = d.retrying.LastIndex()
+	if first, err = d.retryingLog.FirstIndex(); err == nil {
+		last, err = d.retryingLog.LastIndex()
 	}
 	if err != nil {
 		return 0, 0, fmt.Errorf("read log: %w", err)
@@ -307,7 +307,7 @@ func (d *data) checkConsistency() error {
 
 	for i := first; i <= last && i > 0; i++ {
 		var entry raft.Log
-		err := d.retrying.GetLog(i, &entry)
+		err := d.retryingLog.GetLog(i, &entry)
 		if errors.Is(err, raft.ErrLogNotFound) && i <= snapshot {
 			i = snapshot // a snapshot installed by the leader covers the gap
 			continue

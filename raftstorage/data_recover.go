@@ -13,7 +13,7 @@ import (
 
 // appendRecovery makes this server the only member of a new cluster. Raft must be stopped. It first saves the new
 // cluster ID, which shuts out the members of the old cluster, and then appends the new raft configuration. If it is
-// interrupted between these steps, the next start discards the ID; see [data.checkRecovering].
+// interrupted between these steps, the next start discards the ID; see [data.cancelInterruptedRecovery].
 func (d *data) appendRecovery(id, address string) error {
 	err := d.pledge.Change(func(v *form.Promises) error {
 		*v = form.Promises{Number: v.Number, Recovering: id}
@@ -26,10 +26,10 @@ func (d *data) appendRecovery(id, address string) error {
 	return d.appendSoleVoterConfig(address)
 }
 
-// checkRecovering cancels a [Node.Recover] that was interrupted after it saved the new cluster ID, but before it
-// appended the one-server raft configuration. This server then stays in its old cluster. servers is the latest raft
+// cancelInterruptedRecovery cancels a [Node.Recover] that was interrupted after it saved the new cluster ID, but before
+// it appended the one-server raft configuration. This server then stays in its old cluster. servers is the latest raft
 // configuration in the log.
-func (d *data) checkRecovering(servers []raft.Server) {
+func (d *data) cancelInterruptedRecovery(servers []raft.Server) {
 	id := d.pledge.Promises().Recovering
 	pending := id != "" && d.db.ClusterID() != id
 	if !pending {
@@ -50,13 +50,13 @@ func (d *data) checkRecovering(servers []raft.Server) {
 
 // appendSoleVoterConfig appends, in a new term, a configuration with only this server. Raft must be stopped.
 func (d *data) appendSoleVoterConfig(address string) error {
-	last, err := d.retrying.LastIndex()
+	last, err := d.retryingLog.LastIndex()
 	if err != nil {
 		return fmt.Errorf("read log: %w", err)
 	}
 	var lastEntry raft.Log
 	if last > 0 {
-		if err := d.retrying.GetLog(last, &lastEntry); err != nil {
+		if err := d.retryingLog.GetLog(last, &lastEntry); err != nil {
 			return fmt.Errorf("read log: %w", err)
 		}
 	}
@@ -72,7 +72,7 @@ func (d *data) appendSoleVoterConfig(address string) error {
 		term = max(term, snaps[0].Term)
 	}
 
-	storedTerm, err := d.retrying.GetUint64(currentTermKey)
+	storedTerm, err := d.retryingLog.GetUint64(currentTermKey)
 	if err != nil && !disk.IsNilOrNotFound(err) {
 		return fmt.Errorf("read log: %w", err)
 	}
@@ -85,7 +85,7 @@ func (d *data) appendSoleVoterConfig(address string) error {
 		alone.Servers[0].Address = localAddress
 	}
 
-	if err := d.retrying.SetUint64(currentTermKey, term); err != nil {
+	if err := d.retryingLog.SetUint64(currentTermKey, term); err != nil {
 		return fmt.Errorf("write log: %w", err)
 	}
 	entry := &raft.Log{
@@ -95,7 +95,7 @@ func (d *data) appendSoleVoterConfig(address string) error {
 		Data:       raft.EncodeConfiguration(alone),
 		AppendedAt: time.Now(),
 	}
-	if err := d.retrying.StoreLog(entry); err != nil {
+	if err := d.retryingLog.StoreLog(entry); err != nil {
 		return fmt.Errorf("write log: %w", err)
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 // recordCommit durably records that index is committed, so that a replay after a crash reaches it. A sole voter records
 // nothing, because its whole log is committed.
 func (rn *raftNode) recordCommit(index uint64) error {
-	if recorded, _ := rn.s.commit.Get(); index <= recorded {
+	if recorded, _ := rn.s.commitIndex.Get(); index <= recorded {
 		return nil
 	}
 
@@ -31,7 +31,7 @@ func (rn *raftNode) recordCommit(index uint64) error {
 		}
 		index = max(index, rn.raft.CommitIndex()) // saves an fsync for each committed batch that is still queued
 	}
-	return rn.s.commit.Advance(index)
+	return rn.s.commitIndex.Advance(index)
 }
 
 // markRebuilding writes a marker file before the state is rebuilt. If the rebuild is interrupted, the marker tells the
@@ -43,10 +43,10 @@ func (d *data) markRebuilding() error {
 	return nil
 }
 
-// replay applies the committed entries that the state lacks, before raft starts. If the state is being rebuilt and
-// replay cannot bring it up to a known commit index, it may lack changes that this node served earlier. replay then
+// replayCommitted applies the committed entries that the state lacks, before raft starts. If the state is being rebuilt
+// and replay cannot bring it up to a known commit index, it may lack changes that this node served earlier. replay then
 // leaves partialFile or rebuildingFile on disk, so that nothing is served until the node has caught up with a leader.
-func (d *data) replay() error {
+func (d *data) replayCommitted() error {
 	_, last, err := d.logBounds()
 	if err != nil {
 		return err
@@ -58,11 +58,11 @@ func (d *data) replay() error {
 		return err
 	}
 
-	recorded, known := d.commit.Get()
-	if recorded > last { // the log or a snapshot has lost entries
-		recorded = 0
+	recordedCommit, known := d.commitIndex.Get()
+	if recordedCommit > last { // the log or a snapshot has lost entries
+		recordedCommit = 0
 		known = false
-		if err := d.commit.Reset(); err != nil {
+		if err := d.commitIndex.Reset(); err != nil {
 			return err
 		}
 	}
@@ -77,7 +77,7 @@ func (d *data) replay() error {
 		)
 	}
 
-	committed = max(committed, recorded)
+	committed = max(committed, recordedCommit)
 	if err = d.applyLog(committed, applyBatchSize); state.NoSpace(err) {
 		// A full disk has only the space that the discarded state took. A transaction needs room for a copy of each
 		// page that it changes, so smaller ones may still fit.
@@ -88,9 +88,9 @@ func (d *data) replay() error {
 		return nil // not fatal: raft delivers the entries again once it runs
 	}
 
-	d.behindAtStart = d.behindAtStart && recorded < last
+	d.behindAtStart = d.behindAtStart && recordedCommit < last
 	// Earlier releases did not write the commit index, so record at least the applied index.
-	if err := d.commit.Advance(d.db.Applied()); err != nil && !state.NoSpace(err) {
+	if err := d.commitIndex.Advance(d.db.Applied()); err != nil && !state.NoSpace(err) {
 		return err
 	}
 	return atomicfile.Remove(d.cfg.path(rebuildingFile))
@@ -113,7 +113,7 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 	err = disk.Safely(func() error { // raft panics on a configuration that it cannot decode
 		for i := snapshot + 1; i <= last; i++ {
 			var entry raft.Log
-			if err := d.retrying.GetLog(i, &entry); err != nil {
+			if err := d.retryingLog.GetLog(i, &entry); err != nil {
 				return err
 			}
 			if entry.Type == raft.LogConfiguration {
@@ -137,7 +137,7 @@ func (d *data) applyLog(last uint64, batchSize int) error {
 	var batch []state.Entry
 	for i := max(d.db.Applied(), d.snapshotStats.snapshotIndex.Load()) + 1; i <= last; i++ {
 		var entry raft.Log
-		if err := d.retrying.GetLog(i, &entry); err != nil {
+		if err := d.retryingLog.GetLog(i, &entry); err != nil {
 			return fmt.Errorf("read log: %w", err)
 		}
 		if entry.Type == raft.LogCommand || entry.Type == raft.LogConfiguration {

@@ -25,9 +25,9 @@ type entryID struct {
 	Appended int64 `json:"appended,omitempty"`
 }
 
-// collides reports whether two entries at the same index differ, although raft would treat them as equal because their
-// terms match.
-func (e entryID) collides(other entryID) bool {
+// differsInSameTerm reports whether two entries at the same index differ, although raft would treat them as equal
+// because their terms match.
+func (e entryID) differsInSameTerm(other entryID) bool {
 	known := e.Appended != 0 && other.Appended != 0
 	return known && e.Term == other.Term && e.Appended != other.Appended
 }
@@ -56,25 +56,25 @@ func (rn *raftNode) appliedEntry() entryID {
 	return entryID{Index: index, Term: term}
 }
 
-// lacks reports whether an entry is known not to be part of this server's log.
-func (rn *raftNode) lacks(e entryID) bool {
+// lacksEntry reports whether an entry is known not to be part of this server's log.
+func (rn *raftNode) lacksEntry(e entryID) bool {
 	ours := rn.entryAt(e.Index)
 	if ours.Index == 0 {
 		return e.Index > rn.raft.LastIndex()
 	}
-	return ours.Term != e.Term || ours.collides(e)
+	return ours.Term != e.Term || ours.differsInSameTerm(e)
 }
 
 // findConflict says why this server cannot lead member in term, or returns "". Unless a disk has lost data, a server
 // that has a conflict could not win or keep that term anyway.
 func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
-	if e := member.AppliedEntry; rn.lacks(e) {
+	if e := member.AppliedEntry; rn.lacksEntry(e) {
 		return fmt.Sprintf("it has applied entry %d of term %d, which server %s lacks", e.Index, e.Term, rn.s.id())
 	}
 
 	// Raft overwrites unapplied entries by itself, but only if their terms differ from the leader's.
 	e := member.LastEntry
-	if rn.entryAt(e.Index).collides(e) || (e.Term == term && rn.lacks(e)) {
+	if rn.entryAt(e.Index).differsInSameTerm(e) || (e.Term == term && rn.lacksEntry(e)) {
 		return fmt.Sprintf("its entry %d is from another leader of term %d", e.Index, e.Term)
 	}
 
@@ -94,7 +94,7 @@ func (rn *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
 	if !rn.s.membership.confirmOwnServerID(rn.ctx) {
 		return errors.New("this process has given up its server ID")
 	}
-	if why := rn.s.divergence(); why != "" {
+	if why := rn.s.divergenceReason(); why != "" {
 		return fmt.Errorf("this node has diverged: %s", why)
 	}
 

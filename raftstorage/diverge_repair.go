@@ -26,15 +26,15 @@ import (
 
 // repairs is the progress of this node's repairs.
 type repairs struct {
-	needed  atomic.Pointer[string] // why a repair is needed, or nil
-	running atomic.Bool
-	done    atomic.Pointer[string] // describes the last repair, or nil
-	index   atomic.Uint64          // the index of the state that the last repair fetched
+	reason       atomic.Pointer[string] // why a repair is needed, or nil
+	running      atomic.Bool
+	lastSummary  atomic.Pointer[string] // describes the last repair, or nil
+	fetchedIndex atomic.Uint64          // the index of the state that the last repair fetched
 }
 
-// divergence says why this node's state must be replaced, or returns "".
-func (s *store) divergence() string {
-	if why := s.repairs.needed.Load(); why != nil {
+// divergenceReason says why this node's state must be replaced, or returns "".
+func (s *store) divergenceReason() string {
+	if why := s.repairs.reason.Load(); why != nil {
 		return *why
 	}
 	return ""
@@ -45,7 +45,7 @@ func (s *store) divergence() string {
 func (s *store) resumeRepair() {
 	if s.hasMarker(repairingFile) {
 		why := "it was restarted during a repair"
-		s.repairs.needed.Store(&why)
+		s.repairs.reason.Store(&why)
 	}
 }
 
@@ -56,7 +56,7 @@ func (s *store) startRepair(why string, from nodeInfo) {
 		return
 	}
 
-	if s.repairs.needed.Swap(&why) == nil {
+	if s.repairs.reason.Swap(&why) == nil {
 		s.log().Error(
 			"this node's state has diverged from the cluster; rejoining as a new server", zap.String("reason", why),
 		)
@@ -75,7 +75,7 @@ func (s *store) startRepair(why string, from nodeInfo) {
 
 // rejoin leaves the cluster, fetches the leader's state, and restarts raft as a new server with that state.
 func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
-	if err := s.checkAsideLimit(); err != nil {
+	if err := s.checkSetAsideLimit(); err != nil {
 		return s.abandonRepair(err)
 	}
 
@@ -105,7 +105,7 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 	}
 
 	peers := s.membership.memberAddresses([]string{from.LeaderAddress})
-	return s.restart(func() error {
+	return s.restartRaft(func() error {
 		s.closeOldEndpoint(s.endpoint, endpoint{}) // the port's certificate names the old server
 		s.endpoint = endpoint{}
 		if err := s.resetAsNewServer(header, f); err != nil {
@@ -118,8 +118,8 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 
 // abandonRepair takes this node out of service until it is restarted. It returns err, which is the reason.
 func (s *store) abandonRepair(err error) error {
-	why := fmt.Sprintf("%s; the repair failed: %v", s.divergence(), err)
-	s.repairs.needed.Store(&why)
+	why := fmt.Sprintf("%s; the repair failed: %v", s.divergenceReason(), err)
+	s.repairs.reason.Store(&why)
 	s.membership.giveUpServerID(why)
 	return err
 }
@@ -148,7 +148,7 @@ func (s *store) fetchState(ctx context.Context, from nodeInfo, f *os.File) (head
 // resetAsNewServer makes this node a new server with an empty log and the state in r. Raft must be stopped. When the
 // log arrives, the entries that the state contains are skipped.
 func (s *store) resetAsNewServer(header state.SnapshotHeader, r io.Reader) error {
-	summary := "this node rejoined as a new server, because " + s.divergence()
+	summary := "this node rejoined as a new server, because " + s.divergenceReason()
 
 	if s.cfg.Memory {
 		s.openMemoryLog()
@@ -169,20 +169,20 @@ func (s *store) resetAsNewServer(header state.SnapshotHeader, r io.Reader) error
 	}
 
 	s.log().Warn(summary)
-	s.repairs.done.Store(&summary)
-	s.repairs.index.Store(header.Index)
-	s.repairs.needed.Store(nil)
+	s.repairs.lastSummary.Store(&summary)
+	s.repairs.fetchedIndex.Store(header.Index)
+	s.repairs.reason.Store(nil)
 	return s.saveClusterID()
 }
 
 // replaceFiles moves this server's files to dir, and creates those of a new server for the state that header describes.
 // The old state stays open and readable.
 func (d *data) replaceFiles(header state.SnapshotHeader) (dir string, err error) {
-	if dir, err = setAside(d.cfg, time.Now()); err != nil {
+	if dir, err = moveFilesAside(d.cfg, time.Now()); err != nil {
 		return "", err
 	}
 
-	if err := errors.Join(d.files.Close(), d.commit.Reset()); err != nil {
+	if err := errors.Join(d.logFile.Close(), d.commitIndex.Reset()); err != nil {
 		return "", err
 	}
 	if err := d.openLog(); err != nil {
@@ -197,14 +197,14 @@ func (d *data) replaceFiles(header state.SnapshotHeader) (dir string, err error)
 		return "", err
 	}
 
-	id, err := serverID(d.cfg, true)
+	id, err := loadOrCreateServerID(d.cfg, true)
 	if err != nil {
 		return "", err
 	}
 	d.setID(raft.ServerID(id))
 
 	// After a crash, this index keeps the node from serving a state that it has rebuilt from only a part of the log.
-	return dir, d.commit.Advance(header.Index)
+	return dir, d.commitIndex.Advance(header.Index)
 }
 
 // rejoinThrough makes a repaired server join through its former peers, even if it has no join list.

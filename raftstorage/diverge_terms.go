@@ -61,7 +61,7 @@ func (l logView) termStarts(applied entryID) (starts []entryID) {
 func (l logView) reusesTerm(e entryID) bool {
 	ours := l.at(e.Index)
 	if ours.Index == 0 || ours.Term >= e.Term {
-		return ours.collides(e)
+		return ours.differsInSameTerm(e)
 	}
 
 	// A term starts at the same index in every log, unless it has had two leaders.

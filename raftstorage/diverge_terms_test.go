@@ -40,7 +40,7 @@ func TestRestoredDiskWithUnappliedTerms(t *testing.T) {
 	// so compare logs too.
 	restored, other := c.nodes[0].store.raftNode.Load(), c.nodes[1].store.raftNode.Load()
 	for index := uint64(1); index <= c.nodes[1].DB().Applied(); index++ {
-		if restored.entryAt(index).collides(other.entryAt(index)) {
+		if restored.entryAt(index).differsInSameTerm(other.entryAt(index)) {
 			t.Errorf("entry %d is from before the restore", index)
 		}
 	}
@@ -94,7 +94,7 @@ func TestTermStartsFindEveryCollision(t *testing.T) {
 		for _, b := range logs {
 			ours, theirs := logWithTerms(a, 1), logWithTerms(b, 2)
 			for index := uint64(1); index <= ours.last; index++ {
-				if ours.at(index).collides(theirs.at(index)) && !conflicts(ours, theirs) {
+				if ours.at(index).differsInSameTerm(theirs.at(index)) && !conflicts(ours, theirs) {
 					t.Fatalf("terms %v and %v: missed the collision at index %d", a, b, index)
 				}
 			}

@@ -42,7 +42,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		if err := f.node.recordCommit(entries[len(entries)-1].Index); err != nil {
 			return err
 		}
-		if err := f.fillGap(entries[0].Index); err != nil {
+		if err := f.applySkippedCommands(entries[0].Index); err != nil {
 			return err
 		}
 
@@ -109,12 +109,12 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 
 	if err = errors.Join(err, r.Close()); err == nil {
-		f.node.s.snapshotStats.snapshotTaken(header.Index)
+		f.node.s.snapshotStats.recordTaken(header.Index)
 		f.node.s.syncClusterIDFile()
 
 		// The snapshot is already durable. The commit index is advanced only so that a later loss of the snapshot is
 		// detected.
-		if err := f.node.s.commit.Advance(f.node.s.db.Applied()); err != nil {
+		if err := f.node.s.commitIndex.Advance(f.node.s.db.Applied()); err != nil {
 			f.node.s.log().Warn("failed to record an installed snapshot", zap.Error(err))
 		}
 	}
@@ -141,7 +141,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 		return errors.Join(fmt.Errorf("snapshot: %w", err), sink.Cancel())
 	}
 
-	s.node.s.snapshotStats.snapshotTaken(s.snap.Header().Index)
+	s.node.s.snapshotStats.recordTaken(s.snap.Header().Index)
 	return nil
 }
 

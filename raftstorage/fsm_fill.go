@@ -10,13 +10,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// applyBatchSize is how many entries fsm.fillGap and data.applyLog read from the log and apply at once.
+// applyBatchSize is how many entries fsm.applySkippedCommands and data.applyLog read from the log and apply at once.
 const applyBatchSize = 64
 
-// fillGap applies any commands that raft skipped between the applied index and the given index. A gap usually holds
-// only raft's internal entries, but a skipped command would make this node diverge permanently. The commands are known
-// to be committed, because raft has delivered a later entry.
-func (f *fsm) fillGap(before uint64) error {
+// applySkippedCommands applies any commands that raft skipped between the applied index and the given index. A gap
+// usually holds only raft's internal entries, but a skipped command would make this node diverge permanently. The
+// commands are known to be committed, because raft has delivered a later entry.
+func (f *fsm) applySkippedCommands(before uint64) error {
 	db := f.node.s.db
 	if db.Halted() != nil {
 		return nil // a halted state applies nothing

@@ -149,7 +149,7 @@ func TestFillWithout(t *testing.T) {
 	f := machine(t, logOf(t, 5))
 	applied := f.node.s.db.Applied()
 	l := f.entry(t, last(t, f))
-	err := f.fillGap(l.Index + 3)
+	err := f.applySkippedCommands(l.Index + 3)
 	if err == nil || !strings.Contains(err.Error(), "neither in the log nor in a snapshot") {
 		t.Errorf("got %v", err)
 	}

@@ -78,12 +78,12 @@ type host interface {
 	call(ctx context.Context, address, method string, in, out any) error
 	callLeader(ctx context.Context, method string, in, out any) error
 
-	runInBackground(job func())         // runs job in its own goroutine, so that it can restart raft
-	restart(between func() error) error // stops raft, calls the function, and starts raft again
+	runInBackground(job func())             // runs job in its own goroutine, so that it can restart raft
+	restartRaft(between func() error) error // stops raft, calls the function, and starts raft again
 	bootstrapAs(servers []raft.Server) error
 	dropCluster(joining string) error
 	finishRecovery(context.Context) error
-	divergence() string                    // why the state must be replaced, or ""
+	divergenceReason() string              // why the state must be replaced, or ""
 	startRepair(why string, from nodeInfo) // replaces the state with that of from's leader
 	checkNoLeader(context.Context, []raft.Server) error
 	retire() // stops raft permanently; the last state is still served

@@ -89,7 +89,7 @@ func (ms *membership) dropOwnCluster(other nodeInfo) error {
 		zap.String("cluster", other.Cluster),
 	)
 
-	return ms.restart(func() error {
+	return ms.restartRaft(func() error {
 		if err := ms.checkDroppable(other); err != nil { // a write may have arrived before raft stopped
 			return err
 		}

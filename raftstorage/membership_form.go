@@ -58,7 +58,7 @@ func (h formHost) Begin(p form.Proposal) error {
 	ms.runInBackground(func() {
 		defer ms.forming.Store(false)
 		// Pledge.Begin fails if p was withdrawn before this goroutine could stop raft.
-		err := ms.restart(func() error {
+		err := ms.restartRaft(func() error {
 			return ms.pledge.Begin(p.Cluster, func() error { return ms.bootstrapAs(servers) })
 		})
 		if err != nil {

@@ -173,8 +173,8 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res echo) {
 	case res.Diverged != "" && ms.db.Halted() == nil:
 		ms.startRepair(res.Diverged, res.nodeInfo)
 		return
-	case res.ReplacedBy == "" && ms.divergence() != "": // an earlier attempt may have removed this server already
-		ms.startRepair(ms.divergence(), res.nodeInfo)
+	case res.ReplacedBy == "" && ms.divergenceReason() != "": // an earlier attempt may have removed this server already
+		ms.startRepair(ms.divergenceReason(), res.nodeInfo)
 		return
 	}
 

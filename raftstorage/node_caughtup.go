@@ -24,7 +24,7 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 		return 0, err
 	}
 
-	if !s.partial.Load() {
+	if !s.stateIncomplete.Load() {
 		if c := s.cluster.Load(); c != nil && len(c.Join) > 0 && s.membership.isUntouched() {
 			// The node ran standalone before, and will discard its empty store when it reaches the cluster.
 			return 0, errNotJoined
@@ -38,7 +38,7 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 		}
 		return 0, errNotJoined
 	}
-	if pollUntil(ctx, func() bool { return !s.partial.Load() }) != nil {
+	if pollUntil(ctx, func() bool { return !s.stateIncomplete.Load() }) != nil {
 		return 0, errors.New("this node is still catching up with its cluster")
 	}
 	return s.caughtUpIndex.Load(), nil
@@ -48,26 +48,26 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 // starts.
 func (s *store) detectPartial(c *Cluster) error {
 	if s.db.ClusterID() == "" && !c.bootstrapsAlone() {
-		return s.markPartial()
+		return s.markStateIncomplete()
 	}
-	s.partial.Store(s.hasMarker(partialFile) || s.hasMarker(rebuildingFile))
+	s.stateIncomplete.Store(s.hasMarker(partialFile) || s.hasMarker(rebuildingFile))
 	return nil
 }
 
-// markPartial sets d.partial and writes partialFile, to record that the state has not caught up with the cluster yet.
-// It ignores a full disk, which must not keep the store from opening.
-func (d *data) markPartial() error {
-	d.partial.Store(true)
+// markStateIncomplete sets d.partial and writes partialFile, to record that the state has not caught up with the
+// cluster yet. It ignores a full disk, which must not keep the store from opening.
+func (d *data) markStateIncomplete() error {
+	d.stateIncomplete.Store(true)
 	if err := atomicfile.Write(d.cfg.path(partialFile), nil, !d.cfg.Memory); err != nil && !state.NoSpace(err) {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	return nil
 }
 
-// catchUpInBackground waits in the background for the state to catch up, and then removes the marker that markPartial
-// wrote.
+// catchUpInBackground waits in the background for the state to catch up, and then removes the marker that
+// markStateIncomplete wrote.
 func (s *store) catchUpInBackground() {
-	if !s.partial.Load() {
+	if !s.stateIncomplete.Load() {
 		return
 	}
 
@@ -94,7 +94,7 @@ func (s *store) catchUpInBackground() {
 // markCaughtUp records that the state has caught up with the cluster. It removes the marker files, so that after a
 // restart the node can serve requests without a leader.
 func (d *data) markCaughtUp() {
-	if !d.partial.Load() {
+	if !d.stateIncomplete.Load() {
 		return
 	}
 
@@ -110,5 +110,5 @@ func (d *data) markCaughtUp() {
 	}
 
 	d.caughtUpIndex.Store(d.db.Applied())
-	d.partial.Store(false)
+	d.stateIncomplete.Store(false)
 }

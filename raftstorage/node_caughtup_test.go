@@ -22,7 +22,7 @@ func TestCaughtUpSurvivesRestart(t *testing.T) {
 		t.Error("after a restart without a leader, the node has forgotten that it had caught up")
 	}
 
-	if err := c.nodes[1].store.markPartial(); err != nil {
+	if err := c.nodes[1].store.markStateIncomplete(); err != nil {
 		t.Fatal(err)
 	}
 	stop(t, c.nodes[1])

@@ -263,9 +263,9 @@ func (s *store) startNetwork(c *Cluster) error {
 	return nil
 }
 
-// restart stops raft, calls whileStopped, and starts raft again even if that call fails. The files stay open, so
-// whileStopped can access the log through [store.retrying].
-func (s *store) restart(whileStopped func() error) error {
+// restartRaft stops raft, calls whileStopped, and starts raft again even if that call fails. The files stay open, so
+// whileStopped can access the log through [store.retryingLog].
+func (s *store) restartRaft(whileStopped func() error) error {
 	if !s.lockConfiguring() {
 		return closedError()
 	}

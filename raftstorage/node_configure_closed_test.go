@@ -50,7 +50,7 @@ func TestRaftIsRevived(t *testing.T) {
 	n := c.nodes[0]
 	sound := n.store.snaps
 	n.store.snaps = &disk.Snapshots{SnapshotStore: brokenSnapshots{sound}}
-	if err := n.store.restart(func() error { return nil }); err == nil {
+	if err := n.store.restartRaft(func() error { return nil }); err == nil {
 		t.Fatal("it was started")
 	}
 	if why := n.Status().Joining; !strings.Contains(why, "raft failed to restart and keeps retrying") ||

@@ -26,7 +26,7 @@ func (s *store) waitUntilUsable(ctx context.Context) error {
 
 	// A member that has lost its state must catch up from its peers. This includes the node that bootstrapped the
 	// cluster, even though it has no join list.
-	needsPeers := s.partial.Load() && len(s.membership.servers()) > 1
+	needsPeers := s.stateIncomplete.Load() && len(s.membership.servers()) > 1
 	switch {
 	case s.db.ClusterID() == "" && s.cluster.Load().bootstrapsAlone() && !needsPeers:
 		if err := s.waitForCluster(ctx, s.cfg.timing.catchUp); err != nil {
@@ -57,7 +57,7 @@ func (s *store) waitUntilUsable(ctx context.Context) error {
 		}
 	}
 
-	return s.checkClusterID()
+	return s.verifyAndSaveClusterID()
 }
 
 // notAdmittedReason explains why this node has not joined a cluster yet.

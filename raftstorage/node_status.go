@@ -133,14 +133,14 @@ func (rn *raftNode) fillMembership(st *Status) {
 	st.Members = len(servers)
 	st.FaultTolerance = max(voters-1, 0) / 2
 	st.Superseded = rn.s.membership.isReplaced()
-	st.Diverged = rn.s.divergence()
+	st.Diverged = rn.s.divergenceReason()
 
 	// A repair removes this server, and then replays raft configurations from before it rejoined.
-	if repairing := st.Diverged != "" || st.LastIndex <= rn.s.repairs.index.Load(); !repairing {
+	if repairing := st.Diverged != "" || st.LastIndex <= rn.s.repairs.fetchedIndex.Load(); !repairing {
 		st.Removed = len(servers) > 0 && (!isMember || rn.s.membership.isRemoved())
 	}
 
-	if done := rn.s.repairs.done.Load(); done != nil {
+	if done := rn.s.repairs.lastSummary.Load(); done != nil {
 		st.Rebuilt = *done
 	}
 	if c := rn.s.cluster.Load(); c != nil {

@@ -57,10 +57,10 @@ type raftNode struct {
 func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) {
 	conf, err := s.configuration()
 	if err == nil {
-		s.checkRecovering(conf.Servers)
+		s.cancelInterruptedRecovery(conf.Servers)
 	}
 	if err == nil && len(conf.Servers) == 0 && c.bootstrapsAlone() && s.membership.boundClusterID() == "" {
-		conf, err = s.bootstrap(cmp.Or(ep.address, string(localAddress)))
+		conf, err = s.bootstrapAlone(cmp.Or(ep.address, string(localAddress)))
 	}
 	if err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 
 	rn := &raftNode{
 		s:         s,
-		files:     s.files,
+		files:     s.logFile,
 		address:   raft.ServerAddress(ep.address),
 		port:      ep.port,
 		networked: c != nil,

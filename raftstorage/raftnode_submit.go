@@ -85,7 +85,7 @@ func (rn *raftNode) detectStuckTransfer(err error) {
 }
 
 func (s *store) restartStuck() {
-	if err := s.restart(func() error { return nil }); err != nil && !s.stopped() {
+	if err := s.restartRaft(func() error { return nil }); err != nil && !s.stopped() {
 		s.log().Error("restart raft", zap.Error(err))
 	}
 }

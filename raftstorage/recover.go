@@ -63,11 +63,11 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 	id := form.NewID()
 	s.log().Warn("this node becomes the only voter of a new cluster; its entire log is treated as committed",
 		zap.String("before", s.db.ClusterID()), zap.String("now", id), zap.Uint64("index", r.LastIndex()))
-	if err := s.restart(func() error { return s.appendRecovery(id, s.endpoint.address) }); err != nil {
+	if err := s.restartRaft(func() error { return s.appendRecovery(id, s.endpoint.address) }); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
 
-	s.repairs.needed.Store(nil) // this node's state is now the cluster's, so it needs no repair
+	s.repairs.reason.Store(nil) // this node's state is now the cluster's, so it needs no repair
 	if err := atomicfile.Remove(s.cfg.path(repairingFile)); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}

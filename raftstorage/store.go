@@ -142,11 +142,11 @@ func (s *store) close() error {
 		errs = append(errs, s.db.Close())
 	}
 	// The log stays open if raft has failed to stop, because raft may still use it.
-	if s.files != nil && raftStopped {
-		errs = append(errs, s.commit.Close(), s.files.Close())
+	if s.logFile != nil && raftStopped {
+		errs = append(errs, s.commitIndex.Close(), s.logFile.Close())
 	}
 	if s.cfg.Memory && s.db != nil {
-		errs = append(errs, removeMemory(s.cfg.Dir))
+		errs = append(errs, removeTempDir(s.cfg.Dir))
 	}
 	return errors.Join(errs...)
 }

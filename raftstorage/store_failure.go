@@ -32,7 +32,7 @@ func (s *store) retryingStore() *disk.RetryingStore {
 	if rn := s.raftNode.Load(); rn != nil {
 		return rn.retryingLog
 	}
-	return s.retrying
+	return s.retryingLog
 }
 
 // checkLogFile records a storage failure while raft.db is missing from its path or has been replaced. Writes cannot

@@ -26,8 +26,8 @@ type snapshotStats struct {
 // wakeEvery is the number of appended entries after which raftNode.maintain is woken.
 const wakeEvery = 1024
 
-// logGrew is called by raft's main goroutine after each append. It must not block.
-func (d *data) logGrew(entries, bytes int) {
+// onLogAppend is called by raft's main goroutine after each append. It must not block.
+func (d *data) onLogAppend(entries, bytes int) {
 	stats := &d.snapshotStats
 	stats.bytes.Add(int64(bytes))
 	since := stats.bytesSince.Add(int64(bytes))
@@ -38,9 +38,9 @@ func (d *data) logGrew(entries, bytes int) {
 	}
 }
 
-// snapshotRestored records the index and time of the snapshot found at startup. The time is parsed from the snapshot's
+// recordRestored records the index and time of the snapshot found at startup. The time is parsed from the snapshot's
 // ID, because raft stores it nowhere else.
-func (st *snapshotStats) snapshotRestored(meta *raft.SnapshotMeta) {
+func (st *snapshotStats) recordRestored(meta *raft.SnapshotMeta) {
 	st.snapshotIndex.Store(meta.Index)
 	suffix := meta.ID[strings.LastIndexByte(meta.ID, '-')+1:] // the ID is term-index-milliseconds
 	if ms, err := strconv.ParseInt(suffix, 10, 64); err == nil {
@@ -48,8 +48,8 @@ func (st *snapshotStats) snapshotRestored(meta *raft.SnapshotMeta) {
 	}
 }
 
-// snapshotTaken records the index and time of a new snapshot, and resets the count of log growth.
-func (st *snapshotStats) snapshotTaken(index uint64) {
+// recordTaken records the index and time of a new snapshot, and resets the count of log growth.
+func (st *snapshotStats) recordTaken(index uint64) {
 	st.bytesSince.Store(0)
 	st.snapshotTime.Store(time.Now().UnixNano())
 	st.snapshotIndex.Store(index)
