@@ -197,7 +197,8 @@ func (d *data) replaceFiles(header state.SnapshotHeader) (dir string, err error)
 		return "", err
 	}
 
-	id, err := loadOrCreateServerID(d.cfg, true)
+	const fresh = true // generate a new ID
+	id, err := loadOrCreateServerID(d.cfg, fresh)
 	if err != nil {
 		return "", err
 	}
