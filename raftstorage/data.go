@@ -25,7 +25,7 @@ type data struct {
 	db            *state.DB
 	retryingLog   *disk.RetryingStore // wraps logs and stable, for use while raft is stopped
 	snaps         *disk.Snapshots
-	pledge        *form.Pledge
+	pledge        *form.Pledge // which cluster this node has promised to join or form
 	snapshotStats snapshotStats
 
 	stateIncomplete atomic.Bool   // the state is new or was lost, and has yet to catch up with the cluster
@@ -65,7 +65,7 @@ func (d *data) configuration() (raft.Configuration, error) {
 
 	var known raft.Configuration
 	if len(snaps) > 0 {
-		known = snaps[0].Configuration
+		known = snaps[0].Configuration // the newest
 		first = max(first, snaps[0].Index+1)
 	}
 
@@ -76,6 +76,7 @@ func (d *data) configuration() (raft.Configuration, error) {
 			return none, fmt.Errorf("read log: %w", err)
 		}
 		if entry.Type == raft.LogConfiguration {
+			// Raft panics on a configuration that it cannot decode. Safely turns that into an error.
 			err := disk.Safely(func() error { known = raft.DecodeConfiguration(entry.Data); return nil })
 			return known, err
 		}

@@ -26,7 +26,8 @@ func (d *data) bootstrapAlone(address string) (raft.Configuration, error) {
 	return alone, d.bootstrapAs(alone.Servers)
 }
 
-// bootstrapAs bootstraps a cluster of the given servers. Raft must be stopped; see [store.restartRaft].
+// bootstrapAs bootstraps a cluster of the given servers: it writes term 1 and a first log entry that lists them. It
+// refuses if this server has been in a cluster before. Raft must be stopped; see [store.restartRaft].
 func (d *data) bootstrapAs(servers []raft.Server) error {
 	if last, err := d.retryingLog.LastIndex(); err != nil || last > 0 {
 		return errors.Join(errors.New("bootstrap: a log already exists"), err)
@@ -36,7 +37,7 @@ func (d *data) bootstrapAs(servers []raft.Server) error {
 	if err != nil && !disk.IsNilOrNotFound(err) {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
-	if term > 1 {
+	if term > 1 { // term 1 is only an interrupted bootstrap
 		return fmt.Errorf(
 			"the log is empty, but this server has been in term %d: restore the data directory from a backup", term,
 		)
@@ -69,6 +70,7 @@ func (d *data) verifyAndSaveClusterID() error {
 	case err == nil && savedID == id:
 		d.savedClusterID.Store(&id)
 		return nil
+		// The file names another cluster, and no recovery explains that.
 	case err == nil && savedID != "" && savedID != d.db.SealID() && d.pledge.Promises().Recovering != id:
 		return fmt.Errorf(
 			"the state is of cluster %s and the data directory of cluster %s: they do not belong together", id, savedID,

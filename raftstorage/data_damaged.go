@@ -41,8 +41,8 @@ func (d *data) openOrSetAside(c *Cluster) error {
 		return errors.Join(err, closeErr)
 	}
 
-	// A node without peers keeps its files. A state that was discarded, like an unreadable one, cannot show that there
-	// are no peers.
+	// A node without peers keeps its files. If the state was discarded for a rebuild, it cannot tell whether there are
+	// peers, so assume that there are.
 	if d.rebuildReason == "" && !hasOtherMembers(d.cfg) {
 		return err
 	}
@@ -160,11 +160,12 @@ func moveFilesAside(cfg Config, now time.Time) (dir string, err error) {
 		return atomicfile.SyncDir(cfg.Dir)
 	}
 
-	if err := move(serverIDFile); err != nil {
+	if err := move(serverIDFile); err != nil { // first, so that the old ID is gone before the log is
 		return dir, err
 	}
 
-	// Record the cluster to rejoin before the cluster-id file is moved.
+	// Record the cluster to rejoin in the pledge, the file of this node's promises, before the cluster-id file is
+	// moved.
 	pledge, err := form.Open(cfg.path(form.File))
 	if err != nil {
 		return dir, err

@@ -17,6 +17,7 @@ import (
 // dropCluster deletes this server's state, log and snapshots, so that it can join another cluster. joining is that
 // cluster's ID. Raft must be stopped. If dropCluster is interrupted, the next start completes it.
 func (d *data) dropCluster(joining string) error {
+	// Record the intent first. The pledge is the file of this node's promises, which the next start reads.
 	err := d.pledge.Change(func(v *form.Promises) error {
 		v.Dropping = true
 		v.Joining = joining

@@ -30,6 +30,7 @@ func (d *data) openFiles(c *Cluster) (err error) {
 		return err
 	}
 
+	// Finish deleting a former cluster's data, if a crash interrupted that.
 	if err := d.resumeDrop(); err != nil {
 		return err
 	}
@@ -55,6 +56,7 @@ func (d *data) openFiles(c *Cluster) (err error) {
 		return d.logLostError()
 	}
 
+	// An unreadable or missing state is rebuilt from the snapshot and the log.
 	d.rebuildReason = d.db.Rebuilt()
 	if d.rebuildReason == "" && d.db.Applied() == 0 && !fresh {
 		d.rebuildReason = "state.db was missing"
@@ -179,6 +181,7 @@ func (d *data) isFresh() (bool, error) {
 	info, err := os.Stat(d.cfg.path(state.FileName))
 	hasState := err == nil && info.Size() > 0
 	switch {
+	// Only a node that is still waiting to join may have a state without a log.
 	case len(snaps) > 0 || (hasState && !joining):
 		return false, d.logLostError()
 	case err != nil && !errors.Is(err, os.ErrNotExist):
@@ -201,7 +204,7 @@ func (d *data) initDirectory(c *Cluster, fresh bool) error {
 	switch {
 	case !fresh:
 		return atomicfile.Remove(path)
-	case c.bootstrapsAlone() && d.pledge.Promises().Cluster() == "":
+	case c.bootstrapsAlone() && d.pledge.Promises().Cluster() == "": // and has not promised to join a cluster
 		address := string(localAddress)
 		if c != nil && c.Advertise != "" {
 			address = c.Advertise // raftNode.correctAddress updates this later if needed
@@ -216,7 +219,8 @@ func (d *data) initDirectory(c *Cluster, fresh bool) error {
 	return nil
 }
 
-// restoreNewestSnapshot restores the newest valid snapshot, if the state is behind it.
+// restoreNewestSnapshot restores the newest valid snapshot, if the state is behind it. Unusable snapshots are hidden
+// from raft. If none is usable, the directory counts as damaged, unless the log is complete.
 func (d *data) restoreNewestSnapshot() error {
 	list, err := d.snaps.List()
 	if err != nil {
@@ -320,7 +324,7 @@ func (d *data) checkConsistency() error {
 		}
 
 		if entry.Type == raft.LogCommand || entry.Type == raft.LogConfiguration {
-			d.behindAtStart = i > applied
+			d.behindAtStart = i > applied // the last such entry decides
 		}
 		if entry.Type == raft.LogCommand {
 			if err := state.Verify(entry.Data); err != nil {

@@ -44,8 +44,9 @@ func (d *data) markRebuilding() error {
 }
 
 // replayCommitted applies the committed entries that the state lacks, before raft starts. If the state is being rebuilt
-// and replay cannot bring it up to a known commit index, it may lack changes that this node served earlier. replay then
-// leaves partialFile or rebuildingFile on disk, so that nothing is served until the node has caught up with a leader.
+// and cannot be brought up to a known commit index, it may lack changes that this node served earlier. The marker
+// partialFile or rebuildingFile then stays on disk, so that nothing is served until the node has caught up with a
+// leader.
 func (d *data) replayCommitted() error {
 	_, last, err := d.logBounds()
 	if err != nil {
@@ -67,6 +68,7 @@ func (d *data) replayCommitted() error {
 		}
 	}
 
+	// The state is being rebuilt, but it is unknown how much of the log it must include.
 	if !known && committed < last && d.hasMarker(rebuildingFile) {
 		d.log().Error(
 			"the commit index is missing or does not match the log; serving nothing until this node has caught up with a leader",
@@ -144,7 +146,7 @@ func (d *data) applyLog(last uint64, batchSize int) error {
 			batch = append(batch, entryOf(&entry))
 		}
 		if len(batch) == 0 || (len(batch) < batchSize && i < last) {
-			continue
+			continue // wait for a full batch, or for the last entry
 		}
 
 		// Checking the last outcome is enough: a failure of this node, such as a disk error, also fails all later

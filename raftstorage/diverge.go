@@ -60,7 +60,7 @@ func (rn *raftNode) appliedEntry() entryID {
 func (rn *raftNode) lacksEntry(e entryID) bool {
 	ours := rn.entryAt(e.Index)
 	if ours.Index == 0 {
-		return e.Index > rn.raft.LastIndex()
+		return e.Index > rn.raft.LastIndex() // not readable: either beyond the end, or replaced by a snapshot
 	}
 	return ours.Term != e.Term || ours.differsInSameTerm(e)
 }
@@ -78,6 +78,7 @@ func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 		return fmt.Sprintf("its entry %d is from another leader of term %d", e.Index, e.Term)
 	}
 
+	// A conflict can also lie between those two entries; see diverge_terms.go.
 	for _, start := range member.TermStarts {
 		if rn.logView().reusesTerm(start) {
 			return fmt.Sprintf("its entry %d is from another leader of term %d", start.Index, start.Term)
@@ -86,7 +87,8 @@ func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 	return ""
 }
 
-// mayLead implements [wire.Options.MayLead]. A server that it rejects has no leader, and so fails its probes.
+// mayLead implements [wire.Options.MayLead]. It returns an error if this node must not ask the server at address for
+// its vote, or replicate to it. Such a server is left without a leader, and so fails its probes.
 func (rn *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
 	if rn.s.raftNode.Load() != rn { // rn.raft may not be set yet
 		return errors.New("raft is still starting")

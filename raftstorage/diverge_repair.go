@@ -67,7 +67,7 @@ func (s *store) startRepair(why string, from nodeInfo) {
 		defer s.repairs.running.Store(false)
 		if err := s.rejoin(ctx, from); err != nil {
 			s.log().Error("failed to rejoin the cluster", zap.Error(err))
-			// The state can be large, so do not fetch it with every pulse.
+			// The state can be large, so do not fetch it again with every pulse (periodic status report).
 			sleep(ctx, s.cfg.timing.members.maxJoinBackoff)
 		}
 	})
@@ -107,7 +107,7 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 	peers := s.membership.memberAddresses([]string{from.LeaderAddress})
 	return s.restartRaft(func() error {
 		s.closeOldEndpoint(s.endpoint, endpoint{}) // the port's certificate names the old server
-		s.endpoint = endpoint{}
+		s.endpoint = endpoint{}                    // the restart opens a new one
 		if err := s.resetAsNewServer(header, f); err != nil {
 			return s.abandonRepair(err)
 		}

@@ -31,7 +31,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 
 	began := time.Now()
-	defer func() { f.node.s.cfg.Applied(time.Since(began)) }()
+	defer func() { f.node.s.cfg.Applied(time.Since(began)) }() // reports the duration
+	// The state halts, and stays read-only, at an entry that this version of the program does not understand.
 	haltedBefore := f.node.s.db.Halted() != nil
 
 	var outcomes []state.Outcome
@@ -48,8 +49,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 
 		for _, outcome := range f.node.s.db.Apply(entries[len(outcomes):]) {
 			if storageErr := new(state.StorageError); errors.As(outcome.Err, &storageErr) {
-				f.node.retryingLog.Blocked(true)
-				return storageErr // the rest of the batch failed too; the retry resumes at this entry
+				f.node.retryingLog.Blocked(true) // the storage is failing, until a retry succeeds
+				return storageErr                // the rest of the batch failed too; the retry resumes at this entry
 			}
 			outcomes = append(outcomes, outcome)
 		}
