@@ -23,10 +23,10 @@ type driftVersions struct {
 // stored value, or if there is no sealer to decrypt that.
 func (d *drift) decodeVersions(sealer Sealer) (v driftVersions, err error) {
 	v.restored = d.lastEdit.Reverts != 0 || d.lastEdit.Rollback
-	if v.current, err = storedValues(d.current, sealer); err != nil {
+	if v.current, err = decryptedFieldValues(d.current, sealer); err != nil {
 		return v, err
 	}
-	if v.next, err = valuesOf(d.next); err != nil {
+	if v.next, err = fieldValuesOf(d.next); err != nil {
 		return v, err
 	}
 
@@ -37,7 +37,7 @@ func (d *drift) decodeVersions(sealer Sealer) (v driftVersions, err error) {
 	}
 
 	for _, rec := range d.earlier {
-		values, err := storedValues(rec, sealer)
+		values, err := decryptedFieldValues(rec, sealer)
 		if err != nil {
 			return v, err
 		}
@@ -46,7 +46,7 @@ func (d *drift) decodeVersions(sealer Sealer) (v driftVersions, err error) {
 	return v, nil
 }
 
-func valuesOf(obj resource.Object) (fieldValues, error) {
+func fieldValuesOf(obj resource.Object) (fieldValues, error) {
 	values := fieldValues{}
 	for _, f := range resource.MustKind(obj.Key().Kind).Fields {
 		data, err := resource.PlainJSON(f.Value(obj))
@@ -62,9 +62,9 @@ func valuesOf(obj resource.Object) (fieldValues, error) {
 	return values, nil
 }
 
-// storedValues decodes a record and decrypts its secret fields. A value that cannot be decrypted keeps its ciphertext,
-// and so equals no plaintext.
-func storedValues(rec state.Record, sealer Sealer) (fieldValues, error) {
+// decryptedFieldValues decodes a record and decrypts its secret fields. A value that cannot be decrypted keeps its
+// ciphertext, and so equals no plaintext.
+func decryptedFieldValues(rec state.Record, sealer Sealer) (fieldValues, error) {
 	if rec.Data == nil {
 		return nil, nil
 	}
@@ -81,7 +81,7 @@ func storedValues(rec state.Record, sealer Sealer) (fieldValues, error) {
 			*f.Value = plain
 		}
 	}
-	return valuesOf(obj)
+	return fieldValuesOf(obj)
 }
 
 // restoresOldValue reports whether the deployment gives a field a value that a manual change has replaced.
@@ -105,10 +105,10 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 	}
 
 	deployed := v.earlier[len(v.earlier)-1]
-	rotates := v.hasNewCredential(kind)
+	rotatesCredential := v.hasNewCredential(kind)
 	for _, f := range kind.Fields {
 		changesWithRotation := isCredentialValue(f) || f.Name == "expiresAt"
-		if v.next[f.Name] == v.current[f.Name] || (rotates && changesWithRotation) {
+		if v.next[f.Name] == v.current[f.Name] || (rotatesCredential && changesWithRotation) {
 			continue
 		}
 
@@ -132,18 +132,18 @@ func keepsEdit(before, after, next string, mayReplace bool) bool {
 	nextLeaves := leavesOf(next)
 
 	// Whatever the edit has added must still be there.
-	for l, n := range afterLeaves.counts {
-		single := beforeLeaves.scalars[l.path] == 1 && afterLeaves.scalars[l.path] == 1 &&
+	for l, count := range afterLeaves.counts {
+		isSingleValue := beforeLeaves.scalars[l.path] == 1 && afterLeaves.scalars[l.path] == 1 &&
 			nextLeaves.scalars[l.path] == 1
-		replaced := mayReplace && single
-		if n > beforeLeaves.counts[l] && nextLeaves.counts[l] < n && !replaced {
+		replaced := mayReplace && isSingleValue
+		if count > beforeLeaves.counts[l] && nextLeaves.counts[l] < count && !replaced {
 			return false
 		}
 	}
 
 	// Whatever the edit has removed must not come back.
-	for l, n := range beforeLeaves.counts {
-		if n > afterLeaves.counts[l] && nextLeaves.counts[l] > afterLeaves.counts[l] {
+	for l, count := range beforeLeaves.counts {
+		if count > afterLeaves.counts[l] && nextLeaves.counts[l] > afterLeaves.counts[l] {
 			return false
 		}
 	}

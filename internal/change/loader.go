@@ -259,7 +259,7 @@ func (l *loader) readItems() error {
 		if h, ok := moduleHashes[listed.Object.Key()]; ok {
 			it.digest = h.digest
 			it.same = maphash.Bytes(h.seed, rec.Data) == h.hash
-		} else if it.digest, it.secretDigest, err = digests(listed.Object); err != nil {
+		} else if it.digest, it.secretDigest, err = editionDigests(listed.Object); err != nil {
 			return err
 		}
 		if !it.same {
@@ -311,7 +311,7 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 	public := it.digest
 	secret := it.secretDigest
 	if public == "" {
-		if public, secret, err = digests(it.Object); err != nil {
+		if public, secret, err = editionDigests(it.Object); err != nil {
 			return false, err
 		}
 	}
@@ -350,7 +350,7 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 		}
 
 		list.File = it.File
-		l.newSerials[name] = list.push(e, i)
+		l.newSerials[name] = list.appendEdition(e, i)
 		return true, nil
 	}
 
@@ -420,7 +420,7 @@ func (l *loader) sealDigest(ctx context.Context, key resource.Key, secret string
 func (l *loader) recordRemoval(list *listing, name string, serial uint64) {
 	removalIndex := slices.IndexFunc(list.Editions, func(e edition) bool { return e.Digest == "" })
 	if latest := list.latest(); latest.Digest != "" && latest.Serial == serial {
-		serial = list.push(edition{}, removalIndex)
+		serial = list.appendEdition(edition{}, removalIndex)
 	} else if removalIndex >= 0 {
 		serial = max(serial, list.Editions[removalIndex].Serial)
 	}

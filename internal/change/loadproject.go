@@ -218,7 +218,7 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 		return nil
 	}
 
-	public, _, err := digests(obj)
+	public, _, err := editionDigests(obj)
 	asListed := slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Digest == public })
 	message := fmt.Sprintf("%s is no longer in %s", key, list.File)
 	switch {

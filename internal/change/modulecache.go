@@ -46,7 +46,7 @@ func (c *ModuleCache) hashModules(listed []Listed) map[resource.Key]hashedModule
 			hashed.seed = maphash.MakeSeed()
 			// The digest of an edition leaves out the project.
 			if m.Project != "" {
-				hashed.digest, _, _ = digests(m)
+				hashed.digest, _, _ = editionDigests(m)
 			}
 			hashed.hash = maphash.Bytes(hashed.seed, data)
 		}

@@ -98,7 +98,7 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 
 	var public, secret string
 	if change.Object != nil {
-		public, secret, err = digests(change.Object)
+		public, secret, err = editionDigests(change.Object)
 	} else {
 		public, err = l.removalDigest(change.Key)
 	}
