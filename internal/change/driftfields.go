@@ -167,7 +167,7 @@ func leavesOf(value string) leaves {
 			return
 		}
 		if value.Type != gjson.JSON {
-			all.counts[leaf{path, value.Raw}]++
+			all.counts[leaf{path: path, value: value.Raw}]++
 			all.scalars[path]++
 			return
 		}
