@@ -15,8 +15,8 @@ type fieldValues map[string]string
 // driftVersions holds the versions of a [drift] in a form that can be compared field by field.
 type driftVersions struct {
 	next, current fieldValues
-	earlier       []fieldValues
-	restored      bool // current comes from a revert or a rollback
+	earlier       []fieldValues // newest first
+	restored      bool          // current comes from a revert or a rollback
 }
 
 // decodeVersions decodes the versions of the resource. A secret field counts as unchanged if the deployment keeps its
@@ -104,7 +104,7 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 		return nil
 	}
 
-	deployed := v.earlier[len(v.earlier)-1]
+	deployed := v.earlier[len(v.earlier)-1] // the version before the first manual change
 	rotatesCredential := v.hasNewCredential(kind)
 	for _, f := range kind.Fields {
 		changesWithRotation := isCredentialValue(f) || f.Name == "expiresAt"
@@ -112,7 +112,8 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 			continue
 		}
 
-		// New code may lack a fix that was made by hand, and a new role may lift a restriction.
+		// The files may give a manually changed value a third one without a warning, except in credentials and in code
+		// (type "bytes") that was written by hand: new code may lack that fix, and a new role may lift a restriction.
 		mayReplace := !kind.Credential && (f.Type != "bytes" || v.restored)
 		if v.restoresOldValue(f.Name) || !keepsEdit(deployed[f.Name], v.current[f.Name], v.next[f.Name], mayReplace) {
 			fields = append(fields, f.Name)
@@ -159,6 +160,7 @@ type leaves struct {
 	scalars map[string]int // the number of scalars at each path
 }
 
+// leavesOf counts the scalars and member names in a JSON value, at any depth. It ignores nulls.
 func leavesOf(value string) leaves {
 	all := leaves{counts: map[leaf]int{}, scalars: map[string]int{}}
 	var walk func(path string, value gjson.Result)
@@ -166,7 +168,7 @@ func leavesOf(value string) leaves {
 		if value.Type == gjson.Null {
 			return
 		}
-		if value.Type != gjson.JSON {
+		if value.Type != gjson.JSON { // a scalar, and no object or array
 			all.counts[leaf{path: path, value: value.Raw}]++
 			all.scalars[path]++
 			return
