@@ -58,7 +58,7 @@ func setOperations(
 	if err != nil {
 		return nil, err
 	}
-	body, err := in.mergeInto(storedFields)
+	body, err := in.mergedBody(storedFields)
 	if err != nil {
 		return nil, err
 	}

@@ -100,8 +100,8 @@ func suggestKey(unknownKeys, allowed []string) string {
 	return resource.FieldHint(unknownKeys[0], "the keys are", allowed)
 }
 
-// require returns an error that names those of the fields that were not given, if there are any.
-func (in *input) require(fields []string) error {
+// checkRequired returns an error that names those of the fields that were not given, if there are any.
+func (in *input) checkRequired(fields []string) error {
 	var missing []string
 	for _, f := range fields {
 		if _, ok := in.values[f]; !ok {

@@ -83,11 +83,11 @@ func without(words []string, word string) []string {
 	return slices.DeleteFunc(slices.Clone(words), func(w string) bool { return w == word })
 }
 
-// nounCommands returns a command for each kind, with its verbs as subcommands.
-func (s *commands) nounCommands() []*cobra.Command {
-	var nouns []*cobra.Command
+// kindCommands returns a command for each kind, with its verbs as subcommands.
+func (s *commands) kindCommands() []*cobra.Command {
+	var kindCmds []*cobra.Command
 	for _, kind := range resource.All {
-		noun := &cobra.Command{
+		kindCmd := &cobra.Command{
 			Use: kind.Name, Aliases: append([]string{kind.Plural}, kind.Aliases...),
 			Short: "Manage " + kind.Plural, Long: kind.Help + "\n\n" + fieldHelp(kind, everyField),
 			GroupID: session.GroupResources,
@@ -100,32 +100,32 @@ func (s *commands) nounCommands() []*cobra.Command {
 				v.fields = newKeyFields
 				v.run = runCreateKey
 			}
-			noun.AddCommand(s.verbCommand(kind, v))
+			kindCmd.AddCommand(s.verbCommand(kind, v))
 		}
 
 		if kind.Name == "service" {
-			noun.AddCommand(s.verbCommand(kind, subresourceVerb("health", "Show the upstream health of a %s")))
+			kindCmd.AddCommand(s.verbCommand(kind, subresourceVerb("health", "Show the upstream health of a %s")))
 		}
 		if kind.Name == "domain" {
-			noun.AddCommand(s.verbCommand(kind, subresourceVerb("status", "Show the certificates of a %s")))
+			kindCmd.AddCommand(s.verbCommand(kind, subresourceVerb("status", "Show the certificates of a %s")))
 		}
 		if kind.Name == "consumer" {
-			noun.AddCommand(s.usageCommand(kind))
+			kindCmd.AddCommand(s.usageCommand(kind))
 		}
 
-		noun.AddCommand(session.HelpCommand(noun))
-		nouns = append(nouns, noun)
+		kindCmd.AddCommand(session.HelpCommand(kindCmd))
+		kindCmds = append(kindCmds, kindCmd)
 	}
-	return append(nouns, s.instanceCommand())
+	return append(kindCmds, s.instanceCommand())
 }
 
 // verbCommand returns the command for one verb of a kind.
 func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 	allowed, required := v.fields(kind)
 	var dryRun bool
-	var sourceKind *resource.Kind // set if the command can print a resource's source code
+	var kindWithSource *resource.Kind // set if the command can print a resource's source code
 	if v.name == getVerb {
-		sourceKind = kind
+		kindWithSource = kind
 	}
 
 	cmd := &cobra.Command{
@@ -135,12 +135,12 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 		Long:    verbSummary(kind, v) + ".\n\n" + fieldHelp(kind, v.fields),
 		Example: exampleText(s.Name, kind, v),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s.warnAboutFile(cmd, args)
+			s.warnIfFollowMeantFile(cmd, args)
 			in, err := s.readInput(kind, args, allowed)
 			if err != nil {
 				return err
 			}
-			if err := in.require(s.requiredKeys(kind, required)); err != nil {
+			if err := in.checkRequired(s.requiredKeys(kind, required)); err != nil {
 				return err
 			}
 
@@ -152,8 +152,8 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 			if v.name == "create" {
 				s.warnIfTokenUnscoped(in)
 			}
-			printsValue := s.Flags.Output == session.FormatValue && v.name == "create" && in.needsGeneratedValue()
-			if err := s.CheckOutput(sourceKind); err != nil && !printsValue {
+			printsCredential := s.Flags.Output == session.FormatValue && v.name == "create" && in.needsGeneratedValue()
+			if err := s.CheckOutput(kindWithSource); err != nil && !printsCredential {
 				return err
 			}
 
@@ -244,8 +244,8 @@ func subresourceVerb(name, short string) verb {
 	}}
 }
 
-// maxLinked is the most referring resources that an error names.
-const maxLinked = 5
+// maxLinkedNames is the most referring resources that an error names.
+const maxLinkedNames = 5
 
 // nameLinkedResourcesInError adds names to an error such as "routes still linked", with which the server refuses to
 // delete key. It returns other errors unchanged.
@@ -277,8 +277,8 @@ func nameLinkedResourcesInError(ctx context.Context, client *adminclient.Client,
 	if len(names) == 0 {
 		return err
 	}
-	if len(names) > maxLinked {
-		names = append(names[:maxLinked], fmt.Sprintf("and %d more", len(names)-maxLinked))
+	if len(names) > maxLinkedNames {
+		names = append(names[:maxLinkedNames], fmt.Sprintf("and %d more", len(names)-maxLinkedNames))
 	}
 	return fmt.Errorf("%w: %s", err, strings.Join(names, ", "))
 }

@@ -71,12 +71,12 @@ func (s *commands) printPolicies(
 		cmd,
 		adminclient.Get(nil, "api", "v1", "policy"),
 		s.Last(session.Decoded(func(all []policyinfo.Policy) error {
-			chosen, text, err := format(all)
+			data, text, err := format(all)
 			if err != nil {
 				return err
 			}
 			if s.ForPrograms(cmd) {
-				return s.PrintValue(chosen)
+				return s.PrintValue(data)
 			}
 			_, err = fmt.Fprint(s.Stdout, text)
 			return err

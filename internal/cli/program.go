@@ -98,7 +98,7 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 	}
 
 	if cmd == root {
-		err = cmp.Or(checkVerbFirst(root, args), err)
+		err = cmp.Or(suggestKindBeforeVerb(root, args), err)
 	}
 	if message := err.Error(); message != "" {
 		fmt.Fprintln(stderr, text.Printable(message))
@@ -122,7 +122,7 @@ type commands struct {
 func Exit(code int, text string) error { return session.Exit(code, text) }
 
 // rootCommand builds a new tree of commands, so that runs share nothing. extra is [Program.Commands], and may be nil.
-func (s *commands) rootCommand(extra func() []*cobra.Command) *cobra.Command {
+func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Command {
 	name, _, _ := strings.Cut(s.Name, " ")
 	root := &cobra.Command{
 		Use:         name,
@@ -154,17 +154,17 @@ func (s *commands) rootCommand(extra func() []*cobra.Command) *cobra.Command {
 		&cobra.Group{ID: session.GroupNode, Title: "Server:"},
 	)
 
-	if extra != nil {
+	if extraCommands != nil {
 		root.AddGroup(&cobra.Group{ID: GroupAuthors, Title: "Development, without a server:"})
-		root.AddCommand(extra()...)
+		root.AddCommand(extraCommands()...)
 	}
-	root.AddCommand(s.nounCommands()...)
+	root.AddCommand(s.kindCommands()...)
 	root.AddCommand(rollouts.Commands(s.Session)...)
 	root.AddCommand(importexport.Commands(s.Session)...)
 	root.AddCommand(cluster.Commands(s.Session)...)
 	root.AddCommand(reports.Commands(s.Session)...)
 	root.AddCommand(s.historyCommand(), s.revertCommand(), s.rollbackCommand())
-	root.AddCommand(s.nodeCommands()...)
+	root.AddCommand(s.serverCommands()...)
 	root.AddCommand(s.versionCommand())
 
 	root.SetHelpCommand(session.HelpCommand(root))
@@ -210,8 +210,8 @@ func (s *commands) printVersion() error {
 	return err
 }
 
-// nodeCommands returns the commands that ask about the server instead of managing resources.
-func (s *commands) nodeCommands() []*cobra.Command {
+// serverCommands returns the commands that ask about the server instead of managing resources.
+func (s *commands) serverCommands() []*cobra.Command {
 	changelog := s.RequestCommand(
 		"changelog", "Show the change count and a state hash for comparing nodes", http.MethodGet, "changelog",
 	)

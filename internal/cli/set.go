@@ -18,16 +18,16 @@ import (
 // runSet changes the given fields and keeps the others. It fails if someone else changes the resource between the read
 // and the write.
 func runSet(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
-	before, version, err := in.fetchStored(ctx, client)
+	storedFields, version, err := in.fetchStored(ctx, client)
 	if err != nil {
 		return err
 	}
-	body, err := in.mergeInto(before)
+	body, err := in.mergedBody(storedFields)
 	if err != nil {
 		return err
 	}
 
-	written, err := in.put(ctx, client, body, before, adminclient.Condition{Version: version})
+	written, err := in.put(ctx, client, body, storedFields, adminclient.Condition{Version: version})
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		return fmt.Errorf("%w; it was modified concurrently, so run the command again", err)
 	}
@@ -70,13 +70,13 @@ func (in *input) hasNonKeyField() bool {
 	return false
 }
 
-// mergeInto returns the request body that stores the resource whose fields are before, with the given fields replaced.
-func (in *input) mergeInto(before map[string]json.RawMessage) (json.RawMessage, error) {
+// mergedBody returns the request body that stores the resource whose fields are before, with the given fields replaced.
+func (in *input) mergedBody(storedFields map[string]json.RawMessage) (json.RawMessage, error) {
 	if in.kind.Scope == resource.InCollection {
 		if in.values["data"] == nil {
-			return before["data"], nil
+			return storedFields["data"], nil
 		}
-		return mergePatch(before["data"], in.values["data"])
+		return mergePatch(storedFields["data"], in.values["data"])
 	}
 
 	// The body has a version, so the server assumes that its durations came from the server, and does not check their
@@ -89,7 +89,7 @@ func (in *input) mergeInto(before map[string]json.RawMessage) (json.RawMessage, 
 		}
 	}
 
-	merged := maps.Clone(before)
+	merged := maps.Clone(storedFields)
 	if rule, ok := extensionRules[in.kind.Name]; ok && in.values[rule.from] != nil {
 		delete(merged, rule.field) // it described the previous file
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// checkVerbFirst returns an error that suggests the right order if args have the verb before the kind, as in "get
-// routes".
-func checkVerbFirst(root *cobra.Command, args []string) error {
+// suggestKindBeforeVerb returns an error that suggests the right order if args have the verb before the kind, as in
+// "get routes".
+func suggestKindBeforeVerb(root *cobra.Command, args []string) error {
 	_ = root.ParseFlags(args) // the words before an unknown flag are enough
 	words := root.Flags().Args()
 	if len(words) < 2 {
@@ -24,19 +24,20 @@ func checkVerbFirst(root *cobra.Command, args []string) error {
 	}
 
 	kind, ok := resource.ByName(words[1])
-	name := cmp.Or(session.Synonyms[words[0]], words[0])
-	hasName := func(v verb) bool { return v.name == name || slices.Contains(v.aliases, name) }
+	verbName := cmp.Or(session.Synonyms[words[0]], words[0])
+	hasName := func(v verb) bool { return v.name == verbName || slices.Contains(v.aliases, verbName) }
 	if !ok || !slices.ContainsFunc(verbs, hasName) {
 		return nil
 	}
-	if name == getVerb && len(words) == 2 { // "get routes" names no resource
-		name = "list"
+	if verbName == getVerb && len(words) == 2 { // "get routes" names no resource
+		verbName = "list"
 	}
-	return session.Exit(session.ExitFailure, session.UnknownCommand(root, words[0], kind.Name+" "+name))
+	return session.Exit(session.ExitFailure, session.UnknownCommand(root, words[0], kind.Name+" "+verbName))
 }
 
-// warnAboutFile warns if -f seems to name a resource file. It cannot be an error, because a.yaml is a valid name.
-func (s *commands) warnAboutFile(cmd *cobra.Command, args []string) {
+// warnIfFollowMeantFile warns if -f seems to name a resource file. It cannot be an error, because a.yaml is a valid
+// name.
+func (s *commands) warnIfFollowMeantFile(cmd *cobra.Command, args []string) {
 	isFile := func(arg string) bool {
 		return arg == "-" ||
 			(!strings.Contains(arg, "=") && slices.Contains([]string{".", ".yaml", ".yml", ".json"}, filepath.Ext(arg)))

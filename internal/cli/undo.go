@@ -19,16 +19,16 @@ import (
 // undoFlags are the flags of revert and rollback.
 type undoFlags struct{ yes, dryRun bool }
 
-func (u *undoFlags) register(s *commands, cmd *cobra.Command) {
+func (u *undoFlags) addTo(s *commands, cmd *cobra.Command) {
 	s.StrictFlag(cmd)
 	s.ShowValuesFlag(cmd)
 	cmd.Flags().BoolVarP(&u.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&u.dryRun, "dry-run", false, "show the changes without applying them")
 }
 
-// run calls undo as a dry run and shows the changes. Once the user has confirmed them, it calls undo again to make
-// them.
-func (u *undoFlags) run(s *commands, cmd *cobra.Command, undo func(dryRun bool) (*adminclient.Effects, error)) error {
+// previewAndApply calls undo as a dry run and shows the changes. Once the user has confirmed them, it calls undo again
+// to make them.
+func (u *undoFlags) previewAndApply(s *commands, cmd *cobra.Command, undo func(dryRun bool) (*adminclient.Effects, error)) error {
 	effects, err := undo(true)
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 				return err
 			}
 			return s.Connected(cmd, func(client *adminclient.Client) error {
-				return u.run(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
+				return u.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					effects, err := client.Revert(cmd.Context(), index, credentials, dryRun)
 					if err == nil && credentials != "keep" &&
 						slices.ContainsFunc(effects.Warnings, adminclient.IsSkippedCredentialWarning) {
@@ -102,7 +102,7 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 	_ = cmd.RegisterFlagCompletionFunc(
 		"credentials", cobra.FixedCompletions([]string{"restore", "keep"}, cobra.ShellCompDirectiveNoFileComp),
 	)
-	u.register(s, cmd)
+	u.addTo(s, cmd)
 	return cmd
 }
 
@@ -130,12 +130,12 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 			if err != nil {
 				return err
 			}
-			if err := errors.Join(in.require(required), in.checkOneNamespace()); err != nil {
+			if err := errors.Join(in.checkRequired(required), in.checkOneNamespace()); err != nil {
 				return err
 			}
 
 			return s.Connected(cmd, func(client *adminclient.Client) error {
-				return u.run(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
+				return u.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					return client.Rollback(cmd.Context(), in.key(), version, dryRun)
 				})
 			})
@@ -144,6 +144,6 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 
 	cmd.Flags().Uint64Var(&version, "to", 0, "`version` to restore: an index shown by history")
 	_ = cmd.RegisterFlagCompletionFunc("to", s.completeIndexes)
-	u.register(s, cmd)
+	u.addTo(s, cmd)
 	return cmd
 }

@@ -42,7 +42,7 @@ func (s *commands) usageCommand(consumer *resource.Kind) *cobra.Command {
 func (s *commands) printUsage(data json.RawMessage) error {
 	var rows []json.RawMessage
 	_ = json.Unmarshal(data, &rows) // PrintData reports invalid JSON
-	firstModel := slices.IndexFunc(rows, func(row json.RawMessage) bool {
+	firstModelRow := slices.IndexFunc(rows, func(row json.RawMessage) bool {
 		return bytes.HasPrefix(row, []byte(`{"model":`))
 	})
 	if s.Flags.Output != session.FormatTable || len(rows) == 0 {
@@ -52,15 +52,15 @@ func (s *commands) printUsage(data json.RawMessage) error {
 	for i, row := range rows {
 		rows[i] = formatAmounts(row)
 	}
-	if firstModel <= 0 { // there is only one sort of row
+	if firstModelRow <= 0 { // there is only one sort of row
 		return s.PrintValue(rows)
 	}
 
-	if err := s.PrintValue(rows[:firstModel]); err != nil {
+	if err := s.PrintValue(rows[:firstModelRow]); err != nil {
 		return err
 	}
 	fmt.Fprintln(s.Stdout)
-	return s.PrintValue(rows[firstModel:])
+	return s.PrintValue(rows[firstModelRow:])
 }
 
 // formatAmounts formats the amounts of a quota, which are in millionths if they are costs. It edits the JSON as text to
@@ -68,8 +68,8 @@ func (s *commands) printUsage(data json.RawMessage) error {
 func formatAmounts(row []byte) []byte {
 	var q ratelimit.Quota
 	_ = json.Unmarshal(row, &q) // any other row stays as it is
-	for name, n := range map[string]int64{`"limit":`: int64(q.Limit), `"used":`: q.Used, `"remaining":`: q.Remaining} {
-		row = bytes.Replace(row, fmt.Append(nil, name, n), []byte(name+ratelimit.Format(q.Count, n)), 1)
+	for memberPrefix, amount := range map[string]int64{`"limit":`: int64(q.Limit), `"used":`: q.Used, `"remaining":`: q.Remaining} {
+		row = bytes.Replace(row, fmt.Append(nil, memberPrefix, amount), []byte(memberPrefix+ratelimit.Format(q.Count, amount)), 1)
 	}
 	return row
 }

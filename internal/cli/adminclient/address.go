@@ -26,7 +26,7 @@ type address struct {
 // defaultPath.
 func parseAddress(raw, defaultPath string) (address, error) {
 	raw = strings.TrimSpace(raw)
-	if path, ok := unixPath(raw); ok {
+	if path, ok := unixSocketPath(raw); ok {
 		if path == "" {
 			return address{}, errors.New("unix// must be followed by the path of a socket")
 		}
@@ -61,9 +61,9 @@ func parseAddress(raw, defaultPath string) (address, error) {
 	return address{base: *u, user: user}, nil
 }
 
-// unixPath returns the socket path of unix//path, as in Caddy's configuration, or of unix:///path. It drops a |mode
-// suffix.
-func unixPath(raw string) (string, bool) {
+// unixSocketPath returns the socket path of unix//path, as in Caddy's configuration, or of unix:///path. It drops a
+// |mode suffix.
+func unixSocketPath(raw string) (string, bool) {
 	path, ok := strings.CutPrefix(raw, "unix://")
 	if !ok {
 		path, ok = strings.CutPrefix(raw, "unix/")
@@ -72,8 +72,8 @@ func unixPath(raw string) (string, bool) {
 	return path, ok
 }
 
-// url returns the base URL with the escaped segments and the query added.
-func (a address) url(segments []string, query url.Values) string {
+// urlFor returns the base URL with the escaped segments and the query added.
+func (a address) urlFor(segments []string, query url.Values) string {
 	u := a.base
 	var path, escaped strings.Builder
 	path.WriteString(u.Path)

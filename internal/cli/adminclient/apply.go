@@ -69,18 +69,18 @@ type Effects struct {
 
 // Apply performs the operations atomically.
 func (c *Client) Apply(ctx context.Context, ops []Operation) (*Effects, error) {
-	return c.apply(ctx, "apply", ops, nil)
+	return c.postOperations(ctx, "apply", ops, nil)
 }
 
 // Plan returns what Apply would do, and fails where Apply would. The versions in the result are those that the plan was
 // made on.
 func (c *Client) Plan(ctx context.Context, ops []Operation) (*Effects, error) {
-	return c.apply(ctx, "apply", ops, url.Values{"dryRun": {"true"}})
+	return c.postOperations(ctx, "apply", ops, url.Values{"dryRun": {"true"}})
 }
 
 // Compare returns which operations would have an effect, without validating them together.
 func (c *Client) Compare(ctx context.Context, ops []Operation) (*Effects, error) {
-	return c.apply(ctx, "compare", ops, url.Values{"dryRun": {"true"}})
+	return c.postOperations(ctx, "compare", ops, url.Values{"dryRun": {"true"}})
 }
 
 // Unlisted returns the effects of pruning a project. Without one, it lists the other resources that came from files.
@@ -103,8 +103,8 @@ func (c *Client) Unlisted(ctx context.Context, project string, listed iter.Seq[r
 // Unsupported reports whether [Client.Compare] or [Client.Unlisted] failed because the server lacks the endpoint.
 func Unsupported(err error) bool { return err != nil && resource.CodeOf(err) == resource.NotFound }
 
-// apply posts operations to an endpoint, and checks that the response has an effect for each.
-func (c *Client) apply(ctx context.Context, endpoint string, ops []Operation, query url.Values) (*Effects, error) {
+// postOperations posts operations to an endpoint, and checks that the response has an effect for each.
+func (c *Client) postOperations(ctx context.Context, endpoint string, ops []Operation, query url.Values) (*Effects, error) {
 	effects, response, err := c.fetchEffects(ctx, Call{
 		Method: http.MethodPost,
 		Path:   []string{"api", "v1", endpoint},
@@ -177,17 +177,17 @@ func (c *Client) Revert(ctx context.Context, index uint64, credentials string, d
 	if credentials != "" {
 		query.Set("credentials", credentials)
 	}
-	return c.undo(ctx, []string{"history", strconv.FormatUint(index, 10), "revert"}, query, nil, dryRun)
+	return c.postUndo(ctx, []string{"history", strconv.FormatUint(index, 10), "revert"}, query, nil, dryRun)
 }
 
 // Rollback restores a version of a resource, or with dryRun only plans that. Version 0 means the most recent one that
 // differs from the current one.
 func (c *Client) Rollback(ctx context.Context, key resource.Key, version uint64, dryRun bool) (*Effects, error) {
 	body := map[string]any{"kind": key.Kind, "key": key.Fields(), "version": version}
-	return c.undo(ctx, []string{"history", "rollback"}, url.Values{}, body, dryRun)
+	return c.postUndo(ctx, []string{"history", "rollback"}, url.Values{}, body, dryRun)
 }
 
-func (c *Client) undo(ctx context.Context, path []string, query url.Values, body any, dryRun bool) (*Effects, error) {
+func (c *Client) postUndo(ctx context.Context, path []string, query url.Values, body any, dryRun bool) (*Effects, error) {
 	if dryRun {
 		query.Set("dryRun", "true")
 	}

@@ -181,7 +181,7 @@ func (c *Client) Do(ctx context.Context, call Call) (*Response, error) {
 		}
 	}
 
-	target, err := url.Parse(c.address.url(call.Path, call.Query))
+	target, err := url.Parse(c.address.urlFor(call.Path, call.Query))
 	if err != nil {
 		return nil, fmt.Errorf("admin address: %w", err)
 	}

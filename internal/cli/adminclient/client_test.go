@@ -59,7 +59,7 @@ func TestAddress(t *testing.T) {
 				}
 				return
 			}
-			if u := got.url([]string{"x"}, nil); u != tt.url || got.socket != tt.socket || tt.err != "" {
+			if u := got.urlFor([]string{"x"}, nil); u != tt.url || got.socket != tt.socket || tt.err != "" {
 				t.Errorf("%q, socket %q; want %q, %q, %q", u, got.socket, tt.url, tt.socket, tt.err)
 			}
 		})
@@ -73,7 +73,7 @@ func TestSegmentsStaySegments(t *testing.T) {
 	}
 
 	for _, name := range []string{"a/b", "..", ".", "%2F", "a?b", "a#b", "é", "a b", "a;b", "//", "\x00"} {
-		u, err := url.Parse(addr.url([]string{"x", name, "y"}, nil))
+		u, err := url.Parse(addr.urlFor([]string{"x", name, "y"}, nil))
 		if err != nil {
 			t.Fatal(err)
 		}

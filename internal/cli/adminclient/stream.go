@@ -69,7 +69,7 @@ func (r *errorRecorder) Read(p []byte) (int, error) {
 
 // stream sends a request with a streamed body, and returns only a successful response. The caller closes its body.
 func (c *Client) stream(ctx context.Context, call Call, body io.Reader) (*http.Response, error) {
-	target, err := url.Parse(c.address.url(call.Path, call.Query))
+	target, err := url.Parse(c.address.urlFor(call.Path, call.Query))
 	if err != nil {
 		return nil, fmt.Errorf("admin address: %w", err)
 	}
