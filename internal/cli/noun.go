@@ -233,15 +233,14 @@ func runGet(ctx context.Context, s *commands, client *adminclient.Client, in *in
 
 // subresourceVerb returns the verb that shows a subresource, such as the health of a service.
 func subresourceVerb(name, short string) verb {
-	return verb{name, nil, short, keyFields, false, func(
-		ctx context.Context, s *commands, client *adminclient.Client, in *input,
-	) error {
+	run := func(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 		data, err := client.Get(ctx, in.key(), name)
 		if err != nil {
 			return err
 		}
 		return s.PrintData(data)
-	}}
+	}
+	return verb{name: name, short: short, fields: keyFields, run: run}
 }
 
 // maxLinkedNames is the most referring resources that an error names.
