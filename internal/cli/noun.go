@@ -83,7 +83,7 @@ func without(words []string, word string) []string {
 	return slices.DeleteFunc(slices.Clone(words), func(w string) bool { return w == word })
 }
 
-// kindCommands returns a command for each kind, with its verbs as subcommands.
+// kindCommands returns a command for each kind of resource, such as route, with its verbs as subcommands.
 func (s *commands) kindCommands() []*cobra.Command {
 	var kindCmds []*cobra.Command
 	for _, kind := range resource.All {
@@ -91,11 +91,12 @@ func (s *commands) kindCommands() []*cobra.Command {
 			Use: kind.Name, Aliases: append([]string{kind.Plural}, kind.Aliases...),
 			Short: "Manage " + kind.Plural, Long: kind.Help + "\n\n" + fieldHelp(kind, everyField),
 			GroupID: session.GroupResources,
-			Example: exampleText(s.Name, kind, verbs[0]),
+			Example: exampleText(s.Name, kind, verbs[0]), // the examples of create
 			RunE:    session.HelpOrNoTopic,
 		}
 
 		for _, v := range verbs {
+			// Keys and tokens have a create of their own, which generates the credential.
 			if display.IsBearer(kind) && v.name == "create" {
 				v.fields = newKeyFields
 				v.run = runCreateKey
@@ -119,11 +120,12 @@ func (s *commands) kindCommands() []*cobra.Command {
 	return append(kindCmds, s.instanceCommand())
 }
 
-// verbCommand returns the command for one verb of a kind.
+// verbCommand returns the command for one verb of a kind, such as "route create". It reads the fields from the
+// arguments, checks them and the output format, and then runs the verb, or shows its plan for --dry-run.
 func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 	allowed, required := v.fields(kind)
 	var dryRun bool
-	var kindWithSource *resource.Kind // set if the command can print a resource's source code
+	var kindWithSource *resource.Kind // nil unless the command can print a resource's source code
 	if v.name == getVerb {
 		kindWithSource = kind
 	}
@@ -152,6 +154,7 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 			if v.name == "create" {
 				s.warnIfTokenUnscoped(in)
 			}
+			// -o value, which CheckOutput rejects, is allowed only to print a generated key or token.
 			printsCredential := s.Flags.Output == session.FormatValue && v.name == "create" && in.needsGeneratedValue()
 			if err := s.CheckOutput(kindWithSource); err != nil && !printsCredential {
 				return err
@@ -206,11 +209,13 @@ func runDelete(ctx context.Context, s *commands, client *adminclient.Client, in 
 	return nameLinkedResourcesInError(ctx, client, in.key(), client.Delete(ctx, in.key(), adminclient.Condition{}))
 }
 
+// runList prints the resources of a kind in a namespace, or a page of the documents of a collection.
 func runList(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	if in.kind.Scope == resource.InCollection {
 		return listDocuments(ctx, s, client, in)
 	}
 
+	// The scope is all of a resource's key but its name: the namespace, if the kind has one.
 	var scope []string
 	for _, name := range without(in.kind.KeyFields(), in.kind.KeyFields()[len(in.kind.KeyFields())-1]) {
 		scope = append(scope, in.stringValue(name))
@@ -263,7 +268,8 @@ func nameLinkedResourcesInError(ctx context.Context, client *adminclient.Client,
 	kind := resource.All[kindIndex]
 
 	var names []string
-	// Errors are ignored: a resource that cannot be read is left out.
+	// The key of a namespace has no Namespace, so its Name says where to look. Errors are ignored: a resource that
+	// cannot be read is left out.
 	_ = plan.EachOf(ctx, client.Untraced(), kind, cmp.Or(key.Namespace, key.Name), func(data json.RawMessage) error {
 		pointsToKey := func(r resource.Reference) bool { return r.Target == key }
 		obj, err := resource.Decode(kind, data, resource.Lenient)

@@ -80,6 +80,7 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 	s.Stderr = stderr
 
 	root := s.rootCommand(p.Commands)
+	// This is dgate-cli, which lacks the commands that need Caddy.
 	if p.Commands == nil {
 		root.AddCommand(caddyOnlyCommands()...)
 	}
@@ -97,10 +98,11 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 		return exitOK
 	}
 
+	// No subcommand was recognized, perhaps because the words are swapped, as in "get routes".
 	if cmd == root {
 		err = cmp.Or(suggestKindBeforeVerb(root, args), err)
 	}
-	if message := err.Error(); message != "" {
+	if message := err.Error(); message != "" { // an error may carry only an exit code
 		fmt.Fprintln(stderr, text.Printable(message))
 	}
 	return session.ExitCode(err)
@@ -121,7 +123,8 @@ type commands struct {
 // Exit returns an error that ends the program with the given exit code. If text is empty, nothing is printed.
 func Exit(code int, text string) error { return session.Exit(code, text) }
 
-// rootCommand builds a new tree of commands, so that runs share nothing. extra is [Program.Commands], and may be nil.
+// rootCommand builds a new tree of commands, so that runs share nothing. extraCommands is [Program.Commands], and may
+// be nil.
 func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Command {
 	name, _, _ := strings.Cut(s.Name, " ")
 	root := &cobra.Command{
@@ -139,6 +142,7 @@ func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Com
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			s.ChooseOutput(cmd)
+			// --version replaces whatever command was given.
 			if s.Flags.Version {
 				cmd.RunE = func(*cobra.Command, []string) error { return s.printVersion() }
 			}

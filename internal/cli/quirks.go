@@ -64,7 +64,7 @@ func setFieldFromFileExtension(in *input, p pair) {
 
 	extension := strings.ToLower(filepath.Ext(p.value))
 	if in.npmBundled {
-		extension = ".js"
+		extension = ".js" // bundling produces JavaScript, also from TypeScript
 	}
 	if value, ok := rule.byExtension[extension]; ok {
 		in.values[rule.field] = display.Quote(value)

@@ -70,7 +70,8 @@ func (in *input) hasNonKeyField() bool {
 	return false
 }
 
-// mergedBody returns the request body that stores the resource whose fields are before, with the given fields replaced.
+// mergedBody returns the request body for set: storedFields, with those that the user gave replaced. For a document,
+// it is the stored data with the given data applied as a merge patch.
 func (in *input) mergedBody(storedFields map[string]json.RawMessage) (json.RawMessage, error) {
 	if in.kind.Scope == resource.InCollection {
 		if in.values["data"] == nil {
@@ -79,8 +80,8 @@ func (in *input) mergedBody(storedFields map[string]json.RawMessage) (json.RawMe
 		return mergePatch(storedFields["data"], in.values["data"])
 	}
 
-	// The body has a version, so the server assumes that its durations came from the server, and does not check their
-	// units.
+	// The body will have the stored version number. The server then trusts its durations, and does not check for a
+	// forgotten unit, so that is done here.
 	for _, p := range in.pairs {
 		if f, ok := in.kind.FieldByName(p.key); ok && f.Type == "duration" {
 			if err := resource.CheckUnit(f.Name, in.values[f.Name]); err != nil {
@@ -91,10 +92,13 @@ func (in *input) mergedBody(storedFields map[string]json.RawMessage) (json.RawMe
 
 	merged := maps.Clone(storedFields)
 	if rule, ok := extensionRules[in.kind.Name]; ok && in.values[rule.from] != nil {
-		delete(merged, rule.field) // it described the previous file
+		// The stored value, such as moduleType, was for the file that is being replaced.
+		delete(merged, rule.field)
 	}
 	if in.kind.Name == "route" && in.values["preserveHost"] != nil {
-		delete(merged, "version") // so that false counts; see resource.HostMarker
+		// In a body with a version, the server would not take preserveHost=false as the user's choice; see
+		// resource.HostMarker.
+		delete(merged, "version")
 	}
 	maps.Copy(merged, in.values)
 	return resource.PlainJSON(merged)
@@ -147,7 +151,7 @@ func describeReplacement(kind *resource.Kind, key resource.Key, before, after js
 	for _, f := range kind.Fields {
 		switch old := oldFields[f.Name]; {
 		case bytes.Equal(old, newFields[f.Name]): // unchanged
-		case f.Quiet || f.Type == "bytes":
+		case f.Quiet || f.Type == "bytes": // large or secret, so the old value is not shown
 			changes = append(changes, f.Name)
 		case old == nil:
 			changes = append(changes, f.Name+" (was not set)")

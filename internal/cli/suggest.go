@@ -15,7 +15,7 @@ import (
 )
 
 // suggestKindBeforeVerb returns an error that suggests the right order if args have the verb before the kind, as in
-// "get routes".
+// "get routes". Otherwise it returns nil.
 func suggestKindBeforeVerb(root *cobra.Command, args []string) error {
 	_ = root.ParseFlags(args) // the words before an unknown flag are enough
 	words := root.Flags().Args()
@@ -35,8 +35,8 @@ func suggestKindBeforeVerb(root *cobra.Command, args []string) error {
 	return session.Exit(session.ExitFailure, session.UnknownCommand(root, words[0], kind.Name+" "+verbName))
 }
 
-// warnIfFollowMeantFile warns if -f seems to name a resource file. It cannot be an error, because a.yaml is a valid
-// name.
+// warnIfFollowMeantFile warns if -f, which is --follow for these commands, seems to be meant for a resource file. It
+// cannot be an error, because a.yaml is a valid name of a resource.
 func (s *commands) warnIfFollowMeantFile(cmd *cobra.Command, args []string) {
 	isFile := func(arg string) bool {
 		return arg == "-" ||

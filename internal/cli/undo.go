@@ -41,11 +41,13 @@ func (u *undoFlags) previewAndApply(s *commands, cmd *cobra.Command, undo func(d
 		for _, e := range effects.Each {
 			plan.ShowChange(s.Session, e.Action, e.Kind, e.Key, e.Fields)
 		}
+		// Drops are values that modules keep in dgate/storage, and that the undo would delete.
 		for _, values := range effects.Drops {
 			fmt.Fprintln(s.Stderr, "drops from dgate/storage:", display.Line(values))
 		}
 	}
 
+	// Stop after the preview if it failed, if only a dry run was asked for, or if nothing would change.
 	if err := cmp.Or(err, s.CheckStrict()); err != nil || u.dryRun || !plan.Differs(effects) {
 		return err
 	}
@@ -53,7 +55,7 @@ func (u *undoFlags) previewAndApply(s *commands, cmd *cobra.Command, undo func(d
 		return err
 	}
 
-	if effects, err = undo(false); err != nil {
+	if effects, err = undo(false); err != nil { // no dry run this time
 		return err
 	}
 	s.Warn(effects.Warnings...)
@@ -64,6 +66,7 @@ func (u *undoFlags) previewAndApply(s *commands, cmd *cobra.Command, undo func(d
 	return err
 }
 
+// revertCommand returns the command that undoes all changes of one transaction.
 func (s *commands) revertCommand() *cobra.Command {
 	var u undoFlags
 	var credentials string
@@ -85,6 +88,8 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 			return s.Connected(cmd, func(client *adminclient.Client) error {
 				return u.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					effects, err := client.Revert(cmd.Context(), index, credentials, dryRun)
+					// An older server skips credentials with a warning. That is acceptable only if the user wants to
+					// keep them.
 					if err == nil && credentials != "keep" &&
 						slices.ContainsFunc(effects.Warnings, adminclient.IsSkippedCredentialWarning) {
 						return nil, errors.New(
@@ -106,9 +111,10 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 	return cmd
 }
 
+// rollbackCommand returns the command that restores an earlier version of one resource.
 func (s *commands) rollbackCommand() *cobra.Command {
 	var u undoFlags
-	var version uint64
+	var version uint64 // 0 means the most recent different version
 	cmd := &cobra.Command{
 		Use: "rollback <kind> <name>", Short: "Restore an earlier version of a resource", GroupID: session.GroupHistory,
 		Long: `Restore an earlier version of one resource, even a deleted one: the most recent

@@ -52,7 +52,7 @@ func (s *commands) printUsage(data json.RawMessage) error {
 	for i, row := range rows {
 		rows[i] = formatAmounts(row)
 	}
-	if firstModelRow <= 0 { // there is only one sort of row
+	if firstModelRow <= 0 { // only quotas (-1) or only models (0), so one table is enough
 		return s.PrintValue(rows)
 	}
 
@@ -69,7 +69,7 @@ func formatAmounts(row []byte) []byte {
 	var q ratelimit.Quota
 	_ = json.Unmarshal(row, &q) // any other row stays as it is
 	for memberPrefix, amount := range map[string]int64{`"limit":`: int64(q.Limit), `"used":`: q.Used, `"remaining":`: q.Remaining} {
-		row = bytes.Replace(row, fmt.Append(nil, memberPrefix, amount), []byte(memberPrefix+ratelimit.Format(q.Count, amount)), 1)
+		row = bytes.Replace(row, fmt.Append(nil, memberPrefix, amount), []byte(memberPrefix+ratelimit.Format(q.Count, amount)), 1) // Count says what the quota counts
 	}
 	return row
 }

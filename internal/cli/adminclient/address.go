@@ -22,8 +22,8 @@ type address struct {
 	socket string // path of a unix socket, or empty
 }
 
-// parseAddress parses a URL, whose scheme and path are optional, or unix//path. An address without a path gets
-// defaultPath.
+// parseAddress parses the address of an admin API: a URL, whose scheme and path are optional, or unix//path for a
+// socket. An address without a path gets defaultPath.
 func parseAddress(raw, defaultPath string) (address, error) {
 	raw = strings.TrimSpace(raw)
 	if path, ok := unixSocketPath(raw); ok {

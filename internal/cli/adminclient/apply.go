@@ -83,7 +83,8 @@ func (c *Client) Compare(ctx context.Context, ops []Operation) (*Effects, error)
 	return c.postOperations(ctx, "compare", ops, url.Values{"dryRun": {"true"}})
 }
 
-// Unlisted returns the effects of pruning a project. Without one, it lists the other resources that came from files.
+// Unlisted returns the deletions that pruning a project would make: those of its resources that are not in listed.
+// Without a project, it returns the unlisted resources that came from files.
 func (c *Client) Unlisted(ctx context.Context, project string, listed iter.Seq[resource.Key]) (*Effects, error) {
 	names := map[string]map[string][]string{} // by kind and namespace
 	for key := range listed {
