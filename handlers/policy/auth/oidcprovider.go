@@ -102,15 +102,15 @@ func (p *provider) discover(ctx context.Context) (*metadata, error) {
 		}
 	}
 
-	p.report(ctx, "OIDC discovery", p.err)
+	p.reportAttempt(ctx, "OIDC discovery", p.err)
 	if p.meta == nil {
 		return nil, fmt.Errorf("OpenID Connect discovery failed: %w", p.err)
 	}
 	return p.meta, nil
 }
 
-// report records the result of a call to the provider, in the namespace of the request.
-func (p *provider) report(ctx context.Context, task string, err error) {
+// reportAttempt records the result of a call to the provider, in the namespace of the request.
+func (p *provider) reportAttempt(ctx context.Context, task string, err error) {
 	// Keep only the first line, because the libraries append the response's body, which may repeat a token.
 	if err != nil {
 		line, _, _ := strings.Cut(err.Error(), "\n")
@@ -154,15 +154,15 @@ func (p *provider) discoverEndpoints(ctx context.Context, config *oauth2.Config)
 	return meta, nil
 }
 
-// exchange redeems an authorization code for a session.
-func (p *provider) exchange(
-	ctx context.Context, config *oauth2.Config, code string, l *login, tenants []string,
+// exchangeCode redeems an authorization code for a session.
+func (p *provider) exchangeCode(
+	ctx context.Context, config *oauth2.Config, code string, pending *login, tenants []string,
 ) (*session, error) {
 	meta, err := p.discoverEndpoints(ctx, config)
 	if err != nil {
 		return nil, err
 	}
-	token, err := config.Exchange(p.clientContext(ctx), code, oauth2.VerifierOption(l.Verifier))
+	token, err := config.Exchange(p.clientContext(ctx), code, oauth2.VerifierOption(pending.Verifier))
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +173,7 @@ func (p *provider) exchange(
 		return nil, err
 	case id == nil:
 		return nil, errors.New("the response has no ID token")
-	case !constantTimeEqual(id.Nonce, l.Nonce):
+	case !constantTimeEqual(id.Nonce, pending.Nonce):
 		return nil, errors.New("the ID token has the wrong nonce")
 	}
 
@@ -183,7 +183,7 @@ func (p *provider) exchange(
 			zap.String("issuer", p.issuer),
 		)
 	}
-	return s, s.setClaims(p.userInfo(ctx, meta, token, id.Subject), nil)
+	return s, s.storeExtraClaims(p.fetchUserInfo(ctx, meta, token, id.Subject), nil)
 }
 
 // newSession verifies a token response, and returns its session. id is nil if the response has no ID token.
@@ -231,10 +231,10 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 	}
 
 	if time.Now().After(shared.session.Renew) && time.Since(shared.lastAttempt) >= jwt.RetryInterval {
-		next, err := p.refresh(context.WithoutCancel(ctx), config, shared.session)
+		next, err := p.redeemRefreshToken(context.WithoutCancel(ctx), config, shared.session)
 		// invalid_grant is the normal end of one user's session, and says nothing about the provider.
 		if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); !ok || rejected.ErrorCode != "invalid_grant" {
-			p.report(ctx, "OIDC refresh", err)
+			p.reportAttempt(ctx, "OIDC refresh", err)
 		}
 
 		shared.lastAttempt = time.Now()
@@ -253,9 +253,9 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 
 func (s *session) refreshHash() [sha256.Size]byte { return sha256.Sum256([]byte(s.Refresh)) }
 
-// refresh redeems the refresh token. If the new ID token cannot be verified, as when the keys are unavailable, the
-// error comes with the old session and the new refresh token, because the old token may be spent.
-func (p *provider) refresh(ctx context.Context, config *oauth2.Config, old *session) (*session, error) {
+// redeemRefreshToken redeems the refresh token. If the new ID token cannot be verified, as when the keys are
+// unavailable, the error comes with the old session and the new refresh token, because the old token may be spent.
+func (p *provider) redeemRefreshToken(ctx context.Context, config *oauth2.Config, old *session) (*session, error) {
 	meta, err := p.discoverEndpoints(ctx, config)
 	if err != nil {
 		return nil, err
@@ -285,8 +285,8 @@ func (p *provider) refresh(ctx context.Context, config *oauth2.Config, old *sess
 
 	s.Page = old.Page
 	s.Renewable = old.Renewable
-	info := p.userInfo(ctx, meta, token, oldClaims["sub"])
-	if err := s.setClaims(info, oldClaims); err != nil {
+	info := p.fetchUserInfo(ctx, meta, token, oldClaims["sub"])
+	if err := s.storeExtraClaims(info, oldClaims); err != nil {
 		return nil, err
 	}
 
@@ -298,9 +298,9 @@ func (p *provider) refresh(ctx context.Context, config *oauth2.Config, old *sess
 	return s, nil
 }
 
-// userInfo returns the claims of the UserInfo endpoint, or nil. A failure is not fatal, because the access token may be
-// restricted to another API.
-func (p *provider) userInfo(
+// fetchUserInfo returns the claims of the UserInfo endpoint, or nil. A failure is not fatal, because the access token
+// may be restricted to another API.
+func (p *provider) fetchUserInfo(
 	ctx context.Context, meta *metadata, token *oauth2.Token, subject any,
 ) (claims map[string]json.RawMessage) {
 	if meta.UserInfoEndpoint() == "" {
@@ -315,7 +315,7 @@ func (p *provider) userInfo(
 		err = info.Claims(&claims)
 	}
 
-	p.report(ctx, "OIDC UserInfo", err)
+	p.reportAttempt(ctx, "OIDC UserInfo", err)
 	if err != nil {
 		p.logger.Load().Warn(
 			"cannot fetch UserInfo; claims may be missing", zap.String("issuer", p.issuer), zap.Error(err),
@@ -342,7 +342,7 @@ func (p *provider) revoke(ctx context.Context, config *oauth2.Config, s *session
 	}
 
 	ctx = context.WithoutCancel(ctx) // the user may close the page at once
-	p.report(ctx, "OIDC revocation", p.postRevocation(ctx, config, meta.Revocation, s.Refresh))
+	p.reportAttempt(ctx, "OIDC revocation", p.postRevocation(ctx, config, meta.Revocation, s.Refresh))
 }
 
 // postRevocation asks the endpoint to revoke a refresh token. It authenticates the client as a token request does.
@@ -351,8 +351,8 @@ func (p *provider) postRevocation(ctx context.Context, config *oauth2.Config, en
 	defer cancel()
 
 	form := url.Values{"token": {token}, "token_type_hint": {"refresh_token"}}
-	inForm := config.Endpoint.AuthStyle == oauth2.AuthStyleInParams
-	if inForm {
+	credentialsInForm := config.Endpoint.AuthStyle == oauth2.AuthStyleInParams
+	if credentialsInForm {
 		form.Set("client_id", config.ClientID)
 		form.Set("client_secret", config.ClientSecret)
 	}
@@ -362,7 +362,7 @@ func (p *provider) postRevocation(ctx context.Context, config *oauth2.Config, en
 		return err
 	}
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	if !inForm {
+	if !credentialsInForm {
 		r.SetBasicAuth(url.QueryEscape(config.ClientID), url.QueryEscape(config.ClientSecret))
 	}
 

@@ -83,9 +83,9 @@ func parseClaimSet(data []byte) (claims map[string]any, err error) {
 	return claims, err
 }
 
-// setClaims stores in s.UserInfo the claims that the ID token lacks. info is the UserInfo response, and oldClaims are
-// the claims of the session that this one renews. Both may be nil.
-func (s *session) setClaims(info map[string]json.RawMessage, oldClaims map[string]any) error {
+// storeExtraClaims stores in s.UserInfo the claims that the ID token lacks. info is the UserInfo response, and
+// oldClaims are the claims of the session that this one renews. Both may be nil.
+func (s *session) storeExtraClaims(info map[string]json.RawMessage, oldClaims map[string]any) error {
 	extra := map[string]any{}
 	for _, name := range loginClaims {
 		extra[name] = oldClaims[name]
@@ -96,8 +96,8 @@ func (s *session) setClaims(info map[string]json.RawMessage, oldClaims map[strin
 
 	for name, value := range info {
 		extra[name] = value
-		fixed := slices.Contains(protocolClaims, name) || slices.Contains(loginClaims, name)
-		if !fixed && !slices.Contains(s.Renewable, name) {
+		describesLogin := slices.Contains(protocolClaims, name) || slices.Contains(loginClaims, name)
+		if !describesLogin && !slices.Contains(s.Renewable, name) {
 			s.Renewable = append(slices.Clip(s.Renewable), name) // the previous session shares the array
 		}
 	}

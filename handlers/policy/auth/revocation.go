@@ -24,7 +24,7 @@ type keyWatch struct {
 	fired  atomic.Bool // whether the timer has run; such a watch is not reused
 	ctx    context.Context
 	cancel context.CancelFunc
-	writer *watchedWriter
+	writer *revocationWriter
 
 	namespace, key, consumer string
 }
@@ -39,7 +39,7 @@ func (k *KeyAuth) serveUntilRevoked(
 	watch.consumer = consumer
 
 	watch.ctx, watch.cancel = context.WithCancel(r.Context())
-	watch.writer = &watchedWriter{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, policy: k}
+	watch.writer = &revocationWriter{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, policy: k}
 	watch.timer.Reset(recheckInterval)
 
 	defer func() {
@@ -52,7 +52,7 @@ func (k *KeyAuth) serveUntilRevoked(
 	}()
 
 	err := next.ServeHTTP(watch.writer, r.WithContext(watch.ctx))
-	if revoked := watch.writer.revoked.Load(); revoked != nil {
+	if revoked := watch.writer.revocation.Load(); revoked != nil {
 		request.StateOf(r).Reason = (*revoked).Error()
 		if err != nil {
 			return k.reject(w, *revoked)
@@ -61,17 +61,17 @@ func (k *KeyAuth) serveUntilRevoked(
 	return err
 }
 
-// watchedWriter replaces the status 499, which handlers write for a canceled request because they assume that its
+// revocationWriter replaces the status 499, which handlers write for a canceled request because they assume that its
 // client has left.
-type watchedWriter struct {
+type revocationWriter struct {
 	caddyhttp.ResponseWriterWrapper
-	policy  *KeyAuth
-	revoked atomic.Pointer[error]
+	policy     *KeyAuth
+	revocation atomic.Pointer[error]
 }
 
 // WriteHeader implements [http.ResponseWriter].
-func (w *watchedWriter) WriteHeader(status int) {
-	if revoked := w.revoked.Load(); revoked != nil && status == httpmsg.StatusClientClosed {
+func (w *revocationWriter) WriteHeader(status int) {
+	if revoked := w.revocation.Load(); revoked != nil && status == httpmsg.StatusClientClosed {
 		status = request.StatusOf(w.policy.reject(w, *revoked))
 	}
 	w.ResponseWriter.WriteHeader(status)
@@ -90,7 +90,7 @@ func (k *KeyAuth) newWatch() any {
 		switch {
 		case watch.ctx.Err() != nil: // the request has ended
 		case err != nil:
-			watch.writer.revoked.Store(&err)
+			watch.writer.revocation.Store(&err)
 			watch.cancel()
 		default:
 			watch.timer.Reset(recheckInterval)

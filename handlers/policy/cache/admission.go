@@ -32,7 +32,7 @@ func (f *fetch) mayServeStale(status int, now time.Time) bool {
 // would skip: a guard or a hook has looked at the client, a canary has taken the request, or a step has identified its
 // user.
 func (f *fetch) isClientSpecific() bool {
-	passedGuard := f.state.Personal() != f.personalBefore
+	passedGuard := f.state.Personal() != f.personalMarksBefore
 	enteredCanary := f.state.InCanary && f.key.canary == ""
 	return passedGuard || enteredCanary || request.IdentityOf(f.r).Subject != f.subject
 }
@@ -58,25 +58,25 @@ func (f *fetch) newEntry(now time.Time) *entry {
 	if e == nil || f.variesByLaterHeader(e) {
 		return nil
 	}
-	if !f.mayStore(e) {
+	if !f.isSafeForKeyUsers(e) {
 		f.state.SetField(logField, cacheBypass)
 		return nil
 	}
 
 	e.fetchTime = now.Sub(f.requestTime)
 	if f.key.route == "" {
-		e.outdated = f.state.Outdated
+		e.routesChanged = f.state.Outdated
 	}
 	return e
 }
 
-// mayStore reports whether a response is public or its key names its user. RFC 9111 would also share one with
+// isSafeForKeyUsers reports whether a response is public or its key names its user. RFC 9111 would also share one with
 // must-revalidate, which applications send on personal pages.
-func (f *fetch) mayStore(e *entry) bool {
-	if f.key.user.common {
+func (f *fetch) isSafeForKeyUsers(e *entry) bool {
+	if f.key.user.allUsers {
 		return e.suitsAllUsers()
 	}
-	return e.public || !f.key.user.shared
+	return e.public || !f.key.user.mayBeSeveralUsers
 }
 
 // suitsAllUsers reports whether a response is public, and varies at most by content negotiation and CORS. Any other
@@ -99,10 +99,10 @@ func (f *fetch) variesByLaterHeader(e *entry) bool {
 	})
 }
 
-// supersede removes the entries that a new response with this status shows to be outdated, so that they are no longer
-// served stale. A 404 or 410 in place of a success removes the URL for all routes and users. A 5xx, or a status such as
-// 429, says nothing about the resource and removes nothing.
-func (f *fetch) supersede(status int) {
+// removeSuperseded removes the entries that a new response with this status shows to be outdated, so that they are no
+// longer served stale. A 404 or 410 in place of a success removes the URL for all routes and users. A 5xx, or a status
+// such as 429, says nothing about the resource and removes nothing.
+func (f *fetch) removeSuperseded(status int) {
 	switch {
 	case f.staleEntry == nil || status >= 500 || isRequestSpecificStatus(status):
 	case (status == http.StatusNotFound || status == http.StatusGone) && f.staleEntry.status < 400:

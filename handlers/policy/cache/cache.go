@@ -103,16 +103,16 @@ type Cache struct {
 	// be right for every user whom the earlier steps admit. Default: false.
 	SharePublic bool `json:"share_public,omitempty"`
 
-	env      *policy.Env
-	level    int            // the feature level that the options need
-	id       string         // a hash of the options, equal on all nodes
-	purgers  []netip.Prefix // the parsed option purge
-	store    *cacheStore
-	stores   *storeSet          // the stores of all caches
-	bypassed bool               // see Bypassed
-	place    func() *site.Place // where the handler is in its site; nil for a step
-	logger   *zap.Logger
-	events   *request.Reporter
+	env             *policy.Env
+	minFeatureLevel int            // the feature level that the options need
+	optionsHash     string         // a hash of the options, equal on all nodes
+	purgeRanges     []netip.Prefix // the parsed option purge
+	store           *cacheStore
+	stores          *storeSet          // the stores of all caches
+	bypassed        bool               // see Bypassed
+	place           func() *site.Place // where the handler is in its site; nil for a step
+	logger          *zap.Logger
+	events          *request.Reporter
 }
 
 const (
@@ -161,7 +161,7 @@ func (c *Cache) UnmarshalJSON(data []byte) error {
 	}
 	// An older node rejects share_public even if it is false.
 	if json.Unmarshal(data, &present) == nil && present.SharePublic != nil {
-		c.level = state.LevelDeclared
+		c.minFeatureLevel = state.LevelDeclared
 	}
 
 	type fields Cache // drops the methods, which avoids recursion
@@ -169,7 +169,7 @@ func (c *Cache) UnmarshalJSON(data []byte) error {
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster].
-func (c *Cache) AdjustTraits(t *policy.Traits) { t.Level = max(t.Level, c.level) }
+func (c *Cache) AdjustTraits(t *policy.Traits) { t.Level = max(t.Level, c.minFeatureLevel) }
 
 // Provision implements [caddy.Provisioner].
 func (c *Cache) Provision(ctx caddy.Context) (err error) {
@@ -185,7 +185,7 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	c.id = fmt.Sprintf("%x", sha256.Sum256(encoded))
+	c.optionsHash = fmt.Sprintf("%x", sha256.Sum256(encoded))
 
 	for _, option := range [...]struct {
 		name     string
@@ -202,7 +202,7 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	}
 	c.MaxBody = cmp.Or(c.MaxBody, min(defaultCacheMaxBody, c.Size/4))
 
-	if c.purgers, err = options.Prefixes(c.Purge); err != nil {
+	if c.purgeRanges, err = options.Prefixes(c.Purge); err != nil {
 		return fmt.Errorf("purge: %w", err)
 	}
 

@@ -676,7 +676,7 @@ func TestCacheInvalidation(t *testing.T) {
 	if len(ct.cache.store.index.find(target{scheme: "http", host: "shop.test", path: "/c"})) > 0 {
 		t.Error("an answer from before a change was kept")
 	}
-	ct.cache.purgers = ct.cache.purgers[:0]
+	ct.cache.purgeRanges = ct.cache.purgeRanges[:0]
 	if w := ct.request("PURGE /a", ""); w.Code != http.StatusForbidden {
 		t.Errorf("a stranger got %d", w.Code)
 	}

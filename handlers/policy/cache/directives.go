@@ -76,9 +76,9 @@ func parseSeconds(text string) (span time.Duration, ok bool) {
 	return time.Duration(n) * time.Second, true
 }
 
-// parseTargeted reads CDN-Cache-Control, a structured dictionary (RFC 9213). It returns nil if the header is absent,
-// empty or invalid, also if a lifetime is not a number of seconds.
-func parseTargeted(lines []string) cacheControl {
+// parseCDNCacheControl reads CDN-Cache-Control, a structured dictionary (RFC 9213). It returns nil if the header is
+// absent, empty or invalid, also if a lifetime is not a number of seconds.
+func parseCDNCacheControl(lines []string) cacheControl {
 	if lines == nil {
 		return nil
 	}

@@ -28,8 +28,8 @@ type entry struct {
 	allowsAuthorization  bool          // whether it may also serve requests with Authorization
 	public               bool          // whether it may be shared between authenticated users
 
-	// outdated is set when the routes of a gateway behind the cache change. It is nil if there is none.
-	outdated *atomic.Bool
+	// routesChanged is set when the routes of a gateway behind the cache change. It is nil if there is none.
+	routesChanged *atomic.Bool
 }
 
 func (e *entry) isFresh(now time.Time) bool { return now.Sub(e.generated) < e.lifetime }
@@ -45,7 +45,7 @@ func (e *entry) usableWithin(now time.Time, window time.Duration) bool {
 func (e *entry) matches(h, earlier http.Header) bool {
 	barredByLogin := !e.allowsAuthorization && len(h["Authorization"]) > 0
 	barredByCookie := !e.explicitLifetime && len(h["Cookie"]) > 0
-	routesChanged := e.outdated != nil && e.outdated.Load()
+	routesChanged := e.routesChanged != nil && e.routesChanged.Load()
 	if barredByLogin || barredByCookie || routesChanged {
 		return false
 	}
@@ -94,11 +94,11 @@ func (e *entry) weight() int {
 func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, cacheStatus string) error {
 	header := w.Header()
 	// The values of Age, Cache-Status and Content-Length share one allocation with those of the stored headers.
-	computed := e.applyTo(header, 3)
-	computed[0] = strconv.FormatInt(int64(max(0, now.Sub(e.generated))/time.Second), 10)
-	computed[1] = cacheStatus
-	header["Age"] = computed[0:1:1]
-	appendValues(header, "Cache-Status", computed[1:2:2])
+	computedValues := e.applyTo(header, 3)
+	computedValues[0] = strconv.FormatInt(int64(max(0, now.Sub(e.generated))/time.Second), 10)
+	computedValues[1] = cacheStatus
+	header["Age"] = computedValues[0:1:1]
+	appendValues(header, "Cache-Status", computedValues[1:2:2])
 
 	if e.status == http.StatusOK && (r.Header["Range"] != nil || isConditional(r.Header)) {
 		if header["Content-Type"] == nil {
@@ -110,8 +110,8 @@ func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, cac
 	}
 
 	if e.status != http.StatusNoContent {
-		computed[2] = strconv.Itoa(len(e.body))
-		header["Content-Length"] = computed[2:3:3]
+		computedValues[2] = strconv.Itoa(len(e.body))
+		header["Content-Length"] = computedValues[2:3:3]
 	}
 	w.WriteHeader(e.status)
 	if r.Method == http.MethodHead {
@@ -121,10 +121,12 @@ func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, cac
 	return err
 }
 
-// validators are the request headers that ask whether the client's copy is current.
-var validators = [...]string{"If-None-Match", "If-Modified-Since"}
+// validatorHeaders are the request headers that ask whether the client's copy is current.
+var validatorHeaders = [...]string{"If-None-Match", "If-Modified-Since"}
 
-func isConditional(h http.Header) bool { return h[validators[0]] != nil || h[validators[1]] != nil }
+func isConditional(h http.Header) bool {
+	return h[validatorHeaders[0]] != nil || h[validatorHeaders[1]] != nil
+}
 
 // hasValidator reports whether the upstream can confirm the entry with a 304 response.
 func (e *entry) hasValidator() bool {

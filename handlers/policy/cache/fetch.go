@@ -29,13 +29,13 @@ type fetch struct {
 	state      *request.State
 	fwdReason  string // the fwd parameter of Cache-Status, such as "uri-miss"
 
-	r              *http.Request      // the client's request
-	requestHeader  http.Header        // the headers of r, before later steps edit them
-	requestTime    time.Time          // when the request was forwarded
-	invalidated    *atomic.Bool       // whether the URL has been invalidated since then
-	personalBefore uint32             // state.Personal() before the request was forwarded
-	cancel         context.CancelFunc // cancels the forwarded request
-	outlivesClient atomic.Bool        // the response is being stored, so it continues if the client leaves
+	r                   *http.Request      // the client's request
+	requestHeader       http.Header        // the headers of r, before later steps edit them
+	requestTime         time.Time          // when the request was forwarded
+	invalidated         *atomic.Bool       // whether the URL has been invalidated since then
+	personalMarksBefore uint32             // state.Personal() before the request was forwarded
+	cancel              context.CancelFunc // cancels the forwarded request
+	outlivesClient      atomic.Bool        // the response is being stored, so it continues if the client leaves
 
 	validating  bool       // whether the request was given the validators of the stale entry
 	requestBody *bodyProbe // the request body, if its length is unknown
@@ -63,7 +63,7 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	f.requestHeader = r.Header.Clone()
 	f.header = newDraft(w.Header())
 	f.state.SetField(logField, cacheMiss)
-	f.personalBefore = f.state.Personal()
+	f.personalMarksBefore = f.state.Personal()
 	f.requestTime = clock.Now()
 
 	// Register the fetch, so that an invalidation in the meantime keeps its response from being stored.
@@ -71,8 +71,8 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	if f.flight != nil {
 		f.invalidated = &f.flight.invalidated
 	}
-	f.cache.store.pending.add(f.key.slot, f.invalidated)
-	defer f.cache.store.pending.remove(f.key.slot, f.invalidated)
+	f.cache.store.pendingFetches.add(f.key.slot, f.invalidated)
+	defer f.cache.store.pendingFetches.remove(f.key.slot, f.invalidated)
 
 	f.validating = f.staleEntry != nil && f.staleEntry.hasValidator()
 	if f.validating {
@@ -87,7 +87,7 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	defer context.AfterFunc(r.Context(), f.onClientGone)()
 
 	defer func() {
-		f.flight.release() // has no effect if the flight has completed
+		f.flight.releaseWaiters() // has no effect if the flight has completed
 		if f.body != nil {
 			f.body.end()
 			<-f.body.done
@@ -111,7 +111,7 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 
 // addValidators adds the validators of the stale entry to the request.
 func (f *fetch) addValidators(h http.Header) {
-	for _, name := range validators {
+	for _, name := range validatorHeaders {
 		delete(h, name)
 	}
 	if tag := f.staleEntry.header["Etag"]; tag != nil {
@@ -157,7 +157,7 @@ func (f *fetch) WriteHeader(status int) {
 
 	cacheStatus := "dgate; fwd=" + f.fwdReason
 	f.entry = f.newEntry(now)
-	f.supersede(status)
+	f.removeSuperseded(status)
 	if f.entry != nil {
 		f.disposition = storing
 		f.outlivesClient.Store(true)
@@ -169,7 +169,7 @@ func (f *fetch) WriteHeader(status int) {
 		if f.flight != nil && f.entry == nil && status < 500 {
 			f.cache.store.markUncacheable(f.key, now)
 		}
-		f.flight.release()
+		f.flight.releaseWaiters()
 	}
 
 	f.copyHeaderToClient()
@@ -228,8 +228,8 @@ func (f *fetch) Write(p []byte) (int, error) {
 func (f *fetch) stopStoring() {
 	f.cache.store.markUncacheable(f.key, clock.Now())
 	f.entry = nil
-	f.supersede(f.status)
-	f.flight.release()
+	f.removeSuperseded(f.status)
+	f.flight.releaseWaiters()
 	f.outlivesClient.Store(false)
 
 	f.body.end()
@@ -271,7 +271,7 @@ func (f *fetch) finish(err error) error {
 			return f.serveStale(now, request.StatusOf(err))
 		}
 		if err != nil && f.r.Context().Err() == nil {
-			f.supersede(request.StatusOf(err))
+			f.removeSuperseded(request.StatusOf(err))
 		}
 		f.copyHeaderToClient()
 
@@ -282,24 +282,24 @@ func (f *fetch) finish(err error) error {
 		response, e := f.cache.freshen(f.staleEntry, f.requestHeader, f.header.edits().header, f.requestTime, now)
 		if e == nil {
 			f.discardStale()
-		} else if !f.isClientSpecific() && f.mayStore(e) {
+		} else if !f.isClientSpecific() && f.isSafeForKeyUsers(e) {
 			e.fetchTime = f.staleEntry.fetchTime // a 304 is quicker than a miss
-			f.complete(e, now)
+			f.storeAndShare(e, now)
 		}
-		f.flight.release() // the others need not wait for this client
+		f.flight.releaseWaiters() // the others need not wait for this client
 		return response.serve(f.ResponseWriter, f.r, now, "dgate; fwd=stale; fwd-status=304")
 
 	case f.disposition == storing && err == nil && f.header.trailers() == nil:
 		if length := f.header.Get("Content-Length"); length == "" || length == strconv.Itoa(len(f.body.data)) {
 			f.entry.body = bytes.Clone(f.body.data) // without the spare capacity of the buffer
-			f.complete(f.entry, now)
+			f.storeAndShare(f.entry, now)
 		}
 	}
 	return err
 }
 
-// complete stores an entry and hands it to the waiting requests.
-func (f *fetch) complete(e *entry, now time.Time) {
+// storeAndShare stores an entry and hands it to the waiting requests.
+func (f *fetch) storeAndShare(e *entry, now time.Time) {
 	k := f.key
 	if common, ok := f.cache.commonKey(k); ok && e.suitsAllUsers() {
 		k = common

@@ -28,8 +28,9 @@ type flight struct {
 	result string // cacheHit or cacheStale
 }
 
-// join returns the flight to wait for, or starts one that the caller leads. v has the stored variants, and may be nil.
-func (s *cacheStore) join(k cacheKey, v *variants, h http.Header) (f *flight, leads bool) {
+// joinOrStartFlight returns the flight to wait for, or starts one that the caller leads. v has the stored variants, and
+// may be nil.
+func (s *cacheStore) joinOrStartFlight(k cacheKey, v *variants, h http.Header) (f *flight, leads bool) {
 	key := flightKey{cacheKey: k}
 	if v != nil && len(v.entries) > 0 {
 		key.varyValues = strings.Join(valuesOf(h, v.entries[0].vary), "\n")
@@ -48,8 +49,8 @@ func (s *cacheStore) join(k cacheKey, v *variants, h http.Header) (f *flight, le
 	return f, true
 }
 
-// release lets the waiting requests ask the upstream themselves.
-func (f *flight) release() { f.complete(nil, "") }
+// releaseWaiters lets the waiting requests ask the upstream themselves.
+func (f *flight) releaseWaiters() { f.complete(nil, "") }
 
 // complete hands an entry to the waiting requests. Only the first call counts, and f may be nil.
 func (f *flight) complete(e *entry, result string) {

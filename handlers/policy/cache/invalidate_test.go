@@ -125,7 +125,7 @@ func TestCacheStoresDespiteWritesToOtherURLs(t *testing.T) {
 	if got := ct.request("GET /", "").Header().Get("Cache-Status"); !strings.Contains(got, "hit") {
 		t.Errorf("got %q", got)
 	}
-	if n := len(ct.cache.store.pending.values); n > 0 {
+	if n := len(ct.cache.store.pendingFetches.values); n > 0 {
 		t.Errorf("%d URLs are still pending", n)
 	}
 }

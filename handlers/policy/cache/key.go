@@ -40,11 +40,11 @@ type user struct {
 	id          identity.Key // also set by Caddy's own authentication
 	identity    uint64       // see [request.State.IdentityHash]
 	certificate uint64       // a hash of the client certificate, which the site may pass to the upstream in any way
-	// shared is true if the other fields may be equal for different users. Such a slot has only public responses, so
-	// its requests do not get the pages of anonymous clients either.
-	shared bool
-	// common is true for the slot that all authenticated users share; see [Cache.commonKey].
-	common bool
+	// mayBeSeveralUsers is true if the other fields may be equal for different users. Such a slot has only public
+	// responses, so its requests do not get the pages of anonymous clients either.
+	mayBeSeveralUsers bool
+	// allUsers is true for the slot that all authenticated users share; see [Cache.commonKey].
+	allUsers bool
 }
 
 // cacheKey is a slot and the revision of its route. Responses of a new revision replace those of the old one.
@@ -117,10 +117,10 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 func userOf(r *http.Request, state *request.State) user {
 	u := user{
 		id: request.IdentityOf(r).Key(), identity: state.IdentityHash(), certificate: request.CertificateHash(r),
-		shared: state.Script.Examined,
+		mayBeSeveralUsers: state.Script.Examined,
 	}
 	if r.Header["Authorization"] != nil && u != (user{}) {
-		u.shared = true // even a verified token may be that of a backend that acts for many customers
+		u.mayBeSeveralUsers = true // even a verified token may be that of a backend that acts for many customers
 	}
 	return u
 }
@@ -132,7 +132,7 @@ func (c *Cache) commonKey(k cacheKey) (_ cacheKey, ok bool) {
 		return k, false
 	}
 	authenticated := k.user.identity != 0 || k.user.id != (identity.Key{})
-	k.user = user{certificate: k.user.certificate, shared: true, common: true}
+	k.user = user{certificate: k.user.certificate, mayBeSeveralUsers: true, allUsers: true}
 	return k, authenticated
 }
 

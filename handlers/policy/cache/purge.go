@@ -51,11 +51,11 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(c.purgers, func(p netip.Prefix) bool { return p.Contains(addr) }) {
+	if !slices.ContainsFunc(c.purgeRanges, func(p netip.Prefix) bool { return p.Contains(addr) }) {
 		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("%s may not purge the cache", addr))
 	}
 
-	p := &purge{Cache: c.id, Namespace: key.namespace, Tags: tagsOf(r.Header)}
+	p := &purge{Cache: c.optionsHash, Namespace: key.namespace, Tags: tagsOf(r.Header)}
 	if len(p.Tags) == 0 {
 		p.Host = key.host
 		p.Path = key.path
@@ -97,7 +97,7 @@ func (c *Cache) Receive(message []byte) {
 	switch {
 	case json.Unmarshal(message, &p) != nil:
 		c.store.purge(func(slot, *entry) bool { return true })
-	case p.Cache == "" || p.Cache == c.id:
+	case p.Cache == "" || p.Cache == c.optionsHash:
 		c.store.purge(p.matches)
 	}
 }

@@ -83,7 +83,7 @@ func (c *Cache) newEntry(
 	general := parseCacheControl(h["Cache-Control"])
 	expires := h["Expires"]
 	cc := general
-	if targeted := parseTargeted(h["Cdn-Cache-Control"]); targeted != nil {
+	if targeted := parseCDNCacheControl(h["Cdn-Cache-Control"]); targeted != nil {
 		cc = targeted
 		expires = nil
 	}
@@ -202,7 +202,7 @@ func (c *Cache) freshen(
 	stored = c.newEntry(requestHeader, e.status, e.withHeader(header), requestTime, now)
 	if stored != nil {
 		stored.body = e.body
-		stored.outdated = e.outdated
+		stored.routesChanged = e.routesChanged
 		response.generated = stored.generated
 	}
 	return response, stored

@@ -45,7 +45,7 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 	case http.MethodOptions, http.MethodTrace, http.MethodConnect:
 		return next.ServeHTTP(w, r)
 	case methodPurge:
-		if c.purgers != nil {
+		if c.purgeRanges != nil {
 			return c.servePurge(w, r, k)
 		}
 		return next.ServeHTTP(w, r)
@@ -106,7 +106,7 @@ func (c *Cache) serveSafe(
 	// Wait for a concurrent request if there is one. A second round is needed if its response is for another variant,
 	// because only that response shows by which headers the requests differ.
 	for range 2 {
-		fl, leads := c.store.join(k, stored, r.Header)
+		fl, leads := c.store.joinOrStartFlight(k, stored, r.Header)
 		if leads {
 			// Another flight may have stored the entry since the lookup above.
 			if e := c.store.find(k).find(r.Header, earlier); e != nil && e.isFresh(now) {
@@ -166,7 +166,7 @@ func serveEntry(
 func (c *Cache) revalidate(
 	r *http.Request, earlier http.Header, next caddyhttp.Handler, k cacheKey, staleEntry *entry,
 ) {
-	fl, leads := c.store.join(k, c.store.find(k), r.Header)
+	fl, leads := c.store.joinOrStartFlight(k, c.store.find(k), r.Header)
 	if !leads {
 		return
 	}
@@ -177,7 +177,7 @@ func (c *Cache) revalidate(
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), revalidateTimeout)
 	clientReq := r
 	r = request.Detach(context.WithValue(ctx, insideFetchKey{}, true), r, w)
-	for _, name := range [...]string{"Range", "If-Range", validators[0], validators[1]} {
+	for _, name := range [...]string{"Range", "If-Range", validatorHeaders[0], validatorHeaders[1]} {
 		delete(r.Header, name)
 	}
 	r.Method = http.MethodGet

@@ -57,8 +57,8 @@ type cacheStore struct {
 	index *urlIndex[slot] // finds the slots of a URL
 	size  int             // the memory limit, in bytes
 
-	// pending has a flag for each forwarded request, which an invalidation of its URL sets.
-	pending *urlIndex[*atomic.Bool]
+	// pendingFetches has a flag for each forwarded request, which an invalidation of its URL sets.
+	pendingFetches *urlIndex[*atomic.Bool]
 
 	mu      sync.Mutex
 	flights map[flightKey]*flight
@@ -67,10 +67,10 @@ type cacheStore struct {
 func newCacheStore(size int64) (s *cacheStore, err error) {
 	index := newURLIndex[slot]() // the callback must not keep the store alive
 	s = &cacheStore{
-		pending: newURLIndex[*atomic.Bool](),
-		flights: map[flightKey]*flight{},
-		index:   index,
-		size:    int(min(size, math.MaxInt32)),
+		pendingFetches: newURLIndex[*atomic.Bool](),
+		flights:        map[flightKey]*flight{},
+		index:          index,
+		size:           int(min(size, math.MaxInt32)),
 	}
 	s.urls, err = otter.New(&otter.Options[slot, *variants]{
 		MaximumWeight: uint64(size), Weigher: slotWeight, //nolint:gosec // it is positive
@@ -152,7 +152,7 @@ func (s *cacheStore) discard(k cacheKey, outdated func(*entry) bool) {
 
 // invalidate removes the responses of all routes and users for a URL, and those that are in flight.
 func (s *cacheStore) invalidate(t target) {
-	for _, invalidated := range s.pending.find(t) {
+	for _, invalidated := range s.pendingFetches.find(t) {
 		invalidated.Store(true)
 	}
 	s.remove(t)
@@ -167,7 +167,7 @@ func (s *cacheStore) remove(t target) {
 
 // purge removes the slots with a matching entry, and returns their number.
 func (s *cacheStore) purge(matches func(slot, *entry) bool) (n int) {
-	for _, invalidated := range s.pending.all() { // their tags are not known yet
+	for _, invalidated := range s.pendingFetches.all() { // their tags are not known yet
 		invalidated.Store(true)
 	}
 	for k, v := range s.urls.All() {
