@@ -154,7 +154,8 @@ func (p *provider) discoverEndpoints(ctx context.Context, config *oauth2.Config)
 	return meta, nil
 }
 
-// exchangeCode redeems an authorization code for a session.
+// exchangeCode redeems an authorization code for a session. It verifies the ID token against the pending login, and
+// adds the claims of the UserInfo endpoint.
 func (p *provider) exchangeCode(
 	ctx context.Context, config *oauth2.Config, code string, pending *login, tenants []string,
 ) (*session, error) {
@@ -183,7 +184,7 @@ func (p *provider) exchangeCode(
 			zap.String("issuer", p.issuer),
 		)
 	}
-	return s, s.storeExtraClaims(p.fetchUserInfo(ctx, meta, token, id.Subject), nil)
+	return s, s.storeExtraClaims(p.fetchUserInfo(ctx, meta, token, id.Subject), nil) // a new login has no old claims
 }
 
 // newSession verifies a token response, and returns its session. id is nil if the response has no ID token.
@@ -213,6 +214,7 @@ func (p *provider) newSession(
 // renew returns the latest state of a session, with one token request for all concurrent callers. A session that
 // cannot be renewed stays valid until it expires.
 func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session) (*session, error) {
+	// All requests of a session find the same renewal by the hash of their refresh token.
 	shared := &renewal{session: s}
 	if existing, ok, _ := p.renewals.PeekOrAdd(s.refreshHash(), shared); ok {
 		shared = existing
@@ -230,6 +232,7 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 		shared.session = s
 	}
 
+	// Ask the provider if renewal is still due, but at most once in the retry interval.
 	if time.Now().After(shared.session.Renew) && time.Since(shared.lastAttempt) >= jwt.RetryInterval {
 		next, err := p.redeemRefreshToken(context.WithoutCancel(ctx), config, shared.session)
 		// invalid_grant is the normal end of one user's session, and says nothing about the provider.
@@ -269,6 +272,7 @@ func (p *provider) redeemRefreshToken(ctx context.Context, config *oauth2.Config
 	if err != nil {
 		return nil, err
 	}
+	// With a multi-tenant issuer, the new ID token must be for the same tenant as the old one.
 	tenant, _ := oldClaims["tid"].(string)
 	s, id, err := p.newSession(ctx, meta, config, token, []string{tenant})
 	switch {
@@ -278,7 +282,7 @@ func (p *provider) redeemRefreshToken(ctx context.Context, config *oauth2.Config
 		return &retry, err
 	case id == nil: // a refresh response need not have one
 		s.IDToken = old.IDToken
-		s.Outdated = true
+		s.Outdated = true // the old ID token may have outdated claims
 	case oldClaims["sub"] != id.Subject:
 		return nil, errors.New("the refreshed ID token has another subject")
 	}
@@ -290,7 +294,7 @@ func (p *provider) redeemRefreshToken(ctx context.Context, config *oauth2.Config
 		return nil, err
 	}
 
-	// Without UserInfo, the claims that came from it may be lost, so try again soon.
+	// Claims that came from UserInfo earlier (Renewable) may be missing now that it has failed, so renew again soon.
 	lostUserInfo := info == nil && len(s.Renewable) > 0
 	if retryAt := time.Now().Add(userInfoRetry); lostUserInfo && retryAt.Before(s.Renew) {
 		s.Renew = retryAt

@@ -61,6 +61,7 @@ func (s *session) tokenClaims() (map[string]any, error) {
 	if len(parts) != 3 {
 		return nil, errors.New("the session has no ID token")
 	}
+	// The second part is the payload. Its signature was verified when the token was received.
 	data, err := base64.RawURLEncoding.DecodeString(parts[1])
 	if err != nil {
 		return nil, err
@@ -106,6 +107,8 @@ func (s *session) storeExtraClaims(info map[string]json.RawMessage, oldClaims ma
 	if err != nil {
 		return err
 	}
+
+	// Keep only what the ID token does not have, to save space in the cookies.
 	for name, value := range extra {
 		if value == nil || inToken[name] != nil {
 			delete(extra, name)

@@ -22,7 +22,8 @@ type protectedResource struct {
 
 const metadataPrefix = "/.well-known/oauth-protected-resource"
 
-// newProtectedResource returns the metadata of j, or nil if it has no resource.
+// newProtectedResource validates the options resource and scopes of j, and returns the OAuth metadata that they
+// describe. It returns nil if j has no resource.
 func newProtectedResource(j *JWT) (*protectedResource, error) {
 	if j.Resource == "" && j.Scopes != nil {
 		return nil, policy.OptionError(
@@ -88,6 +89,7 @@ func (p *protectedResource) extendChallenge(challenge string) string {
 		return challenge
 	}
 
+	// The challenge already has parameters unless it is the bare scheme.
 	if challenge != "Bearer" {
 		challenge += ","
 	}

@@ -29,7 +29,8 @@ type keyWatch struct {
 	namespace, key, consumer string
 }
 
-// serveUntilRevoked passes a request to next for as long as its key is accepted.
+// serveUntilRevoked passes a request to next, and cancels it if its key stops being accepted. consumer is the name of
+// the key's owner.
 func (k *KeyAuth) serveUntilRevoked(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, key, consumer string,
 ) error {
@@ -54,6 +55,7 @@ func (k *KeyAuth) serveUntilRevoked(
 	err := next.ServeHTTP(watch.writer, r.WithContext(watch.ctx))
 	if revoked := watch.writer.revocation.Load(); revoked != nil {
 		request.StateOf(r).Reason = (*revoked).Error()
+		// The handlers have failed because of the cancellation, so report its cause instead.
 		if err != nil {
 			return k.reject(w, *revoked)
 		}
@@ -61,8 +63,8 @@ func (k *KeyAuth) serveUntilRevoked(
 	return err
 }
 
-// revocationWriter replaces the status 499, which handlers write for a canceled request because they assume that its
-// client has left.
+// revocationWriter replaces the status 499 with 401 or 403 if the key was revoked. Handlers write 499 for any canceled
+// request, because they assume that its client has left.
 type revocationWriter struct {
 	caddyhttp.ResponseWriterWrapper
 	policy     *KeyAuth
@@ -77,7 +79,8 @@ func (w *revocationWriter) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// newWatch returns a *keyWatch for the pool. Its timer does not fire until serveUntilRevoked resets it.
+// newWatch returns a *keyWatch for the pool. Its timer looks the key up again, and either cancels the request or
+// schedules the next check. It does not fire until serveUntilRevoked resets it.
 func (k *KeyAuth) newWatch() any {
 	watch := new(keyWatch)
 	watch.timer = time.AfterFunc(math.MaxInt64, func() {

@@ -32,7 +32,7 @@ func (f *fetch) mayServeStale(status int, now time.Time) bool {
 // would skip: a guard or a hook has looked at the client, a canary has taken the request, or a step has identified its
 // user.
 func (f *fetch) isClientSpecific() bool {
-	passedGuard := f.state.Personal() != f.personalMarksBefore
+	passedGuard := f.state.Personal() != f.personalMarksBefore // code that examines the client raises this count
 	enteredCanary := f.state.InCanary && f.key.canary == ""
 	return passedGuard || enteredCanary || request.IdentityOf(f.r).Subject != f.subject
 }
@@ -64,14 +64,15 @@ func (f *fetch) newEntry(now time.Time) *entry {
 	}
 
 	e.fetchTime = now.Sub(f.requestTime)
+	// Without a route in the key, the cache is in a site, and the gateway's routes may be behind it.
 	if f.key.route == "" {
 		e.routesChanged = f.state.Outdated
 	}
 	return e
 }
 
-// isSafeForKeyUsers reports whether a response is public or its key names its user. RFC 9111 would also share one with
-// must-revalidate, which applications send on personal pages.
+// isSafeForKeyUsers reports whether a response is right for all users who have the request's key: it is public, or the
+// key names one user. RFC 9111 would also share one with must-revalidate, which applications send on personal pages.
 func (f *fetch) isSafeForKeyUsers(e *entry) bool {
 	if f.key.user.allUsers {
 		return e.suitsAllUsers()
@@ -90,8 +91,8 @@ func (e *entry) suitsAllUsers() bool {
 }
 
 // variesByLaterHeader reports whether Vary names a request header that a later step has set. If a step sets X-Country
-// and the upstream varies by it, a lookup cannot choose the variant, because it runs before that step. Accept-Encoding
-// is exempt, because steps derive it only from the client's value.
+// and the upstream varies by it, a lookup cannot choose among the stored responses, because it runs before that step.
+// Accept-Encoding is exempt, because steps derive it only from the client's value.
 func (f *fetch) variesByLaterHeader(e *entry) bool {
 	return slices.ContainsFunc(e.vary, func(name string) bool {
 		return name != acceptEncoding && f.r.Header[name] != nil &&

@@ -45,11 +45,13 @@
 //
 // # Files
 //
-//   - serve.go and key.go: the lookup
-//   - fetch.go, flight.go, relay.go and headers.go: forwarding a miss
-//   - admission.go, rules.go, directives.go and site.go: what may be stored
-//   - entry.go, store.go and index.go: stored responses
-//   - invalidate.go and purge.go: removing them
+//   - serve.go and key.go: hits and misses, and which requests share a response
+//   - fetch.go, relay.go and headers.go: forwarding a miss, revalidating, and serving stale after an upstream error
+//   - flight.go: collapsing concurrent misses into one request
+//   - admission.go, rules.go and directives.go: what may be stored, and for how long
+//   - site.go: bypassing the cache where a hit would skip a rule of the site
+//   - entry.go, store.go and index.go: stored responses, and their eviction
+//   - invalidate.go and purge.go: removing them after a POST or the like, or a PURGE
 package cache
 
 import (
@@ -104,12 +106,12 @@ type Cache struct {
 	SharePublic bool `json:"share_public,omitempty"`
 
 	env             *policy.Env
-	minFeatureLevel int            // the feature level that the options need
-	optionsHash     string         // a hash of the options, equal on all nodes
+	minFeatureLevel int            // what a node must support to load these options
+	optionsHash     string         // equal on all nodes
 	purgeRanges     []netip.Prefix // the parsed option purge
 	store           *cacheStore
 	stores          *storeSet          // the stores of all caches
-	bypassed        bool               // see Bypassed
+	bypassed        bool               // whether it neither serves nor stores responses: see Bypassed
 	place           func() *site.Place // where the handler is in its site; nil for a step
 	logger          *zap.Logger
 	events          *request.Reporter
@@ -171,7 +173,8 @@ func (c *Cache) UnmarshalJSON(data []byte) error {
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (c *Cache) AdjustTraits(t *policy.Traits) { t.Level = max(t.Level, c.minFeatureLevel) }
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. It validates the options, fills in their defaults, and creates an empty
+// store, which it registers so that purges reach it.
 func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	c.env.LogWarnings(ctx, c)
 	c.env = cmp.Or(c.env, policy.SiteEnv())

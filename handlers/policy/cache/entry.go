@@ -90,7 +90,8 @@ func (e *entry) weight() int {
 	return weight
 }
 
-// serve responds to r with the entry, and adds cacheStatus to the header Cache-Status.
+// serve responds to r with the entry, and adds cacheStatus to the header Cache-Status. It also answers conditional and
+// range requests.
 func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, cacheStatus string) error {
 	header := w.Header()
 	// The values of Age, Cache-Status and Content-Length share one allocation with those of the stored headers.

@@ -25,7 +25,7 @@ type fetch struct {
 	key        cacheKey
 	subject    string  // the user's subject before the request was forwarded
 	staleEntry *entry  // the stale entry that this request refreshes, or nil
-	flight     *flight // the requests that wait for the response; nil if none can
+	flight     *flight // the identical requests that wait for this response; nil if none can
 	state      *request.State
 	fwdReason  string // the fwd parameter of Cache-Status, such as "uri-miss"
 
@@ -33,7 +33,7 @@ type fetch struct {
 	requestHeader       http.Header        // the headers of r, before later steps edit them
 	requestTime         time.Time          // when the request was forwarded
 	invalidated         *atomic.Bool       // whether the URL has been invalidated since then
-	personalMarksBefore uint32             // state.Personal() before the request was forwarded
+	personalMarksBefore uint32             // how often code had examined the client before the request was forwarded
 	cancel              context.CancelFunc // cancels the forwarded request
 	outlivesClient      atomic.Bool        // the response is being stored, so it continues if the client leaves
 
@@ -56,7 +56,8 @@ const (
 	useStored                      // the client gets what was stored before
 )
 
-// run forwards the request and responds to the client.
+// run forwards the request with f as its response writer, and responds to the client. If there is a stale entry with a
+// validator, it asks the upstream whether that is still current.
 func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	f.ResponseWriter = w
 	f.r = r
@@ -86,6 +87,7 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	defer cancel()
 	defer context.AfterFunc(r.Context(), f.onClientGone)()
 
+	// Also after a panic: let the waiting requests go on, and wait until the client has been sent the collected body.
 	defer func() {
 		f.flight.releaseWaiters() // has no effect if the flight has completed
 		if f.body != nil {
@@ -138,7 +140,8 @@ func (f *fetch) Header() http.Header {
 	return f.header.Header
 }
 
-// WriteHeader implements [http.ResponseWriter]. It decides what becomes of the response.
+// WriteHeader implements [http.ResponseWriter]. It decides whether the response is replaced by the stale entry, stored
+// while it is sent, or only passed on.
 func (f *fetch) WriteHeader(status int) {
 	if f.status != 0 {
 		return
@@ -262,7 +265,8 @@ func (f *fetch) FlushError() error {
 	return nil
 }
 
-// finish stores the response or serves the stored one, after the later handlers have returned err.
+// finish stores the response or serves the stored one, after the later handlers have returned err. A new response is
+// stored only if its body is complete.
 func (f *fetch) finish(err error) error {
 	now := clock.Now()
 	switch {
@@ -279,6 +283,7 @@ func (f *fetch) finish(err error) error {
 		return f.serveStale(now, f.status)
 
 	case f.disposition == useStored: // the upstream has confirmed the stale entry
+		// response is for this client. e is the same as an entry, or nil if it may no longer be stored.
 		response, e := f.cache.freshen(f.staleEntry, f.requestHeader, f.header.edits().header, f.requestTime, now)
 		if e == nil {
 			f.discardStale()
@@ -301,6 +306,7 @@ func (f *fetch) finish(err error) error {
 // storeAndShare stores an entry and hands it to the waiting requests.
 func (f *fetch) storeAndShare(e *entry, now time.Time) {
 	k := f.key
+	// With share_public, store it under the key that all authenticated users have in common.
 	if common, ok := f.cache.commonKey(k); ok && e.suitsAllUsers() {
 		k = common
 		if f.staleEntry != nil {

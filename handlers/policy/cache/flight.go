@@ -28,8 +28,8 @@ type flight struct {
 	result string // cacheHit or cacheStale
 }
 
-// joinOrStartFlight returns the flight to wait for, or starts one that the caller leads. v has the stored variants, and
-// may be nil.
+// joinOrStartFlight returns the flight to wait for, or starts one that the caller leads. v has the responses that are
+// stored for k, whose Vary tells which request headers matter. It may be nil.
 func (s *cacheStore) joinOrStartFlight(k cacheKey, v *variants, h http.Header) (f *flight, leads bool) {
 	key := flightKey{cacheKey: k}
 	if v != nil && len(v.entries) > 0 {
