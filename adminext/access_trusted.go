@@ -14,14 +14,14 @@ import (
 func (c *call) requireTrusted(action string) error {
 	switch {
 	case c.rights.token == nil && !isAuthenticatedOrLocal(c.r):
-		c.audit("refusing " + action + ": the request is neither authenticated nor from this machine")
+		c.logOperation("refusing " + action + ": the request is neither authenticated nor from this machine")
 		return errorWithStatus(
 			http.StatusForbidden, resource.Unauthorized,
 			"%s requires a local request to Caddy's admin endpoint (by localhost or an IP address) or an "+
 				"authenticated one: dgate_admin { token … }, basic_auth or client certificates", action,
 		)
 	case c.r.Method != http.MethodPost && isRemote(c.r):
-		c.audit("refusing " + action + ": the request is not a POST")
+		c.logOperation("refusing " + action + ": the request is not a POST")
 		return errorWithStatus(
 			http.StatusForbidden, resource.Unauthorized,
 			"%s exposes all secrets: send POST instead of %s, as the current dgate-cli does", action, c.r.Method,
@@ -47,7 +47,7 @@ func clusterToken(c *call) (*reply, error) {
 	if err != nil {
 		return nil, withConflictStatus(err)
 	}
-	c.audit("showing the join token")
+	c.logOperation("showing the join token")
 
 	rep := dataReply(http.StatusOK, joinToken{token})
 	rep.header.Set("Cache-Control", "no-store")

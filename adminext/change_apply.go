@@ -34,7 +34,7 @@ func apply(c *call) (*reply, error) {
 // readBatch decodes the operations in the request body. If they deploy a project, it marks the context of c.r as a
 // deployment.
 func (c *call) readBatch() ([]change.Change, error) {
-	data, err := readUpTo(batch.MaxBody, batch.Hint, c.w, c.r)
+	data, err := readBodyUpTo(batch.MaxBody, batch.Hint, c.w, c.r)
 	if err != nil {
 		return nil, err
 	}

@@ -137,7 +137,7 @@ func checkSameKongWorkspace(r *state.Reader, namespace string, result *kong.Resu
 
 // readUpload decodes the request body, fills in its defaults, and loads the namespace to import into.
 func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
-	data, err := readUpTo(2*maxUpload, uploadHint, c.w, c.r) // allow for base64, which makes the file a third larger
+	data, err := readBodyUpTo(2*maxUpload, uploadHint, c.w, c.r) // allow for base64, which makes the file a third larger
 	if err != nil {
 		return file, nil, err
 	}
@@ -172,7 +172,7 @@ func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 		return file, nil, err
 	}
 
-	warnings, err = c.checkUnknownFields2(data, file)
+	warnings, err = c.unknownFieldWarnings(data, file)
 	return file, warnings, err
 }
 

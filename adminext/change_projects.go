@@ -22,14 +22,14 @@ type projectSummary struct {
 
 // listProjects derives the projects from their members, because nothing else is stored about them.
 func listProjects(c *call) (*reply, error) {
-	members := map[string]int{}
+	memberCounts := map[string]int{}
 	namespaces := map[string]map[string]bool{}
-	filter := c.r.URL.Query().Get("namespace")
-	if filter == allNamespaces {
-		filter = ""
+	onlyNamespace := c.r.URL.Query().Get("namespace")
+	if onlyNamespace == allNamespaces {
+		onlyNamespace = ""
 	}
-	if filter != "" {
-		if err := c.rights.checkNamespace(filter); err != nil {
+	if onlyNamespace != "" {
+		if err := c.rights.checkNamespace(onlyNamespace); err != nil {
 			return nil, err
 		}
 	}
@@ -39,12 +39,12 @@ func listProjects(c *call) (*reply, error) {
 		if rec.Key.Kind == "namespace" {
 			namespace = rec.Key.Name
 		}
-		if (filter != "" && namespace != filter) || c.rights.checkRead(rec.Key) != nil {
+		if (onlyNamespace != "" && namespace != onlyNamespace) || c.rights.checkRead(rec.Key) != nil {
 			return
 		}
 
-		members[project]++
-		if members[project] == 1 {
+		memberCounts[project]++
+		if memberCounts[project] == 1 {
 			namespaces[project] = map[string]bool{}
 		}
 		if namespace != "" {
@@ -53,19 +53,19 @@ func listProjects(c *call) (*reply, error) {
 	})
 
 	list := []projectSummary{}
-	for _, name := range slices.Sorted(maps.Keys(members)) {
+	for _, name := range slices.Sorted(maps.Keys(memberCounts)) {
 		names := slices.Sorted(maps.Keys(namespaces[name]))
 		list = append(list, projectSummary{
 			Name:       name,
 			Namespaces: append([]string{}, names...), // not nil, which JSON would encode as null
-			Members:    members[name],
+			Members:    memberCounts[name],
 		})
 	}
 	return okReply(list, err)
 }
 
-// compare says which operations of a batch would have an effect. It changes nothing, with or without dryRun.
-func compare(c *call) (*reply, error) {
+// compareBatch says which operations of a batch would have an effect. It changes nothing, with or without dryRun.
+func compareBatch(c *call) (*reply, error) {
 	changes, err := c.readBatch()
 	if err != nil {
 		return nil, err
@@ -76,7 +76,7 @@ func compare(c *call) (*reply, error) {
 
 // listUnlisted reports the stored resources that a set of resource files no longer lists, within the caller's scope.
 func listUnlisted(c *call) (*reply, error) {
-	data, err := readUpTo(batch.MaxBody, "; split the project", c.w, c.r)
+	data, err := readBodyUpTo(batch.MaxBody, "; split the project", c.w, c.r)
 	if err != nil {
 		return nil, err
 	}

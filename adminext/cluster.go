@@ -41,9 +41,9 @@ type Cluster interface {
 // maxSmallBody is the maximum size, in bytes, of small JSON request bodies such as those of cluster operations.
 const maxSmallBody = 64 << 10
 
-// readRequest decodes the JSON request body into dst. If the body is empty, dst is not modified.
-func (c *call) readRequest(dst any) error {
-	data, err := readUpTo(maxSmallBody, "", c.w, c.r)
+// decodeSmallBody decodes the JSON request body into dst. If the body is empty, dst is not modified.
+func (c *call) decodeSmallBody(dst any) error {
+	data, err := readBodyUpTo(maxSmallBody, "", c.w, c.r)
 	if err != nil || len(data) == 0 {
 		return err
 	}
@@ -80,7 +80,7 @@ func (c *call) fullStatus() (Status, error) {
 	}
 
 	status.FaultTolerance = faultTolerance(status.Members)
-	status.Next = nextSteps(status)
+	status.Next = operatorAdvice(status)
 	return status, nil
 }
 
@@ -101,7 +101,7 @@ type joinRequest struct {
 
 func clusterJoin(c *call) (*reply, error) {
 	var request joinRequest
-	if err := c.readRequest(&request); err != nil {
+	if err := c.decodeSmallBody(&request); err != nil {
 		return nil, err
 	}
 	if len(request.Addresses) == 0 {
@@ -111,15 +111,15 @@ func clusterJoin(c *call) (*reply, error) {
 		)
 	}
 
-	c.audit("joining another cluster", zap.Strings("addresses", request.Addresses))
+	c.logOperation("joining another cluster", zap.Strings("addresses", request.Addresses))
 	return c.operationReply(c.app.Operations().Join(c.r.Context(), request.Addresses))
 }
 
 func clusterLeave(c *call) (*reply, error) {
-	if err := c.readRequest(&struct{}{}); err != nil {
+	if err := c.decodeSmallBody(&struct{}{}); err != nil {
 		return nil, err
 	}
-	c.audit("leaving the cluster")
+	c.logOperation("leaving the cluster")
 	return c.operationReply(c.app.Operations().Leave(c.r.Context()))
 }
 
@@ -129,21 +129,21 @@ type transferRequest struct {
 
 func clusterTransfer(c *call) (*reply, error) {
 	var request transferRequest
-	if err := c.readRequest(&request); err != nil {
+	if err := c.decodeSmallBody(&request); err != nil {
 		return nil, err
 	}
-	return c.operationReply(c.transfer(request.ID))
+	return c.operationReply(c.moveLeadership(request.ID))
 }
 
-// transfer moves leadership to the member with the given ID, name or address, or to any member if to is empty.
-func (c *call) transfer(to string) (err error) {
+// moveLeadership moves leadership to the member with the given ID, name or address, or to any member if to is empty.
+func (c *call) moveLeadership(to string) (err error) {
 	if to != "" {
-		if to, err = c.memberID(to); err != nil {
+		if to, err = c.resolveMemberID(to); err != nil {
 			return err
 		}
 	}
 
-	c.audit("transferring leadership", zap.String("to", to))
+	c.logOperation("transferring leadership", zap.String("to", to))
 	if err = c.app.Operations().Transfer(c.r.Context(), to); err == nil {
 		c.awaitLeader()
 	}
@@ -181,7 +181,7 @@ type recoverRequest struct {
 
 func clusterRecover(c *call) (*reply, error) {
 	var request recoverRequest
-	if err := c.readRequest(&request); err != nil {
+	if err := c.decodeSmallBody(&request); err != nil {
 		return nil, err
 	}
 	if !request.Yes {
@@ -191,12 +191,12 @@ func clusterRecover(c *call) (*reply, error) {
 		)
 	}
 
-	c.audit("recovering as a single-node cluster")
+	c.logOperation("recovering as a single-node cluster")
 	return c.operationReply(c.app.Operations().Recover(c.r.Context(), request.LastIndex))
 }
 
-// audit logs an operation with the caller's address and identity.
-func (c *call) audit(action string, fields ...zap.Field) {
+// logOperation logs an operation with the caller's address and identity.
+func (c *call) logOperation(action string, fields ...zap.Field) {
 	c.log.Info("admin API: "+action, append(
 		fields, zap.String("remote", c.r.RemoteAddr), zap.String("author", c.rights.Author),
 	)...)
@@ -214,7 +214,7 @@ func (c *call) operationReply(err error, warnings ...lint.Finding) (*reply, erro
 	}
 	status.Members, _ = c.members() // ignore the error, because the operation itself has succeeded
 	status.FaultTolerance = faultTolerance(status.Members)
-	status.Next = nextSteps(status)
+	status.Next = operatorAdvice(status)
 
 	return c.replyWithWarnings(http.StatusOK, status, warnings), nil
 }

@@ -9,15 +9,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 )
 
-// lagWarning is how many log entries a member may lag before the status reports it.
-const lagWarning = 1000
+// maxUnreportedLag is how many log entries a member may lag before the status reports it.
+const maxUnreportedLag = 1000
 
-// maxListedProblems is the maximum number of service problems that nextSteps lists. The same limit applies separately
-// to modules that fail to load.
+// maxListedProblems is the maximum number of service problems that operatorAdvice lists. The same limit applies
+// separately to modules that fail to load.
 const maxListedProblems = 10
 
-// nextSteps returns suggested actions for the operator, most important first.
-func nextSteps(s Status) []string {
+// operatorAdvice returns suggested actions for the operator, most important first.
+func operatorAdvice(s Status) []string {
 	steps := []string{}
 	add := func(format string, args ...any) { steps = append(steps, fmt.Sprintf(format, args...)) }
 
@@ -39,7 +39,7 @@ func nextSteps(s Status) []string {
 	case s.Joining != "":
 		add("%s", s.Joining)
 	case otherClusterIDs(s) != "":
-		steps = append(steps, splitBrainSteps(s)...)
+		steps = append(steps, splitBrainAdvice(s)...)
 	}
 
 	if s.Halted != "" {
@@ -77,7 +77,7 @@ func nextSteps(s Status) []string {
 		add("%d more modules fail to load: see the field selfCheck", more)
 	}
 
-	if warning := s.Backup.warning(); warning != "" {
+	if warning := s.Backup.failureWarning(); warning != "" {
 		add("%s", warning)
 	}
 
@@ -86,7 +86,7 @@ func nextSteps(s Status) []string {
 		return steps // this node's view of the other members is stale
 	}
 
-	steps = append(steps, memberSteps(s)...)
+	steps = append(steps, memberAdvice(s)...)
 	steps = append(steps, s.Services[:min(len(s.Services), maxListedProblems)]...)
 	if more := len(s.Services) - maxListedProblems; more > 0 {
 		add("services have %d more problems: see the field services", more)
@@ -94,8 +94,8 @@ func nextSteps(s Status) []string {
 	return steps
 }
 
-// memberSteps returns the suggested actions that concern members.
-func memberSteps(s Status) []string {
+// memberAdvice returns the suggested actions that concern members.
+func memberAdvice(s Status) []string {
 	steps := []string{}
 	add := func(format string, args ...any) { steps = append(steps, fmt.Sprintf(format, args...)) }
 
@@ -118,12 +118,12 @@ func memberSteps(s Status) []string {
 		}
 	}
 
-	steps = append(steps, incompatibleSteps(s)...)
+	steps = append(steps, incompatibleMemberAdvice(s)...)
 	peerHasLeader := slices.ContainsFunc(s.Members, func(m Member) bool {
 		return adminapi.IsOtherLeaderProblem(m.Problem)
 	})
 	leaderless := s.Leader == "" && voters > 0 && !peerHasLeader
-	if leaderless && otherClusterIDs(s) == "" && !anyApart(s) {
+	if leaderless && otherClusterIDs(s) == "" && !isAnyNodeCutOff(s) {
 		if quorum := voters/2 + 1; reachableVoters < quorum {
 			add(
 				"no quorum: %d of %d voters are reachable, and %d are required for writes: start the others or fix the network. If they are permanently lost, make sure that they cannot start, then run: dgate-cli cluster recover --yes",
@@ -144,7 +144,7 @@ func memberSteps(s Status) []string {
 		name := displayName(m)
 		switch {
 		case m.ClusterID != "", m.Apart != "":
-			continue // splitBrainSteps or incompatibleSteps reports this member
+			continue // splitBrainAdvice or incompatibleMemberAdvice reports this member
 		case !m.Self && !m.Reachable && s.Leader == "": // do not suggest removing the member: that needs a leader
 			add("%s does not respond", name)
 			continue
@@ -152,10 +152,10 @@ func memberSteps(s Status) []string {
 			add("%s is unreachable: start it, or if it is lost: dgate-cli cluster remove %s", name, m.ID)
 			continue
 		case adminapi.IsSpareProblem(m.Problem): // a spare node needs no action from the operator
-		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks): // nextSteps reports these in detail
+		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks): // operatorAdvice reports these in detail
 		case m.Problem != "":
 			add("%s: %s", name, m.Problem)
-		case m.Lag > lagWarning:
+		case m.Lag > maxUnreportedLag:
 			add("%s is %d entries behind: check its disk and network speed", name, m.Lag)
 		}
 
@@ -164,7 +164,7 @@ func memberSteps(s Status) []string {
 		}
 	}
 
-	steps = append(steps, duplicateNameSteps(s)...)
+	steps = append(steps, duplicateNameAdvice(s)...)
 	if len(versions) > 1 {
 		add("the nodes run different versions: upgrade the rest, one at a time")
 	}

@@ -29,8 +29,8 @@ type BackupStatus struct {
 	Error string `json:"error,omitempty"`
 }
 
-// warning returns a message if scheduled backups are failing, and "" otherwise.
-func (s *BackupStatus) warning() string {
+// failureWarning returns a message if scheduled backups are failing, and "" otherwise.
+func (s *BackupStatus) failureWarning() string {
 	if s == nil || s.Error == "" {
 		return ""
 	}
@@ -41,12 +41,12 @@ func (s *BackupStatus) warning() string {
 	return fmt.Sprintf("this node's scheduled backups to %s are failing, and %s: %s", s.Dir, last, s.Error)
 }
 
-// maxBackup limits the size of an uploaded backup, in bytes.
-const maxBackup = 64 << 30
+// maxBackupBytes limits the size of an uploaded backup, in bytes.
+const maxBackupBytes = 64 << 30
 
 // clusterBackup streams a backup. A failure midway aborts the connection; a truncated backup never passes verification.
 func clusterBackup(c *call) (*reply, error) {
-	c.audit("writing a backup")
+	c.logOperation("writing a backup")
 	out := &lazyHeaderWriter{c: c}
 	err := c.app.Operations().Backup(c.r.Context(), out)
 	switch {
@@ -58,7 +58,7 @@ func clusterBackup(c *call) (*reply, error) {
 	}
 
 	out.writeHeader()
-	return &reply{sent: true}, nil
+	return &reply{alreadySent: true}, nil
 }
 
 // lazyHeaderWriter delays the response header until the first write.
@@ -80,7 +80,7 @@ func (w *lazyHeaderWriter) writeHeader() {
 	))
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("X-DGate-Index", strconv.FormatUint(w.c.responseIndex(), 10))
+	header.Set("X-DGate-Index", strconv.FormatUint(w.c.indexForHeader(), 10))
 	w.c.w.WriteHeader(http.StatusOK)
 }
 
@@ -98,7 +98,7 @@ func clusterRestore(c *call) (*reply, error) { return c.restore(false) }
 func restoreKeepingInstances(c *call) (*reply, error) { return c.restore(true) }
 
 func (c *call) restore(keepInstances bool) (*reply, error) {
-	c.audit("restoring a backup")
+	c.logOperation("restoring a backup")
 	var warnings lint.Findings
 	err := c.readBackup(func(body io.Reader) error {
 		// Compare the backup with the current state while it streams to the store. The store reads the whole backup
@@ -125,7 +125,7 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 
 	c.index = c.app.Index()
 	if last, found, err := c.db.LastRestore(); err == nil && found {
-		c.written = c.db.EntryOf(last.Version)
+		c.writtenIndex = c.db.EntryOf(last.Version)
 	}
 
 	c.logWarnings(warnings)
@@ -188,10 +188,10 @@ func previewRestore(c *call) (*reply, error) {
 // backups.
 func (c *call) readBackup(read func(io.Reader) error) error {
 	controller := http.NewResponseController(c.w)
-	body := http.MaxBytesReader(c.w, c.r.Body, maxBackup)
+	body := http.MaxBytesReader(c.w, c.r.Body, maxBackupBytes)
 	err := read(&deadlineReader{body: body, setDeadline: controller.SetReadDeadline, start: time.Now()})
 
-	// Move the deadline far ahead, because its expiry could cancel the request. See readUpTo.
+	// Move the deadline far ahead, because its expiry could cancel the request. See readBodyUpTo.
 	_ = controller.SetReadDeadline(time.Now().Add(time.Hour))
 	return err
 }

@@ -59,7 +59,7 @@ type removeRequest struct {
 
 func clusterRemove(c *call) (*reply, error) {
 	var request removeRequest
-	if err := c.readRequest(&request); err != nil {
+	if err := c.decodeSmallBody(&request); err != nil {
 		return nil, err
 	}
 	return c.removeMember(request.ID, request.Force)
@@ -75,17 +75,17 @@ func (c *call) removeMember(name string, force bool) (*reply, error) {
 		return nil, resource.Errorf(resource.BadRequest, `id must name the member to remove: {"id": "<id>"}`)
 	}
 
-	id, err := c.memberID(name)
+	id, err := c.resolveMemberID(name)
 	if err != nil {
 		return nil, err
 	}
 
-	c.audit("removing a member", zap.String("id", id), zap.Bool("force", force))
+	c.logOperation("removing a member", zap.String("id", id), zap.Bool("force", force))
 	return c.operationReply(c.app.Operations().Remove(c.r.Context(), id, force))
 }
 
-// memberID resolves a member's ID, name or address to its ID.
-func (c *call) memberID(name string) (string, error) {
+// resolveMemberID resolves a member's ID, name or address to its ID.
+func (c *call) resolveMemberID(name string) (string, error) {
 	members, err := c.members()
 	if err != nil {
 		return "", err

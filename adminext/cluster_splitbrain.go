@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// splitBrainSteps returns advice for a cluster that has split in two because it was recovered without some of its
+// splitBrainAdvice returns advice for a cluster that has split in two because it was recovered without some of its
 // members. Only an operator can decide which cluster to keep.
-func splitBrainSteps(s Status) []string {
+func splitBrainAdvice(s Status) []string {
 	problem := fmt.Sprintf(
 		"another cluster was recovered: %s; this node is in cluster %s", otherClusterIDs(s), s.ClusterID,
 	)
@@ -39,10 +39,10 @@ func splitBrainSteps(s Status) []string {
 	return steps
 }
 
-// incompatibleSteps returns advice about members that are running but cannot communicate with this node, for example
-// because their cluster secret differs. The operator must not treat them as lost, because removing them or running
-// "cluster recover" would destroy the cluster.
-func incompatibleSteps(s Status) []string {
+// incompatibleMemberAdvice returns advice about members that are running but cannot communicate with this node, for
+// example because their cluster secret differs. The operator must not treat them as lost, because removing them or
+// running "cluster recover" would destroy the cluster.
+func incompatibleMemberAdvice(s Status) []string {
 	others := 0
 	var incompatible []Member
 	for _, m := range s.Members {
@@ -87,13 +87,13 @@ func incompatibleSteps(s Status) []string {
 	return steps
 }
 
-// anyApart reports whether this node or any member is running but cut off from its peers; see [Status.Apart].
-func anyApart(s Status) bool {
+// isAnyNodeCutOff reports whether this node or any member is running but cut off from its peers; see [Status.Apart].
+func isAnyNodeCutOff(s Status) bool {
 	return s.Apart != "" || slices.ContainsFunc(s.Members, func(m Member) bool { return m.Apart != "" })
 }
 
-// duplicateNameSteps returns advice for each name that several members share.
-func duplicateNameSteps(s Status) []string {
+// duplicateNameAdvice returns advice for each name that several members share.
+func duplicateNameAdvice(s Status) []string {
 	ids := map[string][]string{}
 	var duplicates []string
 	for _, m := range s.Members {

@@ -13,15 +13,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// fromOldCLI reports whether the client is a dgate-cli before 0.5.0. Its export and set --dry-run reject the JSON
+// isFromOldCLI reports whether the client is a dgate-cli before 0.5.0. Its export and set --dry-run reject the JSON
 // members that they do not know, and its --prune does not spare the resources of projects.
-func (c *call) fromOldCLI() bool {
+func (c *call) isFromOldCLI() bool {
 	return strings.HasPrefix(c.r.UserAgent(), "DGate CLI ") && c.r.Header.Get("X-DGate-Accept") == ""
 }
 
 // rejectPruneByOldCLI rejects a batch with which an old dgate-cli would prune the member of a project.
 func (c *call) rejectPruneByOldCLI(changes []change.Change) error {
-	if !c.fromOldCLI() || c.origin().Source != "file" {
+	if !c.isFromOldCLI() || c.origin().Source != "file" {
 		return nil
 	}
 
@@ -49,15 +49,15 @@ func (c *call) rejectPruneByOldCLI(changes []change.Change) error {
 // marshalListed encodes a record for a listing. For an old dgate-cli, it omits the project and [resource.HostMarker],
 // which that client rejects.
 func (c *call) marshalListed(record state.Record) (json.RawMessage, error) {
-	if !c.fromOldCLI() {
-		return marshal(record)
+	if !c.isFromOldCLI() {
+		return marshalRecord(record)
 	}
 
 	if project := resource.ProjectOf(record.Data); project != "" {
 		// The project is the last member of the stored JSON.
 		record.Data = slices.Concat(bytes.TrimSuffix(record.Data, resource.ProjectMark(project)), []byte("}"))
 	}
-	data, err := marshal(record)
+	data, err := marshalRecord(record)
 	if record.Key.Kind == "route" {
 		data = bytes.Replace(data, []byte(`,"`+resource.HostMarker+`":true`), nil, 1)
 	}
@@ -68,7 +68,7 @@ func (c *call) marshalListed(record state.Record) (json.RawMessage, error) {
 // preserveHost: true keeps its marker. Otherwise "dgate-cli set" would change the Host header by sending the route
 // back.
 func (c *call) marshalOne(record state.Record) (json.RawMessage, error) {
-	if !c.fromOldCLI() || record.Key.Kind != "route" {
+	if !c.isFromOldCLI() || record.Key.Kind != "route" {
 		return c.marshalListed(record)
 	}
 
@@ -77,11 +77,11 @@ func (c *call) marshalOne(record state.Record) (json.RawMessage, error) {
 		{Kind: "service", Namespace: record.Key.Namespace, Name: gjson.GetBytes(record.Data, "service").Str},
 	}
 	mayInheritPreserveHost := slices.ContainsFunc(parents, func(key resource.Key) bool {
-		parent, err := c.read(key)
+		parent, err := c.readRecord(key)
 		return err == nil && gjson.GetBytes(parent.Data, "preserveHost").Bool()
 	})
 	if mayInheritPreserveHost {
-		return marshal(record)
+		return marshalRecord(record)
 	}
 	return c.marshalListed(record)
 }

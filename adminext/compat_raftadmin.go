@@ -15,9 +15,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// raftAdmin holds the original DGate's /raftadmin/ commands, which operators' scripts use. Any node serves them and
-// forwards leader-only operations to the leader.
-var raftAdmin = map[string]func(*call, raftRequest) (*reply, error){
+// raftAdminCommands holds the original DGate's /raftadmin/ commands, which operators' scripts use. Any node serves them
+// and forwards leader-only operations to the leader.
+var raftAdminCommands = map[string]func(*call, raftRequest) (*reply, error){
 	"AddVoter":                   addServer,
 	"AddNonvoter":                addServer,
 	"DemoteVoter":                demoteVoter,
@@ -39,8 +39,9 @@ var raftAdmin = map[string]func(*call, raftRequest) (*reply, error){
 	"readyz":                     raftReady,
 }
 
-// raftChanges are the commands with side effects. They require POST, so that a link or a crawler cannot trigger them.
-var raftChanges = []string{
+// raftCommandsWithEffects are the commands with side effects. They require POST, so that a link or a crawler cannot
+// trigger them.
+var raftCommandsWithEffects = []string{
 	"AddVoter", "AddNonvoter", "DemoteVoter", "RemoveServer", "LeadershipTransfer", "LeadershipTransferToServer",
 	"Snapshot", "Shutdown",
 }
@@ -53,7 +54,7 @@ type raftRequest struct {
 }
 
 func raftAdminMethods(command string) methods {
-	if slices.Contains(raftChanges, command) {
+	if slices.Contains(raftCommandsWithEffects, command) {
 		return methods{http.MethodPost: {run: runRaftAdmin, need: permAdmin}}
 	}
 	e := endpoint{run: runRaftAdmin, need: permReadAll}
@@ -62,17 +63,17 @@ func raftAdminMethods(command string) methods {
 
 // runRaftAdmin runs the command that is the last segment of the path.
 func runRaftAdmin(c *call) (*reply, error) {
-	run, ok := raftAdmin[c.pathParams[0]]
+	run, ok := raftAdminCommands[c.pathParams[0]]
 	if !ok {
 		return nil, resource.Errorf(
 			resource.BadRequest, "unknown command %q; available: %s", c.pathParams[0],
-			strings.Join(slices.Sorted(maps.Keys(raftAdmin)), ", "),
+			strings.Join(slices.Sorted(maps.Keys(raftAdminCommands)), ", "),
 		)
 	}
 
 	var request raftRequest
 	if c.r.Method == http.MethodPost {
-		data, err := readUpTo(maxSmallBody, "", c.w, c.r)
+		data, err := readBodyUpTo(maxSmallBody, "", c.w, c.r)
 		if err != nil {
 			return nil, err
 		}
@@ -147,7 +148,7 @@ func removeServer(c *call, request raftRequest) (*reply, error) {
 }
 
 func transferLeadership(c *call, request raftRequest) (*reply, error) {
-	return c.raftChangeReply(c.transfer(cmp.Or(request.ID, request.Address)))
+	return c.raftChangeReply(c.moveLeadership(cmp.Or(request.ID, request.Address)))
 }
 
 func raftBarrier(c *call, _ raftRequest) (*reply, error) {

@@ -32,7 +32,7 @@ func listV1(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.listReply(http.StatusOK, namespace, nil)
+	return c.replyWithResources(http.StatusOK, namespace, nil)
 }
 
 // listNamespace returns the namespace of a listing, or "" for all.
@@ -49,9 +49,9 @@ func (c *call) listNamespace() (string, error) {
 	return c.namespaceOrDefault(given)
 }
 
-// listReply responds with all resources of c.kind in a namespace, or in all namespaces if that is "".
-func (c *call) listReply(status int, namespace string, warnings lint.Findings) (*reply, error) {
-	data, err := c.list(namespace)
+// replyWithResources responds with all resources of c.kind in a namespace, or in all namespaces if that is "".
+func (c *call) replyWithResources(status int, namespace string, warnings lint.Findings) (*reply, error) {
+	data, err := c.listRecords(namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func putV1(c *call) (*reply, error) {
 	if err != nil {
 		return nil, withV1Status(err, http.StatusBadRequest)
 	}
-	return c.listReply(http.StatusCreated, obj.Key().Namespace, append(warnings, result.Warnings...))
+	return c.replyWithResources(http.StatusCreated, obj.Key().Namespace, append(warnings, result.Warnings...))
 }
 
 // applyDefaultNamespace sets the namespace of obj to the default namespace, if obj needs a namespace and has none.
@@ -110,7 +110,7 @@ func deleteOneV1(c *call) (*reply, error) {
 
 func (c *call) deleteV1(key resource.Key) (*reply, error) {
 	quirk := quirkOf(c.kind.Name)
-	if err := c.remove(key); err != nil {
+	if err := c.deleteResource(key); err != nil {
 		return nil, withV1Status(err, quirk.absentStatus)
 	}
 	return emptyReply(quirk.deletedStatus), nil
@@ -121,7 +121,7 @@ func getV1(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.get(key)
+	return c.replyWithResource(key)
 }
 
 // keyV1 builds a resource key. The last key field comes from the path, and the others from the query.

@@ -15,7 +15,7 @@ const maxExplainBody = 1 << 20
 // explainRequest describes how a request would be routed. It changes nothing, and is a POST only because it takes a
 // body.
 func explainRequest(c *call) (*reply, error) {
-	data, err := readUpTo(maxExplainBody, "", c.w, c.r)
+	data, err := readBodyUpTo(maxExplainBody, "", c.w, c.r)
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +27,7 @@ func explainRequest(c *call) (*reply, error) {
 			Err:     err,
 		}
 	}
-	warnings, err := c.checkUnknownFields2(data, request)
+	warnings, err := c.unknownFieldWarnings(data, request)
 	if err != nil {
 		return nil, err
 	}

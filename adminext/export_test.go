@@ -8,7 +8,7 @@ import (
 )
 
 // Next returns the suggested actions for a status.
-var Next = nextSteps
+var Next = operatorAdvice
 
 // contextWith is the context of a request with a replacer, as Caddy's server has it.
 func contextWith(r *http.Request, repl *caddy.Replacer) context.Context {

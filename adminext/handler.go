@@ -45,9 +45,9 @@ type call struct {
 	log *zap.Logger
 
 	index uint64 // the response reflects at least this log index
-	// written is the log index of the change that this request committed, or 0. If set, it is used for X-DGate-Index
-	// instead of the index field above, which may also cover later changes by other clients.
-	written uint64
+	// writtenIndex is the log index of the change that this request committed, or 0. If set, it is used for
+	// X-DGate-Index instead of the index field above, which may also cover later changes by other clients.
+	writtenIndex uint64
 
 	rights           rights       // the caller's permissions
 	lintOptions      lint.Options // what to do about warnings
@@ -71,15 +71,15 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			c.logInternal(err)
 		}
 	}
-	rep.write(w, c.responseIndex())
+	rep.write(w, c.indexForHeader())
 }
 
-// responseIndex returns the value of the X-DGate-Index header, which clients pass back as ?index= to read their own
+// indexForHeader returns the value of the X-DGate-Index header, which clients pass back as ?index= to read their own
 // writes. The value normally uses the numbering of resource versions and the history, which differs from the Raft log
 // index after a restore. Nodes of earlier releases can only wait for a log index, so the log index is returned until
 // all nodes are upgraded.
-func (c *call) responseIndex() uint64 {
-	index := cmp.Or(c.written, c.index)
+func (c *call) indexForHeader() uint64 {
+	index := cmp.Or(c.writtenIndex, c.index)
 	if c.db == nil || c.db.VersionOf(index) == index || c.db.UsedLevel() < state.LevelRollouts {
 		return index
 	}
@@ -158,7 +158,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		}
 	}
 
-	if !e.storeless {
+	if !e.needsNoStore {
 		if err := c.openStore(); err != nil {
 			return nil, err
 		}
@@ -216,7 +216,7 @@ func (c *call) openStore() error {
 		err = c.db.WaitVersion(ctx, index)
 		if errors.Is(err, context.DeadlineExceeded) {
 			return resource.Errorf(
-				resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.responseIndex(), index,
+				resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.indexForHeader(), index,
 			)
 		}
 		if err != nil {
@@ -261,8 +261,8 @@ type endpoint struct {
 	dryRun permission
 	// admitsKeysRole is true if the endpoint also admits [resource.RoleKeys].
 	admitsKeysRole bool
-	// storeless is true if the endpoint works without opening the store.
-	storeless bool
+	// needsNoStore is true if the endpoint works without opening the store.
+	needsNoStore bool
 	// secretAction is set on endpoints that expose or replace all secrets, which [call.requireTrusted] restricts. The
 	// value names the operation in error messages, for example "a backup".
 	secretAction string
@@ -312,10 +312,10 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 
 	switch {
 	case pathEquals(segments, "schema", "resources"):
-		return methods{http.MethodGet: {run: resourceSchema, storeless: true, need: permRead}}, nil
+		return methods{http.MethodGet: {run: resourceSchema, needsNoStore: true, need: permRead}}, nil
 	case pathEquals(segments, "schema", "openapi"):
 		// Listing this path in nodePaths would cause an initialization cycle.
-		return methods{http.MethodGet: {run: openAPI, storeless: true, need: permRead}}, nil
+		return methods{http.MethodGet: {run: openAPI, needsNoStore: true, need: permRead}}, nil
 	case len(segments) >= 3 && pathEquals(segments[:3], "api", "v1", "instances"):
 		c.pathParams = segments[3:]
 		return instanceMethods(c.pathParams)

@@ -21,12 +21,12 @@ const (
 
 // readBody reads the request body, up to the kind's size limit.
 func readBody(w http.ResponseWriter, r *http.Request, kind *resource.Kind) ([]byte, error) {
-	return readUpTo(kind.MaxBody, sourceLimits[kind.Name], w, r)
+	return readBodyUpTo(kind.MaxBody, sourceLimits[kind.Name], w, r)
 }
 
-// readUpTo reads a request body of at most limit bytes. If the body is larger, it returns an error whose message ends
-// with hint.
-func readUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) ([]byte, error) {
+// readBodyUpTo reads a request body of at most limit bytes. If the body is larger, it returns an error whose message
+// ends with hint.
+func readBodyUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	tooLarge := resource.Errorf(resource.TooLarge, "the body is larger than %d bytes%s", limit, hint)
 	if r.ContentLength > limit {
 		w.Header().Set("Connection", "close") // avoid draining the body

@@ -44,7 +44,7 @@ func endpoints() map[string]endpoint {
 	for _, p := range nodePaths {
 		paths = append(paths, p.path)
 	}
-	for name := range maps.Keys(raftAdmin) {
+	for name := range maps.Keys(raftAdminCommands) {
 		paths = append(paths, []string{"raftadmin", name})
 	}
 

@@ -11,10 +11,10 @@ import (
 
 // reply is a buffered response.
 type reply struct {
-	status int
-	header http.Header
-	body   []byte
-	sent   bool // the endpoint has already written the response
+	status      int
+	header      http.Header
+	body        []byte
+	alreadySent bool // the endpoint has already written the response
 }
 
 func emptyReply(status int) *reply { return &reply{status: status, header: http.Header{}} }
@@ -78,7 +78,7 @@ func okReply(data any, err error) (*reply, error) {
 // write sends the response, with index as X-DGate-Index. It sets Content-Length explicitly, so that responses to HEAD
 // requests include that header.
 func (rep *reply) write(w http.ResponseWriter, index uint64) {
-	if rep.sent {
+	if rep.alreadySent {
 		return
 	}
 

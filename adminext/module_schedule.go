@@ -47,7 +47,7 @@ type runRequest struct {
 
 func runScheduled(c *call) (*reply, error) {
 	request := runRequest{Namespace: c.app.DefaultNamespace()}
-	if err := c.readRequest(&request); err != nil {
+	if err := c.decodeSmallBody(&request); err != nil {
 		return nil, err
 	}
 	if request.Module == "" {
@@ -57,7 +57,7 @@ func runScheduled(c *call) (*reply, error) {
 		return nil, err
 	}
 
-	c.audit("running a scheduled module")
+	c.logOperation("running a scheduled module")
 	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // the module's writes are not attributed to the caller
 	err := c.app.RunScheduled(ctx, resource.Key{Kind: "module", Namespace: request.Namespace, Name: request.Module})
 	if err != nil && resource.CodeOf(err) == resource.Internal { // a script error, which the client may see

@@ -152,7 +152,7 @@ func (op operation) describe(method, path string, e endpoint) object {
 		}
 	}
 
-	if method == http.MethodGet && !e.storeless {
+	if method == http.MethodGet && !e.needsNoStore {
 		op.parameters += " consistency index"
 	}
 	headers := object{"X-DGate-Index": object{"$ref": "#/components/headers/Index"}}

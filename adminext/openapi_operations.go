@@ -323,7 +323,7 @@ func (d describer) nodeOperations() map[string]operation {
 		},
 	}
 
-	for name := range raftAdmin {
+	for name := range raftAdminCommands {
 		results := responses{200: anyObject, 202: anyObject, 503: anyObject}
 		all["GET /raftadmin/"+name] = operation{"getRaft" + name, name + legacySuffix, "", nil, results}
 		all["POST /raftadmin/"+name] = operation{

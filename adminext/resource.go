@@ -23,14 +23,14 @@ func (c *call) namespaceOrDefault(given string) (string, error) {
 	return given, nil
 }
 
-// get responds with one resource and its ETag, or with 304 if the client already has that version.
-func (c *call) get(key resource.Key) (*reply, error) {
+// replyWithResource responds with one resource and its ETag, or with 304 if the client already has that version.
+func (c *call) replyWithResource(key resource.Key) (*reply, error) {
 	pre, err := parsePreconditions(c.r.Header)
 	if err != nil {
 		return nil, err
 	}
 
-	record, err := c.read(key)
+	record, err := c.readRecord(key)
 	if err != nil {
 		return nil, err
 	}
@@ -49,8 +49,9 @@ func (c *call) get(key resource.Key) (*reply, error) {
 	return rep, nil
 }
 
-// read returns the stored record of a resource. It fails if the resource is missing, or the caller may not read it.
-func (c *call) read(key resource.Key) (record state.Record, err error) {
+// readRecord returns the stored record of a resource. It fails if the resource is missing, or the caller may not read
+// it.
+func (c *call) readRecord(key resource.Key) (record state.Record, err error) {
 	if err := c.rights.checkRead(key); err != nil {
 		return record, err
 	}
@@ -71,9 +72,9 @@ func (c *call) read(key resource.Key) (record state.Record, err error) {
 	return record, err
 }
 
-// list returns the resources of c.kind in a namespace, or an error if the namespace does not exist. If namespace is "",
-// it lists the resources in all namespaces that the caller may see.
-func (c *call) list(namespace string) ([]json.RawMessage, error) {
+// listRecords returns the resources of c.kind in a namespace, or an error if the namespace does not exist. If namespace
+// is "", it lists the resources in all namespaces that the caller may see.
+func (c *call) listRecords(namespace string) ([]json.RawMessage, error) {
 	if namespace != "" {
 		if err := c.rights.checkNamespace(namespace); err != nil {
 			return nil, err
@@ -126,8 +127,8 @@ func checkNamespaceExists(r *state.Reader, name string) error {
 	return err
 }
 
-// marshal encodes a stored resource for an API response.
-func marshal(record state.Record) (json.RawMessage, error) {
+// marshalRecord encodes a stored resource for an API response.
+func marshalRecord(record state.Record) (json.RawMessage, error) {
 	obj, err := record.Object()
 	if err != nil {
 		return nil, err
@@ -143,13 +144,14 @@ func (c *call) put(obj resource.Object) (change.Result, error) {
 	}
 
 	result, err := c.writer().Put(c.r.Context(), obj, cond)
-	c.written = result.Index
+	c.writtenIndex = result.Index
 	c.logWarnings(result.Warnings)
 	return result, err
 }
 
-// remove deletes a resource if the request's preconditions hold. The caller must have filled in the default namespace.
-func (c *call) remove(key resource.Key) error {
+// deleteResource deletes a resource if the request's preconditions hold. The caller must have filled in the default
+// namespace.
+func (c *call) deleteResource(key resource.Key) error {
 	cond, err := c.condition(key)
 	if err != nil {
 		return err
@@ -168,7 +170,7 @@ func (c *call) condition(key resource.Key) (state.Condition, error) {
 		return state.Condition{}, err
 	}
 	return pre.writeCondition(func() (uint64, error) {
-		record, err := c.read(key)
+		record, err := c.readRecord(key)
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return 0, err
 		}

@@ -87,7 +87,7 @@ func getDocumentV1(c *call) (*reply, error) {
 	if err := c.requirePublicCollection(key); err != nil {
 		return nil, err
 	}
-	return c.get(key)
+	return c.replyWithResource(key)
 }
 
 func putDocumentV1(c *call) (*reply, error) {
@@ -184,7 +184,7 @@ func (c *call) removeDocumentV1(key resource.Key) (*reply, error) {
 	if _, err := c.collectionOf(key); err != nil {
 		return nil, err
 	}
-	if err := c.remove(key); err != nil {
+	if err := c.deleteResource(key); err != nil {
 		return nil, err
 	}
 	return emptyReply(quirkOf(c.kind.Name).deletedStatus), nil
@@ -205,7 +205,7 @@ func (c *call) collectionOf(key resource.Key) (*resource.Collection, error) {
 		return nil, resource.ValidationError(resource.Invalid("collection", "", "is required"))
 	}
 
-	record, err := c.read(resource.MustKind("collection").KeyOf(keyValues[0], keyValues[1]))
+	record, err := c.readRecord(resource.MustKind("collection").KeyOf(keyValues[0], keyValues[1]))
 	if err != nil {
 		return nil, err
 	}
@@ -248,7 +248,7 @@ func (c *call) removeAll(key resource.Key) error {
 		}
 
 		result, err := c.writer().Apply(c.r.Context(), changes...)
-		c.written = max(c.written, result.Index)
+		c.writtenIndex = max(c.writtenIndex, result.Index)
 		c.warnInHeader(result.Warnings)
 		// NotFound means that another client deleted one of these documents first. The next pass lists the rest again.
 		if err != nil && resource.CodeOf(err) != resource.NotFound {

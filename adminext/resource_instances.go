@@ -123,7 +123,7 @@ func (c *call) readInstances(body any) error {
 		return resource.Errorf(resource.BadRequest, "lists of instances have no ETag; use POST to change part of one")
 	}
 
-	data, err := readUpTo(maxInstancesBody, "", c.w, c.r)
+	data, err := readBodyUpTo(maxInstancesBody, "", c.w, c.r)
 	if err != nil || len(data) == 0 {
 		return err
 	}
@@ -142,10 +142,10 @@ func (c *call) updateInstances(u change.InstanceUpdate) (*reply, error) {
 		return nil, err
 	}
 
-	c.written = result.Index
+	c.writtenIndex = result.Index
 	// The history does not record who changes a list of instances, so the log does.
 	if result.Added+result.Removed > 0 {
-		c.audit("updated "+u.Key.String(), zap.Int("added", result.Added), zap.Int("removed", result.Removed))
+		c.logOperation("updated "+u.Key.String(), zap.Int("added", result.Added), zap.Int("removed", result.Removed))
 	}
 	return okReply(adminapi.InstanceCounts{Added: result.Added, Removed: result.Removed, Total: result.Total}, nil)
 }

@@ -14,7 +14,7 @@ var itemMethods = methods{
 	http.MethodDelete: {run: deleteItem, need: permWrite},
 }
 
-func getItem(c *call) (*reply, error) { return c.get(c.kind.KeyOf(c.pathParams...)) }
+func getItem(c *call) (*reply, error) { return c.replyWithResource(c.kind.KeyOf(c.pathParams...)) }
 
 func putItem(c *call) (*reply, error) {
 	obj, body, err := c.decodeItem()
@@ -44,7 +44,7 @@ func deleteItem(c *call) (*reply, error) {
 	if c.kind.CheckKey(key) != nil {
 		return nil, notFound(c.kind)
 	}
-	if err := c.remove(key); err != nil {
+	if err := c.deleteResource(key); err != nil {
 		return nil, err
 	}
 	return emptyReply(http.StatusNoContent), nil

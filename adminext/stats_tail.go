@@ -35,7 +35,7 @@ func streamTail(c *call) (*reply, error) {
 	header.Set("Content-Type", "application/x-ndjson")
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("X-DGate-Index", strconv.FormatUint(c.responseIndex(), 10))
+	header.Set("X-DGate-Index", strconv.FormatUint(c.indexForHeader(), 10))
 
 	controller := http.NewResponseController(c.w)
 	encoder := json.NewEncoder(c.w)
@@ -52,7 +52,7 @@ func streamTail(c *call) (*reply, error) {
 		}
 		return controller.Flush()
 	})
-	return &reply{sent: true}, nil
+	return &reply{alreadySent: true}, nil
 }
 
 // parseTailFilter returns the filter that the query describes, limited to the namespaces that the caller may see.

@@ -37,7 +37,7 @@ var consumerUsageMethods = methods{
 // serveConsumerUsage lists a consumer's quotas and LLM tokens. A DELETE first resets their counters.
 func serveConsumerUsage(c *call) (*reply, error) {
 	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...)
-	record, err := c.read(key)
+	record, err := c.readRecord(key)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func serveConsumerUsage(c *call) (*reply, error) {
 		return nil, withConflictStatus(err)
 	}
 	if reset {
-		c.audit(
+		c.logOperation(
 			"reset the usage of a consumer", zap.String("namespace", key.Namespace), zap.String("consumer", key.Name),
 		)
 	}

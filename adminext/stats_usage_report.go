@@ -87,7 +87,7 @@ func usageReport(c *call) (*reply, error) {
 	}
 
 	c.writeUsageReport(namespace, report, page)
-	return &reply{sent: true}, nil
+	return &reply{alreadySent: true}, nil
 }
 
 // writeUsageReport streams a report in the format that the query selects. page is the first page of the consumers to
@@ -105,7 +105,7 @@ func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, p
 	header.Set("Content-Type", mediaType)
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("X-DGate-Index", strconv.FormatUint(c.responseIndex(), 10))
+	header.Set("X-DGate-Index", strconv.FormatUint(c.indexForHeader(), 10))
 	for _, node := range report.Missing {
 		header.Add(adminapi.MissingHeader, node)
 	}

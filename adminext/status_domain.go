@@ -72,7 +72,7 @@ var domainStatusMethods = methods{http.MethodGet: {run: getDomainStatus, need: p
 
 func getDomainStatus(c *call) (*reply, error) {
 	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...)
-	if _, err := c.read(key); err != nil {
+	if _, err := c.readRecord(key); err != nil {
 		return nil, err
 	}
 	return okReply(c.app.DomainStatus(c.r.Context(), key))

@@ -60,7 +60,7 @@ const healthSegment = "health"
 
 func getServiceHealth(c *call) (*reply, error) {
 	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...)
-	if _, err := c.read(key); err != nil {
+	if _, err := c.readRecord(key); err != nil {
 		return nil, err
 	}
 
