@@ -116,8 +116,10 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	}
 
 	var deniedWarnings lint.Findings
+	// The function selects the members to spare.
 	changes, keptWarnings, err := change.Prune(c.db, []string{project}, listed, func(key resource.Key) bool {
-		err := effective.checkResource(key, true)
+		const isChange = true
+		err := effective.checkResource(key, isChange)
 		if err != nil && effective.checkRead(key) == nil {
 			warning := lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err)
 			deniedWarnings = append(deniedWarnings, warning)
@@ -130,7 +132,8 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 
 	effects := make([]adminapi.Effect, len(changes))
 	for i, ch := range changes {
-		effects[i] = effectOf(ch, false, true)
+		const created, changed = false, true
+		effects[i] = effectOf(ch, created, changed)
 		effects[i].Version = ch.If.Version
 	}
 	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: effects}

@@ -141,7 +141,8 @@ func demoteVoter(*call, raftRequest) (*reply, error) {
 }
 
 func removeServer(c *call, request raftRequest) (*reply, error) {
-	if _, err := c.removeMember(cmp.Or(request.ID, request.Address), false); err != nil {
+	const force = false
+	if _, err := c.removeMember(cmp.Or(request.ID, request.Address), force); err != nil {
 		return nil, err
 	}
 	return c.raftChangeReply(nil)
@@ -279,7 +280,13 @@ func raftReady(c *call, _ raftRequest) (*reply, error) {
 		ProxyReady bool   `json:"proxy_ready"`
 		State      string `json:"state"`
 		Status     string `json:"status"`
-	}{status.Leader, status.LeaderAddress, code == http.StatusOK, capitalizeRole(status.Role), ready}), nil
+	}{
+		Leader:     status.Leader,
+		LeaderAddr: status.LeaderAddress,
+		ProxyReady: code == http.StatusOK,
+		State:      capitalizeRole(status.Role),
+		Status:     ready,
+	}), nil
 }
 
 // isMemberPath reports whether a path is cluster/members/<id>.
