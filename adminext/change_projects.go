@@ -13,7 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// projectSummary describes those members of a project that the caller may see.
+// projectSummary describes those members of a project that the caller may see. Members are the resources that the
+// project owns.
 type projectSummary struct {
 	Name       string   `json:"name"`
 	Namespaces []string `json:"namespaces"`
@@ -74,7 +75,8 @@ func compareBatch(c *call) (*reply, error) {
 	return okReply(c.planBody(changes, plan), err)
 }
 
-// listUnlisted reports the stored resources that a set of resource files no longer lists, within the caller's scope.
+// listUnlisted reports the stored resources that a set of resource files no longer lists, among those that the caller
+// may see.
 func listUnlisted(c *call) (*reply, error) {
 	data, err := readBodyUpTo(batch.MaxBody, "; split the project", c.w, c.r)
 	if err != nil {
@@ -146,7 +148,7 @@ func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (adminapi.Applied
 	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: []adminapi.Effect{}}
 	settled := listed // the resources whose older transactions do not matter
 	err := c.db.View(func(r *state.Reader) error {
-		for t, err := range r.History(0) {
+		for t, err := range r.History(0) { // 0 starts at the newest transaction
 			if err != nil {
 				return err
 			}
@@ -156,7 +158,8 @@ func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (adminapi.Applied
 				if settled[rev.Key] {
 					continue
 				}
-				// Before its creation, the name belonged to another resource.
+				// Older transactions do not matter once the resource is known to come from a file. Nor do those before
+				// its creation, when the name belonged to another resource.
 				settled[rev.Key] = fromFile || !rev.Before.Exists()
 				if !fromFile || c.rights.checkRead(rev.Key) != nil {
 					continue

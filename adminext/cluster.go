@@ -66,7 +66,7 @@ func clusterStatus(c *call) (*reply, error) {
 	return okReply(status, err)
 }
 
-// fullStatus returns the node's status with members, candidates and next steps.
+// fullStatus returns the node's status with members, candidates and advice.
 func (c *call) fullStatus() (Status, error) {
 	status, err := c.app.Status(c.r.Context())
 	if err != nil {

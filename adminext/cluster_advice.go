@@ -48,6 +48,7 @@ func operatorAdvice(s Status) []string {
 	if s.Storage != "" && s.Storage != storageOK {
 		add("this node: %s", s.Storage)
 	}
+	// A rebuild of the state may have set the old files aside.
 	if adminapi.MentionsKeptFiles(s.Rebuilt) {
 		add("%s. Keep them for diagnosis, or delete them", s.Rebuilt)
 	}
@@ -94,7 +95,8 @@ func operatorAdvice(s Status) []string {
 	return steps
 }
 
-// memberAdvice returns the suggested actions that concern members.
+// memberAdvice returns the suggested actions that concern members: a missing leader, each member's own problem, mixed
+// versions, and too few voters to survive a failure.
 func memberAdvice(s Status) []string {
 	steps := []string{}
 	add := func(format string, args ...any) { steps = append(steps, fmt.Sprintf(format, args...)) }
@@ -143,6 +145,7 @@ func memberAdvice(s Status) []string {
 	for _, m := range s.Members {
 		name := displayName(m)
 		switch {
+		// The member belongs to another cluster now, or is running but cannot communicate with this node.
 		case m.ClusterID != "", m.Apart != "":
 			continue // splitBrainAdvice or incompatibleMemberAdvice reports this member
 		case !m.Self && !m.Reachable && s.Leader == "": // do not suggest removing the member: that needs a leader
@@ -152,7 +155,7 @@ func memberAdvice(s Status) []string {
 			add("%s is unreachable: start it, or if it is lost: dgate-cli cluster remove %s", name, m.ID)
 			continue
 		case adminapi.IsSpareProblem(m.Problem): // a spare node needs no action from the operator
-		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks): // operatorAdvice reports these in detail
+		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks): // operatorAdvice has the details
 		case m.Problem != "":
 			add("%s: %s", name, m.Problem)
 		case m.Lag > maxUnreportedLag:
@@ -170,7 +173,7 @@ func memberAdvice(s Status) []string {
 	}
 
 	switch {
-	case !s.Clustered || s.Leader == "" || nonvoters > 0:
+	case !s.Clustered || s.Leader == "" || nonvoters > 0: // adding voters is impossible, or can be left to promotion
 	case voters == 1:
 		add("no failure tolerance: add two more voters (use the same cluster block with join %s)", joinAddress(s))
 	case voters == 2:

@@ -97,6 +97,8 @@ func clusterRestore(c *call) (*reply, error) { return c.restore(false) }
 // path because earlier releases would ignore a parameter and replace the lists.
 func restoreKeepingInstances(c *call) (*reply, error) { return c.restore(true) }
 
+// restore replaces the state with the backup in the request body, and responds with the node's status and the warnings
+// of [call.restoreWarnings]. If keepInstances is true, the services keep their registered instances.
 func (c *call) restore(keepInstances bool) (*reply, error) {
 	c.logOperation("restoring a backup")
 	var warnings lint.Findings
@@ -124,6 +126,7 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 	}
 
 	c.index = c.app.Index()
+	// Report the restore's own log entry as the one that this request wrote.
 	if last, found, err := c.db.LastRestore(); err == nil && found {
 		c.writtenIndex = c.db.EntryOf(last.Version)
 	}

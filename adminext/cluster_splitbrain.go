@@ -48,7 +48,7 @@ func incompatibleMemberAdvice(s Status) []string {
 	for _, m := range s.Members {
 		switch {
 		case m.Self:
-		case m.Apart != "":
+		case m.Apart != "": // Apart says why the member cannot communicate with this node
 			incompatible = append(incompatible, m)
 			others++
 		default:
@@ -101,7 +101,7 @@ func duplicateNameAdvice(s Status) []string {
 			continue
 		}
 		ids[m.Name] = append(ids[m.Name], m.ID)
-		if len(ids[m.Name]) == 2 {
+		if len(ids[m.Name]) == 2 { // list each name only once
 			duplicates = append(duplicates, m.Name)
 		}
 	}

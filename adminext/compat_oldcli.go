@@ -26,6 +26,7 @@ func (c *call) rejectPruneByOldCLI(changes []change.Change) error {
 	}
 
 	for _, ch := range changes {
+		// Only a deletion, which has no object, can prune.
 		if ch.Object != nil || c.rights.checkRead(ch.Key) != nil {
 			continue
 		}
@@ -46,8 +47,8 @@ func (c *call) rejectPruneByOldCLI(changes []change.Change) error {
 	return nil
 }
 
-// marshalListed encodes a record for a listing. For an old dgate-cli, it omits the project and [resource.HostMarker],
-// which that client rejects.
+// marshalListed encodes a record for a listing. For an old dgate-cli, it omits two JSON members that this client
+// rejects: the project, and [resource.HostMarker], which concerns a route's preserveHost.
 func (c *call) marshalListed(record state.Record) (json.RawMessage, error) {
 	if !c.isFromOldCLI() {
 		return marshalRecord(record)

@@ -168,6 +168,7 @@ func raftShutdown(*call, raftRequest) (*reply, error) {
 	)
 }
 
+// raftConfiguration lists the members. Their suffrage is Raft's word for whether they vote.
 func raftConfiguration(c *call, _ raftRequest) (*reply, error) {
 	members, err := c.members()
 	if err != nil {
@@ -261,6 +262,7 @@ func raftStats(c *call, _ raftRequest) (*reply, error) {
 	}{stats}), nil
 }
 
+// raftReady responds with 200 if the node is ready and has a leader, and with 503 otherwise.
 func raftReady(c *call, _ raftRequest) (*reply, error) {
 	status, err := c.app.Status(c.r.Context())
 	if err != nil {

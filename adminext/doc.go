@@ -13,14 +13,16 @@
 //
 // A file's name begins with its subject:
 //
-//   - caddy: the Caddy modules and their Caddyfile syntax
+//   - caddy: the Caddy modules and their Caddyfile syntax. caddy_site.go admits requests to dgate_admin and warns if it
+//     is open to everyone, and caddy_probes.go has the probes for load balancers.
 //   - app: the interface to the running gateway
 //   - handler: routing, and what all requests and responses share
-//   - access: callers and their permissions
+//   - access: who the caller is (access.go), what roles allow (access_rights.go, access_change.go), roles from single
+//     sign-on (access_roles.go), and who may download a backup or the join token (access_trusted.go)
 //   - resource: reading and writing resources
-//   - change: batches, imports, projects and the history
-//   - candidate: rehearsals and canaries
-//   - cluster: members, backups and advice to operators
+//   - change: apply and its dry run, uploaded imports, projects and pruning, and the history with revert and rollback
+//   - candidate: starting, reporting on, promoting and ending rehearsals and canaries
+//   - cluster: joining and removing members, backup and restore, and the advice in "cluster status" (cluster_advice.go)
 //   - status: the health of the node, services and domains
 //   - stats: statistics, metrics, events and usage
 //   - module: running a module on demand
@@ -28,4 +30,7 @@
 //   - compat: the original DGate's API, and older clients
 //   - openapi: the API's description
 //   - console: the web console
+//
+// The endpoints only decode, authorize and respond. Changes are validated and committed in internal/change, candidates
+// are judged in internal/rollout/candidate, and package caddymodule implements [App].
 package adminext
