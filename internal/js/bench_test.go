@@ -371,7 +371,7 @@ func BenchmarkWatchdog(b *testing.B) {
 	vm := newTestVM(b, newTestEngine(), Limits{}, `export const requestHandler = () => {}`)
 	b.ReportAllocs()
 	for b.Loop() {
-		vm.slot.enter()
-		vm.slot.leave()
+		vm.slot.enterScript()
+		vm.slot.leaveScript()
 	}
 }

@@ -101,9 +101,9 @@ var builtinLimits = map[string][]builtinLimit{
 	"Object": slices.Concat(
 		[]builtinLimit{
 			{"getPrototypeOf", (*VM).skipLazyBuiltins},
-			{"keys", (*VM).listRecords},
-			{"entries", (*VM).listRecords},
-			{"values", (*VM).listRecords},
+			{"keys", (*VM).addLazyObjectFastPath},
+			{"entries", (*VM).addLazyObjectFastPath},
+			{"values", (*VM).addLazyObjectFastPath},
 		},
 		withCheck((*VM).checkStringArguments, "assign"),
 		withCheck(

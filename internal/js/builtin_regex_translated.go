@@ -74,7 +74,7 @@ func (vm *VM) warnAboutPattern(w regex.Written) {
 	}
 	if warning := regex.Warning(w); warning != "" && !vm.prog.regexes.warned.Swap(true) {
 		located := &Error{Message: warning}
-		vm.locate(located, vm.rt.CaptureCallStack(maxFrames, nil))
+		vm.setErrorPosition(located, vm.rt.CaptureCallStack(maxFrames, nil))
 		vm.log.Warn(located.Error())
 	}
 }

@@ -151,10 +151,10 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 		e.programs.put(key, p)
 		return p, nil
 	}
-	p, err := e.cache.Get(ctx, key, otter.LoaderFunc[[32]byte, *Program](load))
+	p, err := e.compilations.Get(ctx, key, otter.LoaderFunc[[32]byte, *Program](load))
 
 	if err == nil {
-		e.cache.Invalidate(key) // e.programs keeps the result from now on
+		e.compilations.Invalidate(key) // e.programs keeps the result from now on
 	}
 	if err != nil && KindOf(err) == 0 && ctx.Err() != nil { // Kind 0: not an error of a script
 		return nil, contextError(ctx)

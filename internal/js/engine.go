@@ -87,9 +87,9 @@ type Engine struct {
 
 	compilerOptions compiler.Options
 
-	watchdog *watchdog
-	cache    programCache // the compilations in progress, keyed by contentHash
-	garbage  collector
+	watchdog     *watchdog
+	compilations programCache // the compilations in progress, keyed by contentHash
+	garbage      collector
 
 	programs *weakCache[Program]
 	scripts  *weakCache[compiler.Script]
@@ -140,12 +140,12 @@ func NewEngine(o Options) *Engine {
 		countFailure: o.Failed,
 		replays:      o.Replays,
 		bodyPermits:  semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
-		cache:        otter.Must(&otter.Options[[32]byte, *Program]{}),
+		compilations: otter.Must(&otter.Options[[32]byte, *Program]{}),
 	}
 
 	e.compilerOptions = compiler.Options{Data: o.Data, Host: map[string]compiler.HostModule{}}
 	e.compilerOptions.HasGlobal = func(name string) bool {
-		return e.globals[name] != nil || slices.Contains(originalNames(), name)
+		return e.globals[name] != nil || slices.Contains(gojaGlobalNames(), name)
 	}
 	e.programs = newWeakCache[Program]()
 	e.scripts = newWeakCache[compiler.Script]()

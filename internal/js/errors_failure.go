@@ -49,7 +49,7 @@ func (vm *VM) convertPanic(x any) *Error {
 	err := panicError(x)
 	if ex, ok := errors.AsType[*goja.Exception](err); ok {
 		e := &Error{Kind: Throw, Message: "exception", Value: ex.Value()}
-		vm.locate(e, ex.Stack())
+		vm.setErrorPosition(e, ex.Stack())
 		return e
 	}
 	return vm.convertError(err, Throw)
@@ -70,20 +70,20 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 	switch {
 	case errors.As(err, &interrupted):
 		// Only leave reveals why the script was interrupted. The caller expects the slot to be entered.
-		fired := vm.slot.leave()
-		vm.slot.enter()
-		return vm.interruptError(fired, interrupted.Stack())
+		interruptKind := vm.slot.leaveScript()
+		vm.slot.enterScript()
+		return vm.interruptError(interruptKind, interrupted.Stack())
 	case errors.As(err, &halted):
-		fired := vm.slot.leave()
-		vm.slot.enter()
-		return vm.interruptError(fired, halted.stack)
+		interruptKind := vm.slot.leaveScript()
+		vm.slot.enterScript()
+		return vm.interruptError(interruptKind, halted.stack)
 	case errors.As(err, &overflow):
-		vm.dead = true
+		vm.unusable = true
 		e := &Error{Kind: Stack, Message: fmt.Sprintf("exceeded the call stack limit of %d", vm.limits.Stack)}
-		vm.locate(e, overflow.Stack())
+		vm.setErrorPosition(e, overflow.Stack())
 		return e
 	case errors.As(err, &gopanic):
-		vm.dead = true
+		vm.unusable = true
 		cause, _ := gopanic.value.(error)
 		return &Error{Kind: Panic, Message: gopanic.Error(), Stack: string(gopanic.stack), Err: cause}
 	case errors.As(err, &exception):
@@ -97,7 +97,7 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 
 // interruptError returns the error for an interrupt of the given kind. It sets vm.dead, so that the VM is not reused.
 func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
-	vm.dead = true
+	vm.unusable = true
 	e := &Error{Kind: kind}
 	switch kind {
 	case CPU:
@@ -133,7 +133,7 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 		e.Message = "interrupted"
 	}
 
-	vm.locate(e, stack)
+	vm.setErrorPosition(e, stack)
 	return e
 }
 
@@ -195,10 +195,10 @@ func (r *Run) Unhandled() []*Error {
 		return nil
 	}
 
-	vm.slot.enter()
+	vm.slot.enterScript()
 	var all []*Error
 	for _, p := range vm.rejected[:min(len(vm.rejected), 10)] {
-		if vm.dead {
+		if vm.unusable {
 			break
 		}
 		all = append(all, vm.thrownError(p.Result(), nil, Reject)) // vm.thrownError recovers from any panic itself
@@ -206,8 +206,8 @@ func (r *Run) Unhandled() []*Error {
 
 	clear(vm.rejected)
 	vm.rejected = vm.rejected[:0]
-	if fired := vm.slot.leave(); fired != 0 {
-		vm.dead = true
+	if interruptKind := vm.slot.leaveScript(); interruptKind != 0 {
+		vm.unusable = true
 	}
 	return all
 }

@@ -26,7 +26,7 @@ var framePosition = regexp.MustCompile(`^\s*at (?:.* \()?(([^()\s]+):(\d+):(\d+)
 // instead.
 func (vm *VM) thrownError(v goja.Value, frames []goja.StackFrame, kind Kind) *Error {
 	e := &Error{Kind: kind, Value: v}
-	if err := vm.protect(func() { vm.describeThrown(e, v) }); err != nil {
+	if err := vm.runRecovering(func() { vm.describeThrown(e, v) }); err != nil {
 		if _, ok := errors.AsType[*goja.Exception](err); !ok {
 			return vm.convertError(err, kind)
 		}
@@ -34,20 +34,20 @@ func (vm *VM) thrownError(v goja.Value, frames []goja.StackFrame, kind Kind) *Er
 	}
 
 	if e.Line == 0 {
-		vm.locate(e, frames)
+		vm.setErrorPosition(e, frames)
 	}
 
-	if c := vm.causeOf(v); c != nil {
+	if c := vm.goCauseOf(v); c != nil {
 		e.Err = c.err
 		if limit, ok := errors.AsType[*LimitError](c.err); ok {
 			e.Kind = limit.Kind
 		}
 		if e.Line == 0 {
-			vm.locate(e, c.caller)
+			vm.setErrorPosition(e, c.caller)
 		}
 	}
 
-	if err := vm.protect(func() { appendCauses(vm, e) }); err != nil {
+	if err := vm.runRecovering(func() { appendCauses(vm, e) }); err != nil {
 		if _, ok := errors.AsType[*goja.Exception](err); !ok {
 			return vm.convertError(err, kind)
 		}
@@ -73,8 +73,8 @@ func appendCauses(vm *VM, e *Error) {
 
 		var inner Error
 		vm.describeThrown(&inner, v)
-		if c := vm.causeOf(v); c != nil {
-			vm.locate(&inner, c.caller)
+		if c := vm.goCauseOf(v); c != nil {
+			vm.setErrorPosition(&inner, c.caller)
 		}
 		e.Stack = strings.TrimSpace(e.Stack + "\ncaused by: " + inner.Message + "\n" + inner.Stack)
 	}
@@ -145,8 +145,8 @@ func (vm *VM) parseStack(e *Error, stack string) {
 	e.Stack = strings.Join(frames, "\n")
 }
 
-// locate sets the position and stack trace of e from frames.
-func (vm *VM) locate(e *Error, frames []goja.StackFrame) {
+// setErrorPosition sets the position and stack trace of e from frames.
+func (vm *VM) setErrorPosition(e *Error, frames []goja.StackFrame) {
 	var lines []string
 	for i := range frames {
 		f := &frames[i]
@@ -172,8 +172,8 @@ func (vm *VM) locate(e *Error, frames []goja.StackFrame) {
 	}
 }
 
-// causeOf returns the record of the Go error from which [VM.Error] created v during this call, or nil.
-func (vm *VM) causeOf(v goja.Value) *cause {
+// goCauseOf returns the record of the Go error from which [VM.Error] created v during this call, or nil.
+func (vm *VM) goCauseOf(v goja.Value) *goCause {
 	if obj, ok := v.(*goja.Object); ok {
 		for i := range vm.causes {
 			if vm.causes[i].obj == obj {
@@ -191,13 +191,13 @@ func (vm *VM) captureCaller() []goja.StackFrame {
 
 // recordCallSite records where the script called the asynchronous function that produced the error object obj.
 func (vm *VM) recordCallSite(obj *goja.Object, caller []goja.StackFrame) {
-	if c := vm.causeOf(obj); c != nil && c.caller == nil {
+	if c := vm.goCauseOf(obj); c != nil && c.caller == nil {
 		c.caller = caller
 	}
 }
 
-// cause pairs a Go error with its JavaScript error object.
-type cause struct {
+// goCause pairs a Go error with its JavaScript error object.
+type goCause struct {
 	obj    *goja.Object
 	err    error
 	caller []goja.StackFrame // call site of an asynchronous failure; may be nil
@@ -210,6 +210,6 @@ const maxCauses = 32
 // the script does not catch obj. The record is dropped when the call ends.
 func (vm *VM) rememberCause(obj *goja.Object, err error) {
 	if len(vm.causes) < maxCauses && vm.active {
-		vm.causes = append(vm.causes, cause{obj: obj, err: err})
+		vm.causes = append(vm.causes, goCause{obj: obj, err: err})
 	}
 }

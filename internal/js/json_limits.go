@@ -37,8 +37,8 @@ func (h *jsonHost) Grant(size int) bool {
 // SetExempt starts or ends a period that does not count against the CPU limit, and returns the previous setting.
 func (h *jsonHost) SetExempt(exempt bool) (was bool) {
 	was = h.slot.exempt
-	if was != exempt && h.slot.entered() {
-		h.slot.leave()
+	if was != exempt && h.slot.isInScript() {
+		h.slot.leaveScript()
 		h.slot.exempt = exempt
 		h.slot.resume()
 	}
@@ -55,11 +55,11 @@ func (h *jsonHost) CheckOutput(size int) {
 
 // AllowProxies installs the check for prototype cycles that proxies need, and reports whether that succeeded.
 func (h *jsonHost) AllowProxies() bool {
-	return h.protect(func() { h.Must(h.rejectProxyPrototypeCycles()) }) == nil
+	return h.runRecovering(func() { h.Must(h.rejectProxyPrototypeCycles()) }) == nil
 }
 
 func (h *jsonHost) Checkpoint()                               { h.stopIfInterrupted() }
-func (h *jsonHost) FieldRead()                                { h.slot.fields.Add(1) }
+func (h *jsonHost) FieldRead()                                { h.slot.lazyFieldsRead.Add(1) }
 func (h *jsonHost) CheckLength(what string, array goja.Value) { h.checkLengthProperty(what, array) }
 func (h *jsonHost) Builtin(name string) *goja.Object          { return h.builtin(name) }
 func (h *jsonHost) ThrowRange(message string)                 { h.Throw(&RangeError{message}) }

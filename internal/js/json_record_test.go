@@ -159,7 +159,7 @@ func TestCopiesOfRecordsStayUnparsed(t *testing.T) {
 	} {
 		vm, change := compiledChange(t, "b => [b.items[0]].map("+code+")[0]")
 		item := must(change(nil, must(vm.ParseJSON([]byte(pageOf(1000))))))
-		if !jsjson.IsLazy(item.(*goja.Object)) || vm.slot.fields.Load() > 1 {
+		if !jsjson.IsLazy(item.(*goja.Object)) || vm.slot.lazyFieldsRead.Load() > 1 {
 			t.Errorf("%s has parsed the item", code)
 		}
 	}

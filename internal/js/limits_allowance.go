@@ -33,20 +33,20 @@ const (
 
 // cpuLimit returns the current CPU limit, including the allowance for bodies and streams.
 func (s *slot) cpuLimit() time.Duration {
-	extra := s.buffered.Load()/bytesPerCPU + min(s.chunks.Load(), maxChunks)/chunksPerCPU
-	extra += min(s.fields.Load(), maxFields) / fieldsPerCPU
+	extra := s.bufferedBytes.Load()/bytesPerCPU + min(s.chunks.Load(), maxChunks)/chunksPerCPU
+	extra += min(s.lazyFieldsRead.Load(), maxFields) / fieldsPerCPU
 	return max(s.cpu, s.cpu*time.Duration(1+extra)) // max guards against overflow
 }
 
 // heapLimit returns the limit on heap growth, including the allowance for large bodies.
 func (s *slot) heapLimit() uint64 {
-	size := uint64(s.buffered.Load())
+	size := uint64(s.bufferedBytes.Load())
 	if size <= smallBody {
 		return s.heap
 	}
 
 	perByte := uint64(heapPerByte)
-	if s.watchdog.objects.Load() < s.watchdog.spareHeap {
+	if s.watchdog.heapObjectBytes.Load() < s.watchdog.spareHeap {
 		perByte = spareHeapPerByte
 	}
 
@@ -57,7 +57,7 @@ func (s *slot) heapLimit() uint64 {
 
 // arrayLimit returns the maximum number of elements that one call of a built-in may process. The limit grows with the
 // buffered bodies, because JSON can encode an array element in two bytes.
-func (s *slot) arrayLimit() int64 { return max(maxArray, s.buffered.Load()/2) }
+func (s *slot) arrayLimit() int64 { return max(maxArray, s.bufferedBytes.Load()/2) }
 
 // spareHeap returns the heap size below which the process has memory to spare. This is half of Go's memory limit, which
 // Caddy derives from the container or the machine. It returns 0 if no memory limit is set.
@@ -68,10 +68,10 @@ func spareHeap() uint64 {
 	return 0
 }
 
-// allowForBody raises the CPU and heap limits for a call that has buffered size bytes of bodies.
-func (s *slot) allowForBody(size int64) {
-	if size >= bytesPerCPU && size > s.buffered.Load() {
-		s.buffered.Store(size)
+// raiseLimitsForBody raises the CPU and heap limits for a call that has buffered size bytes of bodies.
+func (s *slot) raiseLimitsForBody(size int64) {
+	if size >= bytesPerCPU && size > s.bufferedBytes.Load() {
+		s.bufferedBytes.Store(size)
 	}
 }
 
@@ -89,7 +89,7 @@ func CountBody(vm *VM, size int) {
 // reset whenever the script waits, but it never waits if data arrives faster than it is processed. ChunkReceived must
 // be called on the event loop.
 func ChunkReceived(vm *VM, size int) {
-	vm.slot.restart()
+	vm.slot.resetCPUTime()
 	vm.slot.chunks.Store(int64(size / bytesPerChunk))
 	vm.slot.streamed += size
 }

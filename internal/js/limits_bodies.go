@@ -105,7 +105,7 @@ func (vm *VM) Bodies() *Bodies {
 // small body, which needs no reservation. [Bodies.Reader] accepts a nil receiver.
 func (vm *VM) BodiesFor(size int64) *Bodies {
 	if size >= 0 && size <= smallBody {
-		vm.slot.allowForBody(size)
+		vm.slot.raiseLimitsForBody(size)
 		return nil
 	}
 	return vm.Bodies()
@@ -221,12 +221,12 @@ func (vm *VM) admitBodies() bool {
 		return true
 	}
 
-	vm.slot.allowForBody(min(b.size.Load(), b.budget.full))
+	vm.slot.raiseLimitsForBody(min(b.size.Load(), b.budget.full))
 	if !b.grown.Swap(false) {
 		return true
 	}
 
-	vm.slot.leave()
+	vm.slot.leaveScript()
 	b.trim()
 	vm.slot.growth.chargeBodies(uint64(b.size.Load()))
 	if vm.permitTimer == nil && b.ctx.Err() == nil && b.acquire(vm.engine.bodyPermits, 1, errNoPermit) {
@@ -234,7 +234,7 @@ func (vm *VM) admitBodies() bool {
 		vm.permitTimer = time.AfterFunc(maxPermitTime, func() { permits.Release(1) })
 	}
 
-	vm.slot.enter()
+	vm.slot.enterScript()
 	if b.ctx.Err() != nil {
 		vm.slot.interrupt(contextKind(b.ctx))
 		return false

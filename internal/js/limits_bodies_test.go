@@ -236,9 +236,9 @@ func TestAllowanceForStreams(t *testing.T) {
 
 func TestAllowanceNeedsSpareMemory(t *testing.T) {
 	s := slot{watchdog: &watchdog{spareHeap: 1000 * mib}, heap: DefaultHeap}
-	s.allowForBody(2 * mib)
+	s.raiseLimitsForBody(2 * mib)
 	for used, want := range map[uint64]uint64{999: 256 + 2*384, 1000: 256 + 2*64} {
-		s.watchdog.objects.Store(used * mib)
+		s.watchdog.heapObjectBytes.Store(used * mib)
 		if s.heapLimit() != want*mib {
 			t.Errorf("with a heap of %d MiB: a limit of %d MiB, want %d", used, s.heapLimit()>>20, want)
 		}

@@ -53,7 +53,7 @@ func TestGrowthIsAttributed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCrowded(tt.calls)
 			for _, w := range c.calls {
-				w.enter()
+				w.enterScript()
 			}
 			c.tick(0, tt.wanted)
 			for _, step := range tt.steps {
@@ -77,12 +77,12 @@ func repeat(n int, step uint64) (steps []uint64) {
 func TestWaitingCallIsNotCharged(t *testing.T) {
 	c := newCrowded(2)
 	runaway, innocent := c.calls[0], c.calls[1]
-	runaway.enter()
+	runaway.enterScript()
 	for range 200 {
 		c.tick(10*mib, 1)
-		innocent.enter()
+		innocent.enterScript()
 		c.tick(mib, 2)
-		innocent.leave()
+		innocent.leaveScript()
 	}
 	if runaway.kind != Heap || innocent.kind != 0 {
 		t.Errorf("stopped as %v and %v, want only the first, as heap", runaway.kind, innocent.kind)
@@ -92,7 +92,7 @@ func TestWaitingCallIsNotCharged(t *testing.T) {
 // A long call does not collect charges from bursts that are over.
 func TestFreedMemoryIsForgiven(t *testing.T) {
 	c := newCrowded(1)
-	c.calls[0].enter()
+	c.calls[0].enterScript()
 	for range 10 {
 		for range 20 {
 			c.tick(10*mib, 1)

@@ -64,7 +64,7 @@ func TestLimits(t *testing.T) {
 			if !stoppedAs(res.err, tt.kind) {
 				t.Fatalf("got %v %q, want kind %v", res.err, res.value, tt.kind)
 			}
-			if !res.vm.dead {
+			if !res.vm.unusable {
 				t.Error("the VM may run again")
 			}
 		})

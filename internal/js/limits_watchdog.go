@@ -26,8 +26,8 @@ type watchdog struct {
 	inRound   atomic.Bool  // whether a call of timeSchedulerRound is in progress
 
 	// These heap readings from the last tick are used by scripts that start or resume before the next tick.
-	objects, baseline atomic.Uint64
-	parallel          atomic.Int64 // number of running scripts, capped at the number of processors
+	heapObjectBytes, baseline atomic.Uint64
+	parallel                  atomic.Int64 // number of running scripts, capped at the number of processors
 
 	mu        sync.Mutex
 	slots     []*slot
@@ -117,7 +117,7 @@ func (w *watchdog) refreshHeap() {
 func (w *watchdog) readHeap() heapSize {
 	w.heap.read()
 	size := w.heap.size()
-	w.objects.Store(size.objects)
+	w.heapObjectBytes.Store(size.objects)
 	w.baseline.Store(size.baseline)
 	return size
 }
@@ -127,7 +127,7 @@ func (w *watchdog) readHeap() heapSize {
 func (w *watchdog) inspectScripts(now clocks, heap heapSize) bool {
 	running := 0
 	for _, s := range w.slots {
-		if s.entered() {
+		if s.isInScript() {
 			running++
 		}
 	}

@@ -35,12 +35,12 @@ type slot struct {
 	exempt        bool            // whether Go work that is exempt from the CPU limit is running
 	timing        callTiming
 
-	buffered atomic.Int64 // bytes of bodies that the call has read; see limits_allowance.go
-	chunks   atomic.Int64 // number of stream chunks processed in this stretch
-	fields   atomic.Int64 // number of times that the call has read a field of a record
-	streamed int          // bytes that the streams of the call have received
-	growth   growth
-	measured bool // whether enter read the heap size at the start of the current stretch
+	bufferedBytes  atomic.Int64 // bytes of bodies that the call has read; see limits_allowance.go
+	chunks         atomic.Int64 // number of stream chunks processed in this stretch
+	lazyFieldsRead atomic.Int64 // number of times that the call has read a field of a record
+	streamed       int          // bytes that the streams of the call have received
+	growth         growth
+	measured       bool // whether enter read the heap size at the start of the current stretch
 }
 
 // callTiming holds the times that the watchdog has recorded for a call. It is zero until one of the watchdog's periodic
@@ -57,15 +57,16 @@ func (s *slot) begin(ctx context.Context) {
 	s.ctx = ctx
 	s.timing = callTiming{}
 	s.growth = newGrowth(s.watchdog.baseline.Load())
-	s.buffered.Store(0)
-	s.fields.Store(0)
+	s.bufferedBytes.Store(0)
+	s.lazyFieldsRead.Store(0)
 	s.streamed = 0
 }
 
-// enter marks the start of a stretch, a period in which the script runs without waiting. Most stretches end before the
-// watchdog's next tick, which would miss their allocations. So if the heap has grown past the call's baseline, enter
-// reads the heap size, and [slot.checkHeap] reads it again at the end of the stretch to charge the difference.
-func (s *slot) enter() {
+// enterScript marks the start of a stretch, a period in which the script runs without waiting. Most stretches end
+// before the watchdog's next tick, which would miss their allocations. So if the heap has grown past the call's
+// baseline, enter reads the heap size, and [slot.checkHeap] reads it again at the end of the stretch to charge the
+// difference.
+func (s *slot) enterScript() {
 	s.stretchNumber++
 	// After an interrupt, VM.interruptError needs s.chunks to report the limit.
 	if s.chunks.Load() != 0 && s.interruptKind == 0 {
@@ -73,7 +74,7 @@ func (s *slot) enter() {
 	}
 
 	s.watchdog.wake()
-	s.measured = s.watchdog.objects.Load() > s.growth.base
+	s.measured = s.watchdog.heapObjectBytes.Load() > s.growth.base
 	if s.measured {
 		s.growth.observe(readHeapSize(), 0)
 	}
@@ -95,10 +96,10 @@ func (s *slot) checkHeap() (fired Kind) {
 	return s.interruptKind
 }
 
-// restart resets the CPU time charged to the running script, as if the script had waited.
-func (s *slot) restart() {
-	s.leave()
-	s.enter()
+// resetCPUTime resets the CPU time charged to the running script, as if the script had waited.
+func (s *slot) resetCPUTime() {
+	s.leaveScript()
+	s.enterScript()
 }
 
 // resume marks the script as running again, without resetting its CPU time.
@@ -107,8 +108,8 @@ func (s *slot) resume() {
 	s.watchdog.wake()
 }
 
-// leave marks the script as not running. It returns the reason that the script was interrupted, or 0.
-func (s *slot) leave() (fired Kind) {
+// leaveScript marks the script as not running. It returns the reason that the script was interrupted, or 0.
+func (s *slot) leaveScript() (fired Kind) {
 	if s.stretch.Swap(0) >= 0 {
 		// s.interruptKind can be read without s.mu. The watchdog writes it only in slot.inspect, while s.stretch is
 		// negative, and the old value was not negative.
@@ -120,16 +121,16 @@ func (s *slot) leave() (fired Kind) {
 	return s.interruptKind
 }
 
-// entered reports whether a script is running.
-func (s *slot) entered() bool { return s.stretch.Load() != 0 }
+// isInScript reports whether a script is running.
+func (s *slot) isInScript() bool { return s.stretch.Load() != 0 }
 
 // cpuUsed returns the CPU time charged to the script since the last [slot.enter], or 0 if no script is running.
 func (s *slot) cpuUsed() (spent time.Duration) {
-	if !s.entered() {
+	if !s.isInScript() {
 		return 0
 	}
 
-	s.leave()
+	s.leaveScript()
 	if s.timing.stretch == s.stretchNumber {
 		spent = s.timing.spent
 	}
@@ -139,7 +140,7 @@ func (s *slot) cpuUsed() (spent time.Duration) {
 
 // interrupt interrupts the script from its own goroutine. It reports false if the script was already interrupted.
 func (s *slot) interrupt(kind Kind) bool {
-	fired := s.leave()
+	fired := s.leaveScript()
 	if fired == 0 {
 		s.interruptKind = kind
 		s.interruptVM(kind)
@@ -151,7 +152,7 @@ func (s *slot) interrupt(kind Kind) bool {
 // runExempt calls fn without charging CPU time. All other limits still apply.
 func (s *slot) runExempt(fn func()) {
 	setExempt := func(working bool) {
-		s.leave()
+		s.leaveScript()
 		s.exempt = working
 		s.resume()
 	}

@@ -60,7 +60,7 @@ func TestOnlyOwnComputingIsCharged(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			w := newWatched(time.Hour)
-			w.enter()
+			w.enterScript()
 			w.tick(alone) // which finds it
 			for range 100 {
 				w.tick(tt.moment)
@@ -76,9 +76,9 @@ func TestOnlyOwnComputingIsCharged(t *testing.T) {
 func TestLateTickIsNotCharged(t *testing.T) {
 	w := newWatched(ms)
 	for range 100 {
-		w.enter()
+		w.enterScript()
 		w.tick(moment{passed: time.Second, cpu: 2 * time.Second, wanted: 1})
-		if w.leave() != 0 {
+		if w.leaveScript() != 0 {
 			t.Fatal("interrupted")
 		}
 	}
@@ -88,8 +88,8 @@ func TestStretches(t *testing.T) {
 	const limit = 50 * ms
 	pause := map[string]func(*watched){
 		"none":           func(*watched) {},
-		"a short break":  func(w *watched) { w.leave(); w.resume() },
-		"waits":          func(w *watched) { w.leave(); w.enter() },
+		"a short break":  func(w *watched) { w.leaveScript(); w.resume() },
+		"waits":          func(w *watched) { w.leaveScript(); w.enterScript() },
 		"work in Go":     func(w *watched) { w.runExempt(func() { w.tick(alone) }) },
 		"only Go's work": nil,
 	}
@@ -99,7 +99,7 @@ func TestStretches(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWatched(limit)
-			w.enter()
+			w.enterScript()
 			for range 2 * limit / tick {
 				if pause[name] == nil {
 					w.runExempt(func() { w.tick(alone) })
@@ -108,7 +108,7 @@ func TestStretches(t *testing.T) {
 				pause[name](w)
 				w.tick(alone)
 			}
-			if w.kind != want || w.leave() != want {
+			if w.kind != want || w.leaveScript() != want {
 				t.Errorf("interrupted for %v, want %v", w.kind, want)
 			}
 		})

@@ -83,7 +83,7 @@ func TestPoolBusy(t *testing.T) {
 			t.Errorf("got %p, %v, want the VM that came back", c, err)
 		}
 
-		time.AfterFunc(poolWait/4, func() { b.dead = true; pool.Put(b) })
+		time.AfterFunc(poolWait/4, func() { b.unusable = true; pool.Put(b) })
 		d, err := pool.Get(t.Context())
 		if err != nil || d == b {
 			t.Errorf("got %p, %v, want a new VM", d, err)

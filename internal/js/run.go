@@ -77,14 +77,14 @@ func (vm *VM) begin(ctx context.Context, hook string, scope any) *Run {
 // start calls fn under the watchdog, and runs the event loop until fn's result settles or the script has to wait.
 func (r *Run) start(fn goja.Callable, args []goja.Value) *Run {
 	vm := r.vm
-	if vm.dead {
+	if vm.unusable {
 		return r.fail(&Error{Kind: Panic, Message: "the VM has been interrupted before and cannot run any more"})
 	}
 	if vm.ctx.Err() != nil {
 		return r.fail(vm.contextError(vm.ctx))
 	}
 
-	vm.slot.enter()
+	vm.slot.enterScript()
 	r.callHook(fn, args)
 	r.leave()
 	return r
@@ -137,12 +137,12 @@ func (vm *VM) invoke(fn goja.Callable, args []goja.Value) (v goja.Value, err err
 // JavaScript had returned.
 func (r *Run) leave() {
 	vm := r.vm
-	fired := vm.slot.leave()
+	fired := vm.slot.leaveScript()
 	if fired == 0 && !r.done { // a finished call needs no heap check: its memory is about to be freed
 		fired = vm.slot.checkHeap()
 	}
 
-	if fired != 0 && !vm.dead {
+	if fired != 0 && !vm.unusable {
 		r.fail(vm.interruptError(fired, nil))
 	}
 	vm.releasePermit()
@@ -189,7 +189,7 @@ func (r *Run) runLoop() {
 
 		if vm.streaming {
 			vm.streaming = false
-			vm.slot.restart()
+			vm.slot.resetCPUTime()
 		}
 		if vm.loop.runNext(vm) {
 			r.recoverFromOldTimer()
@@ -225,7 +225,7 @@ func (r *Run) Resume() bool {
 	// Only a real wait resets the script's CPU time.
 	vm.slot.ctx = vm.callCtx
 	if r.waited {
-		vm.slot.enter()
+		vm.slot.enterScript()
 	} else {
 		vm.slot.resume()
 	}

@@ -58,7 +58,7 @@ func Cancelable[T any](
 			var out goja.Value
 			if ex := vm.rt.Try(func() { out = convert(vm, v) }); ex != nil {
 				if obj, ok := ex.Value().(*goja.Object); ok {
-					if vm.causeOf(obj) == nil {
+					if vm.goCauseOf(obj) == nil {
 						vm.rememberCause(obj, nil)
 					}
 					vm.recordCallSite(obj, caller)
@@ -114,12 +114,12 @@ func (vm *VM) wrapSettle(settle func(any) error) func(goja.Value) {
 // Blocking calls fn, a slow Go function, on this goroutine without charging its time to the CPU limit. fn must not use
 // the VM. It should return when VM.Context is done.
 func (vm *VM) Blocking(fn func()) {
-	if !vm.slot.entered() { // not called by a script
+	if !vm.slot.isInScript() { // not called by a script
 		fn()
 		return
 	}
 
-	if vm.slot.leave() == 0 {
+	if vm.slot.leaveScript() == 0 {
 		vm.slot.checkHeap()
 	}
 	vm.releasePermit()
@@ -127,7 +127,7 @@ func (vm *VM) Blocking(fn func()) {
 	ticksBefore := vm.slot.watchdog.ticks.Load()
 	defer func() {
 		if vm.slot.watchdog.ticks.Load()-ticksBefore > 1 {
-			vm.slot.enter() // fn blocked for more than one watchdog tick, so reset the script's CPU time
+			vm.slot.enterScript() // fn blocked for more than one watchdog tick, so reset the script's CPU time
 		} else {
 			vm.slot.resume()
 		}
@@ -144,15 +144,15 @@ const minWork = 32 << 10
 // apply. Unlike with Blocking, fn may use the VM and may throw. Use Async for work that takes more than a few
 // microseconds per KiB.
 func (vm *VM) Work(size int, fn func()) {
-	if size < minWork || vm.slot.exempt || !vm.slot.entered() {
+	if size < minWork || vm.slot.exempt || !vm.slot.isInScript() {
 		fn()
 		return
 	}
 	vm.slot.runExempt(fn)
 }
 
-// protect calls fn and converts an exception or panic to an error.
-func (vm *VM) protect(fn func()) (err error) {
+// runRecovering calls fn and converts an exception or panic to an error.
+func (vm *VM) runRecovering(fn func()) (err error) {
 	defer func() {
 		if x := recover(); x != nil { // Try does not catch interrupts or stack overflows
 			err = panicError(x)

@@ -7,13 +7,13 @@ import "errors"
 // *Error if the script throws or exceeds a limit.
 func (r *Run) Do(fn func() error) error {
 	vm := r.vm
-	if vm.dead {
+	if vm.unusable {
 		return errors.New("js: the VM has been interrupted and cannot run any more")
 	}
 
-	vm.slot.enter()
+	vm.slot.enterScript()
 	var err error
-	if caught := vm.protect(func() { err = fn() }); caught != nil {
+	if caught := vm.runRecovering(func() { err = fn() }); caught != nil {
 		e := vm.convertError(caught, Throw)
 		r.fail(e)
 		err = e

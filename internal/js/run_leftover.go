@@ -119,14 +119,14 @@ func (r *Run) recoverFromOldTimer() {
 	}
 
 	vm.log.Error("a timer that outlived its hook was stopped", zap.Error(r.err))
-	vm.slot.leave()
+	vm.slot.leaveScript()
 	vm.slot.growth.resetCharge(readHeapSize())
 	vm.rt.ClearInterrupt()
 	vm.halt.Store(false)
 
 	vm.slot.interruptKind = 0
 	vm.exceededMatchLimit = ""
-	vm.dead = false
+	vm.unusable = false
 	vm.inEarlierCall = false
 
 	vm.retired = true
@@ -138,7 +138,7 @@ func (r *Run) recoverFromOldTimer() {
 	if vm.runaways == maxRunaways {
 		timers.kept = nil
 	}
-	vm.slot.enter()
+	vm.slot.enterScript()
 }
 
 // reportLost calls [Pool.Lost], unless the call has failed, which its caller reports.
@@ -158,7 +158,7 @@ func (r *Run) handleLeftovers() {
 	case vm.share == nil:
 		// No route has borrowed the VM yet, so this call ran the top-level code. Keep the VM, because that code would
 		// leave the same unfinished work on a replacement.
-	case vm.dead, !r.done, vm.callCtx != nil && vm.callCtx.Err() != nil:
+	case vm.unusable, !r.done, vm.callCtx != nil && vm.callCtx.Err() != nil:
 		vm.retired = true
 	case l.busy():
 		vm.retired = true
@@ -244,6 +244,6 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 }
 
 // reusable reports whether vm is neither dead nor retired.
-func (vm *VM) reusable() bool { return !vm.dead && !vm.retired }
+func (vm *VM) reusable() bool { return !vm.unusable && !vm.retired }
 
 var _ SharedScope = betweenCalls{}

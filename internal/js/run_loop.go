@@ -141,8 +141,8 @@ func (l *loop) runNext(vm *VM) bool {
 		return false
 	}
 	if q == &l.timers.kept { // do not charge the CPU time of an earlier call's timer to this call
-		vm.slot.restart()
-		defer vm.slot.restart()
+		vm.slot.resetCPUTime()
+		defer vm.slot.resetCPUTime()
 	}
 	l.timers.fire(vm, q)
 	return true
@@ -232,7 +232,7 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	}
 
 	vm := r.vm
-	if vm.dead {
+	if vm.unusable {
 		return nil, errors.New("js: the VM has been interrupted and cannot run any more")
 	}
 
@@ -246,7 +246,7 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	r.err = nil
 	r.done = false
 
-	vm.slot.enter()
+	vm.slot.enterScript()
 	r.continueLoop()
 	r.leave()
 	return r.Wait()

@@ -273,8 +273,8 @@ func TestErrors(t *testing.T) {
 				res.err.Module != "main" {
 				t.Errorf("got %v %q, want %v %q", res.err.Kind, res.err.Message, tt.kind, tt.message)
 			}
-			if want := tt.kind == Panic || tt.kind == Stack; res.vm.dead != want {
-				t.Errorf("VM given up: %v, want %v", res.vm.dead, want)
+			if want := tt.kind == Panic || tt.kind == Stack; res.vm.unusable != want {
+				t.Errorf("VM given up: %v, want %v", res.vm.unusable, want)
 			}
 			if strings.Contains(name, "from go") && !errors.Is(res.err, errLater) {
 				t.Errorf("cause is %v", res.err.Err)

@@ -100,7 +100,7 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 	// The callback was interrupted, overflowed the stack or panicked. Run.recoverFromOldTimer may still let the call
 	// continue, so cancel the timer to keep it from repeating. Leave vm.inEarlierCall set, because that method needs to
 	// know whether the timer belongs to an earlier call.
-	if vm.dead {
+	if vm.unusable {
 		t.clear(entry.id)
 		return
 	}
@@ -134,7 +134,7 @@ func (t *timers) reset() {
 // interrupt, a stack overflow or a Go panic fails the running call.
 func (vm *VM) handleUncaught(err error, msg string) {
 	e := vm.convertError(err, Throw)
-	if vm.dead {
+	if vm.unusable {
 		vm.run.fail(e)
 		return
 	}
@@ -148,7 +148,7 @@ func (vm *VM) runCompletion(fn func()) {
 		vm.run.fail(vm.contextError(vm.callCtx))
 		return
 	}
-	err := vm.protect(fn)
+	err := vm.runRecovering(fn)
 	if err != nil {
 		vm.run.fail(vm.convertError(err, Throw))
 	}

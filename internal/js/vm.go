@@ -117,7 +117,7 @@ type VM struct {
 	// The pool decides by these whether to keep the VM.
 	uses      int // number of calls that have ended
 	idleSince time.Time
-	dead      bool   // interrupted, overflowed or panicked: must not run again
+	unusable  bool   // interrupted, overflowed or panicked: must not run again
 	retired   bool   // a call left work unfinished, so the pool must discard the VM
 	warning   string // a warning about unfinished work, which the pool logs
 
@@ -137,7 +137,7 @@ type scriptMemory struct {
 	heldWeakRefs    []*weakRef        // WeakRefs whose targets must stay alive until the call ends
 	joining         []*goja.Object    // arrays that are being joined
 	json            *jsjson.Codec     // nil until JSON is parsed or written
-	causes          []cause           // Go errors that this call has converted to JavaScript errors
+	causes          []goCause         // Go errors that this call has converted to JavaScript errors
 	rejected        []*goja.Promise   // promises of this call that were rejected without a handler
 	asyncContext    *asyncContext     // nil until SetAsyncContext sets a value
 	recorder        *unsetRecorder    // nil unless the top level is running and has used process
@@ -188,7 +188,7 @@ func Warning(vm *VM, message string) (warn func()) {
 
 func (vm *VM) warnAt(frames []goja.StackFrame, message string) {
 	located := &Error{Message: message}
-	vm.locate(located, frames)
+	vm.setErrorPosition(located, frames)
 	vm.log.Warn(located.Error())
 }
 
@@ -244,15 +244,15 @@ func (vm *VM) Progress(yielded bool) {
 	if vm.deadline != nil {
 		vm.deadline.Reset(vm.limits.Timeout)
 	}
-	if !vm.slot.entered() {
+	if !vm.slot.isInScript() {
 		return
 	}
 
-	vm.slot.leave()
+	vm.slot.leaveScript()
 	vm.slot.timing.firstSeen = 0
 	vm.streaming = !yielded
 	if yielded {
-		vm.slot.enter()
+		vm.slot.enterScript()
 	} else {
 		vm.slot.resume()
 	}

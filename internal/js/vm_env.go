@@ -67,7 +67,7 @@ func (r *unsetRecorder) Get(name string) goja.Value {
 	known := func(u unsetVariable) bool { return u.name == name }
 	if vm.loading() && len(vm.unset) < maxUnset && !slices.ContainsFunc(vm.unset, known) {
 		u := unsetVariable{name: name}
-		vm.locate(&u.at, vm.rt.CaptureCallStack(maxFrames, nil))
+		vm.setErrorPosition(&u.at, vm.rt.CaptureCallStack(maxFrames, nil))
 		vm.unset = append(vm.unset, u)
 	}
 	return nil

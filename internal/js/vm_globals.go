@@ -97,11 +97,11 @@ func (g *lazyGlobals) Has(key string) bool {
 // isGlobal reports whether name is a built-in global. It does not query goja's global object, which would instantiate
 // all its properties.
 func (vm *VM) isGlobal(name string) bool {
-	return vm.engine.globals[name] != nil || slices.Contains(originalNames(), name)
+	return vm.engine.globals[name] != nil || slices.Contains(gojaGlobalNames(), name)
 }
 
-// originalNames returns the names of goja's built-in globals.
-var originalNames = sync.OnceValue(func() []string { return goja.New().GlobalObject().GetOwnPropertyNames() })
+// gojaGlobalNames returns the names of goja's built-in globals.
+var gojaGlobalNames = sync.OnceValue(func() []string { return goja.New().GlobalObject().GetOwnPropertyNames() })
 
 func (g *lazyGlobals) Delete(string) bool { return true }
 func (g *lazyGlobals) Keys() []string     { return nil }

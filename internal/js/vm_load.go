@@ -100,7 +100,7 @@ func (vm *VM) prepare() error {
 func (vm *VM) refuseParsing() parser.Option {
 	t := reflect.TypeFor[parser.Option]()
 	return reflect.MakeFunc(t, func([]reflect.Value) []reflect.Value {
-		if !vm.slot.entered() {
+		if !vm.slot.isInScript() {
 			return nil // Go code may parse while no script is running
 		}
 		panic(
