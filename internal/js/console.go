@@ -115,14 +115,15 @@ func (c *console) log(level zapcore.Level, args []goja.Value) {
 	c.write(level, func() string { return c.vm.Format(args) })
 }
 
-// write logs the text that the line function returns. The function is called only if the level is enabled.
+// write logs the text that the line function returns. The function is called only if the level is enabled. The line
+// that exceeds a per-call limit is replaced by a warning, and later ones are dropped.
 func (c *console) write(level zapcore.Level, line func() string) {
 	if c.lines > maxLines {
 		return
 	}
 
 	entry := c.vm.log.Check(level, "")
-	if entry == nil {
+	if entry == nil { // the level is disabled
 		return
 	}
 

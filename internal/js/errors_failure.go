@@ -56,7 +56,7 @@ func (vm *VM) convertPanic(x any) *Error {
 }
 
 // convertError converts an error from goja to an *Error. An exception gets the given kind. After an interrupt, a stack
-// overflow or a Go panic, it also sets vm.dead, because the VM cannot safely run again.
+// overflow or a Go panic, it also marks the VM as unusable, because it cannot safely run again.
 func (vm *VM) convertError(err error, kind Kind) *Error {
 	var (
 		scriptErr   *Error
@@ -69,11 +69,12 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 
 	switch {
 	case errors.As(err, &interrupted):
-		// Only leave reveals why the script was interrupted. The caller expects the slot to be entered.
+		// The slot is the watchdog's record of this VM. Only leaveScript reveals why the script was interrupted. The
+		// caller expects the script to count as running, so enterScript follows.
 		interruptKind := vm.slot.leaveScript()
 		vm.slot.enterScript()
 		return vm.interruptError(interruptKind, interrupted.Stack())
-	case errors.As(err, &halted):
+	case errors.As(err, &halted): // interrupted inside a built-in
 		interruptKind := vm.slot.leaveScript()
 		vm.slot.enterScript()
 		return vm.interruptError(interruptKind, halted.stack)
@@ -95,7 +96,7 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 	return &Error{Kind: kind, Message: err.Error(), Err: err}
 }
 
-// interruptError returns the error for an interrupt of the given kind. It sets vm.dead, so that the VM is not reused.
+// interruptError returns the error for an interrupt of the given kind. It marks the VM as unusable.
 func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 	vm.unusable = true
 	e := &Error{Kind: kind}
@@ -120,7 +121,7 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 			(growth.peak-growth.base)>>20,
 			growth.charged>>20,
 		)
-		if vm.callCtx != nil && contextKind(vm.callCtx) == Busy {
+		if vm.callCtx != nil && contextKind(vm.callCtx) == Busy { // the call gave up waiting for memory
 			e.Message = context.Cause(vm.callCtx).Error()
 		}
 	case Timeout:
@@ -206,7 +207,7 @@ func (r *Run) Unhandled() []*Error {
 
 	clear(vm.rejected)
 	vm.rejected = vm.rejected[:0]
-	if interruptKind := vm.slot.leaveScript(); interruptKind != 0 {
+	if interruptKind := vm.slot.leaveScript(); interruptKind != 0 { // reading a reason exceeded a limit
 		vm.unusable = true
 	}
 	return all

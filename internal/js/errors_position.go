@@ -27,16 +27,17 @@ var framePosition = regexp.MustCompile(`^\s*at (?:.* \()?(([^()\s]+):(\d+):(\d+)
 func (vm *VM) thrownError(v goja.Value, frames []goja.StackFrame, kind Kind) *Error {
 	e := &Error{Kind: kind, Value: v}
 	if err := vm.runRecovering(func() { vm.describeThrown(e, v) }); err != nil {
-		if _, ok := errors.AsType[*goja.Exception](err); !ok {
+		if _, ok := errors.AsType[*goja.Exception](err); !ok { // a limit or a Go panic
 			return vm.convertError(err, kind)
 		}
 		e.Message = "unreadable exception"
 	}
 
-	if e.Line == 0 {
+	if e.Line == 0 { // the value had no usable stack
 		vm.setErrorPosition(e, frames)
 	}
 
+	// If v was made from a Go error, keep that error, its kind of limit and its call site.
 	if c := vm.goCauseOf(v); c != nil {
 		e.Err = c.err
 		if limit, ok := errors.AsType[*LimitError](c.err); ok {
@@ -126,7 +127,7 @@ func (vm *VM) parseStack(e *Error, stack string) {
 			frames = append(frames, line)
 		}
 
-		if e.Line != 0 && !inSuperCalls {
+		if e.Line != 0 && !inSuperCalls { // the position is already known
 			continue
 		}
 		m := framePosition.FindStringSubmatch(line)
@@ -134,6 +135,7 @@ func (vm *VM) parseStack(e *Error, stack string) {
 			continue
 		}
 
+		// m[1] is the whole position, and m[2:5] are its file, line and column.
 		inSuperCalls = inSuperCalls && slices.Contains(vm.prog.SuperCalls, m[1])
 		if _, ok := vm.prog.Files[m[2]]; ok {
 			e.File = m[2]
@@ -145,7 +147,8 @@ func (vm *VM) parseStack(e *Error, stack string) {
 	e.Stack = strings.Join(frames, "\n")
 }
 
-// setErrorPosition sets the position and stack trace of e from frames.
+// setErrorPosition sets the position of e from the first frame in a module, and its stack trace from all frames. It
+// keeps what e already has.
 func (vm *VM) setErrorPosition(e *Error, frames []goja.StackFrame) {
 	var lines []string
 	for i := range frames {

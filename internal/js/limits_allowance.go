@@ -24,7 +24,7 @@ const (
 	// bytesPerChunk is the number of received bytes that count as one chunk. Counting reads would not be enough,
 	// because one read can contain hundreds of events.
 	bytesPerChunk = 64
-	// fieldsPerCPU makes up for the parsing that records put off until a field is read, which must not count against a
+	// fieldsPerCPU makes up for lazy JSON parsing, which happens when a field is read and must not count against a
 	// script. A call gets one extra Limits.CPU for every fieldsPerCPU fields, up to maxFields. That matters for a list
 	// that an earlier call has parsed and kept, because no body raises the limit then.
 	fieldsPerCPU = 5000
@@ -62,7 +62,7 @@ func (s *slot) arrayLimit() int64 { return max(maxArray, s.bufferedBytes.Load()/
 // spareHeap returns the heap size below which the process has memory to spare. This is half of Go's memory limit, which
 // Caddy derives from the container or the machine. It returns 0 if no memory limit is set.
 func spareHeap() uint64 {
-	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
+	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 { // -1 only reads the limit
 		return uint64(limit / 2)
 	}
 	return 0
