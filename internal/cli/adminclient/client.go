@@ -176,7 +176,7 @@ func (c *Client) Do(ctx context.Context, call Call) (*Response, error) {
 		}
 	}
 	if call.Method != http.MethodGet {
-		if call.Query, err = c.strictQuery(ctx, call.Query); err != nil {
+		if call.Query, err = c.negotiateStrictQuery(ctx, call.Query); err != nil {
 			return nil, err
 		}
 	}
@@ -186,9 +186,9 @@ func (c *Client) Do(ctx context.Context, call Call) (*Response, error) {
 		return nil, fmt.Errorf("admin address: %w", err)
 	}
 
-	trusted := target
+	adminURL := target
 	for range maxRedirects {
-		response, next, err := c.doOnce(ctx, call, target, sameOrigin(trusted, target))
+		response, next, err := c.doOnce(ctx, call, target, sameOrigin(adminURL, target))
 		if err != nil || next == nil {
 			return response, err
 		}
@@ -239,7 +239,7 @@ func (c *Client) send(client *http.Client, req *http.Request) (*http.Response, e
 	start := time.Now()
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, c.withHint(err)
+		return nil, c.withConnectionHint(err)
 	}
 	if c.options.Trace != nil {
 		c.options.Trace(Exchange{
@@ -290,12 +290,12 @@ func (c *Client) newRequest(
 	}
 
 	if withCredentials {
-		c.authorize(req)
+		c.addCredentials(req)
 	}
 	return req, nil
 }
 
-func (c *Client) authorize(req *http.Request) {
+func (c *Client) addCredentials(req *http.Request) {
 	switch {
 	case c.options.Token != "":
 		req.Header.Set("Authorization", "Bearer "+c.options.Token)
@@ -331,8 +331,8 @@ func (c *Client) redirectTarget(method string, from *url.URL, resp *http.Respons
 // sameOrigin reports whether two URLs have the same scheme and host, so that they may share credentials.
 func sameOrigin(a, b *url.URL) bool { return a.Scheme == b.Scheme && a.Host == b.Host }
 
-// withHint adds advice to an error if the connection could not be opened.
-func (c *Client) withHint(err error) error {
+// withConnectionHint adds advice to an error if the connection could not be opened.
+func (c *Client) withConnectionHint(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !c.options.Original {
 		return fmt.Errorf("%w (is Caddy running? Set its admin address with --admin or DGATE_ADMIN_API)", err)
 	}

@@ -33,17 +33,17 @@ func (c *Client) CheckUnattended(ctx context.Context) error {
 	return err
 }
 
-// strictQuery returns the query for a write, with what the options say about warnings. In strict mode, it first checks
-// that the server has that mode: an older one would ignore the parameter and store the change. Dry runs still return
-// their plan and warnings.
-func (c *Client) strictQuery(ctx context.Context, query url.Values) (url.Values, error) {
+// negotiateStrictQuery returns the query for a write, with what the options say about warnings. In strict mode, it
+// first checks that the server has that mode: an older one would ignore the parameter and store the change. Dry runs
+// still return their plan and warnings.
+func (c *Client) negotiateStrictQuery(ctx context.Context, query url.Values) (url.Values, error) {
 	options := c.options.Findings
 	if options.Strictness == lint.Lenient {
 		return query, nil // the command filters out ignored warnings itself
 	}
 
-	strict := url.Values{"strict": {"true"}}
-	response, err := c.Untraced().Do(ctx, Call{Method: http.MethodGet, Path: []string{"access"}, Query: strict})
+	strictParams := url.Values{"strict": {"true"}}
+	response, err := c.Untraced().Do(ctx, Call{Method: http.MethodGet, Path: []string{"access"}, Query: strictParams})
 	switch {
 	case err != nil:
 		return nil, err
@@ -55,20 +55,20 @@ func (c *Client) strictQuery(ctx context.Context, query url.Values) (url.Values,
 
 	// A server before 0.5.0 has no rules: true covers all of its warnings, and it may reject the parameter ignore.
 	if slices.Contains(response.Header.Values("X-DGate-Strict"), "all") {
-		strict["ignore"] = options.Ignore
+		strictParams["ignore"] = options.Ignore
 		if options.Strictness == lint.StrictAll {
-			strict.Set("strict", "all")
+			strictParams.Set("strict", "all")
 		}
 	}
 
-	maps.Copy(strict, query)
-	return strict, nil
+	maps.Copy(strictParams, query)
+	return strictParams, nil
 }
 
 // Findings returns the warnings in the body of a response.
-func (a *Response) Findings() lint.Findings {
+func (r *Response) Findings() lint.Findings {
 	var body envelope
-	_ = json.Unmarshal(a.Body, &body) // a body of another form has no warnings
+	_ = json.Unmarshal(r.Body, &body) // a body of another form has no warnings
 	return printableFindings(body.Warnings, body.Messages)
 }
 

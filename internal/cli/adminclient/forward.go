@@ -31,11 +31,11 @@ func (c *Client) Forward(errorLog *log.Logger) http.Handler {
 			}
 
 			if r.Out.Header.Get("Authorization") == "" {
-				c.authorize(r.Out)
+				c.addCredentials(r.Out)
 			}
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			http.Error(w, c.withHint(err).Error(), http.StatusBadGateway)
+			http.Error(w, c.withConnectionHint(err).Error(), http.StatusBadGateway)
 		},
 	}
 }

@@ -53,31 +53,31 @@ func (s Server) Read(ctx context.Context, namespace string) (*Found, error) {
 	}
 
 	r := &reader{server: s, found: new(Found)}
-	matched := false
+	namespaceFound := false
 	for _, raw := range namespaces {
-		obj := r.decode(resource.MustKind("namespace"), raw, "")
+		obj := r.decodeOrRecordUnread(resource.MustKind("namespace"), raw, "")
 		if obj == nil || (namespace != "" && obj.Key().Name != namespace) {
 			continue
 		}
 
-		matched = true
+		namespaceFound = true
 		r.found.Objects = append(r.found.Objects, obj)
 		if err := r.readNamespace(ctx, obj.Key().Name); err != nil {
 			return nil, err
 		}
 	}
-	if namespace != "" && !matched {
+	if namespace != "" && !namespaceFound {
 		return nil, fmt.Errorf("the server has no namespace %s", namespace)
 	}
 
 	slices.SortStableFunc(r.found.Objects, func(a, b resource.Object) int {
-		return dependencyRank(a) - dependencyRank(b)
+		return dependencyPosition(a) - dependencyPosition(b)
 	})
 	return r.found, nil
 }
 
-// dependencyRank returns the position of an object's kind in dependency order.
-func dependencyRank(obj resource.Object) int {
+// dependencyPosition returns the position of an object's kind in dependency order.
+func dependencyPosition(obj resource.Object) int {
 	return slices.Index(resource.All, resource.MustKind(obj.Key().Kind))
 }
 
@@ -104,11 +104,11 @@ func (r *reader) readNamespace(ctx context.Context, namespace string) error {
 		}
 
 		for _, raw := range list {
-			obj := r.decode(kind, raw, namespace)
+			obj := r.decodeOrRecordUnread(kind, raw, namespace)
 			if obj == nil {
 				continue
 			}
-			keep, err := r.repair(ctx, obj)
+			keep, err := r.repairListedFields(ctx, obj)
 			if err != nil {
 				return err
 			}
@@ -127,8 +127,9 @@ func (r *reader) readNamespace(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// decode decodes a resource of a listing. If that fails, it records the resource as unread and returns nil.
-func (r *reader) decode(kind *resource.Kind, raw json.RawMessage, namespace string) resource.Object {
+// decodeOrRecordUnread decodes a resource of a listing. If that fails, it records the resource as unread and returns
+// nil.
+func (r *reader) decodeOrRecordUnread(kind *resource.Kind, raw json.RawMessage, namespace string) resource.Object {
 	obj, err := resource.Decode(kind, raw, resource.Lenient)
 	if err != nil {
 		var name struct{ Name, ID string }
@@ -144,8 +145,9 @@ func (r *reader) decode(kind *resource.Kind, raw json.RawMessage, namespace stri
 	return obj
 }
 
-// repair corrects the fields that the server lists wrongly. keep is false for a resource that cannot be used.
-func (r *reader) repair(ctx context.Context, obj resource.Object) (keep bool, err error) {
+// repairListedFields corrects the fields that the server lists wrongly. keep is false for a resource that cannot be
+// used.
+func (r *reader) repairListedFields(ctx context.Context, obj resource.Object) (keep bool, err error) {
 	switch o := obj.(type) {
 	case *resource.Route:
 		if o.PreserveHost == resource.Off { // the server lists false for a route that has made no choice
@@ -225,7 +227,7 @@ func (r *reader) readDocuments(ctx context.Context, collection resource.Key) err
 	}
 
 	for _, raw := range list {
-		if obj := r.decode(kind, raw, collection.Namespace); obj != nil {
+		if obj := r.decodeOrRecordUnread(kind, raw, collection.Namespace); obj != nil {
 			r.found.Objects = append(r.found.Objects, obj)
 		}
 	}
