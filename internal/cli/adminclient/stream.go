@@ -74,7 +74,8 @@ func (c *Client) stream(ctx context.Context, call Call, body io.Reader) (*http.R
 		return nil, fmt.Errorf("admin address: %w", err)
 	}
 
-	req, err := c.newRequest(ctx, call, target, body, true)
+	const withCredentials = true // no redirect is followed, so target is always the admin API
+	req, err := c.newRequest(ctx, call, target, body, withCredentials)
 	if err != nil {
 		return nil, err
 	}
