@@ -110,7 +110,8 @@ func New(options Options) (*Client, error) {
 	}
 
 	return &Client{options: options, address: addr, http: &http.Client{
-		Transport:     transport,
+		Transport: transport,
+		// Do follows redirects itself, to decide for each whether credentials are sent.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil
 }
@@ -187,6 +188,7 @@ func (c *Client) Do(ctx context.Context, call Call) (*Response, error) {
 	}
 
 	adminURL := target
+	// Credentials are sent only while redirects stay at the origin of the admin API.
 	for range maxRedirects {
 		response, next, err := c.doOnce(ctx, call, target, sameOrigin(adminURL, target))
 		if err != nil || next == nil {
@@ -278,6 +280,7 @@ func (c *Client) newRequest(
 	req.Header.Set("User-Agent", fmt.Sprintf(
 		"DGate CLI %s;os=%s;arch=%s", c.options.Version, runtime.GOOS, runtime.GOARCH,
 	))
+	// This says that the client knows the marker by which a route's preserveHost=false differs from "not set".
 	req.Header.Set("X-DGate-Accept", resource.HostMarker)
 	if c.options.Unattended {
 		req.Header.Set("X-DGate-Unattended", "true")

@@ -89,6 +89,7 @@ func parseError(status int, contentType string, body []byte) *Error {
 	}
 
 	if json.Unmarshal(body, &decoded) != nil {
+		// The body is not JSON. Its first line is shown only if it is short plain text that says more than the status.
 		e := &Error{Status: status}
 		line, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
 		if strings.HasPrefix(contentType, "text/plain") && len(line) <= maxPlainError && utf8.ValidString(line) {

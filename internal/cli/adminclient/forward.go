@@ -15,6 +15,7 @@ func (c *Client) Forward(errorLog *log.Logger) http.Handler {
 	return &httputil.ReverseProxy{
 		Transport: c.http.Transport, FlushInterval: -1, ErrorLog: errorLog,
 		Rewrite: func(r *httputil.ProxyRequest) {
+			// The server's own base path takes the place of /dgate.
 			path := c.address.base.EscapedPath() + strings.TrimPrefix(r.In.URL.EscapedPath(), defaultPath)
 			r.Out.URL = &url.URL{Scheme: c.address.base.Scheme, Host: c.address.base.Host, RawQuery: r.In.URL.RawQuery}
 
@@ -24,6 +25,7 @@ func (c *Client) Forward(errorLog *log.Logger) http.Handler {
 			}
 			r.Out.Host = r.Out.URL.Host
 
+			// These are the headers by which the server would see a cross-site request from a browser.
 			for name := range r.Out.Header {
 				if name == "Origin" || name == "Referer" || name == "Cookie" || strings.HasPrefix(name, "Sec-") {
 					r.Out.Header.Del(name)

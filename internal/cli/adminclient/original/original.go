@@ -55,7 +55,7 @@ func (s Server) Read(ctx context.Context, namespace string) (*Found, error) {
 	r := &reader{server: s, found: new(Found)}
 	namespaceFound := false
 	for _, raw := range namespaces {
-		obj := r.decodeOrRecordUnread(resource.MustKind("namespace"), raw, "")
+		obj := r.decodeOrRecordUnread(resource.MustKind("namespace"), raw, "") // "": a namespace is not inside one
 		if obj == nil || (namespace != "" && obj.Key().Name != namespace) {
 			continue
 		}
@@ -99,6 +99,7 @@ func (r *reader) readNamespace(ctx context.Context, namespace string) error {
 		}
 
 		list, err := r.server.list(ctx, kind, url.Values{"namespace": {namespace}})
+		// A kind that the server refuses to list is recorded and skipped.
 		if err := r.recordRefusal(resource.Key{Kind: "namespace", Name: namespace}, kind.Plural, err); err != nil {
 			return err
 		}
@@ -134,6 +135,7 @@ func (r *reader) decodeOrRecordUnread(kind *resource.Kind, raw json.RawMessage, 
 	if err != nil {
 		var name struct{ Name, ID string }
 		_ = json.Unmarshal(raw, &name) // the name is optional in the report
+		// A document has an ID instead of a name, so one of the two is empty.
 		r.addUnread(resource.Key{Kind: kind.Name, Namespace: namespace, Name: name.Name + name.ID}, "%v", err)
 		return nil
 	}
@@ -218,7 +220,8 @@ func (s Server) get(ctx context.Context, path []string, query url.Values, into a
 // pageSize is how many documents are asked for at once.
 const pageSize = 500
 
-// readDocuments reads the documents of a collection. If swapped paging finds none, it tries normal paging.
+// readDocuments reads the documents of a collection. It first assumes a server that swaps limit and offset, as the
+// released ones do. If that finds no documents, it tries normal paging.
 func (r *reader) readDocuments(ctx context.Context, collection resource.Key) error {
 	kind := resource.MustKind("document")
 	list, err := r.server.listDocuments(ctx, collection, swappedPaging)

@@ -81,6 +81,7 @@ func Start(tb testing.TB) *Server {
 		},
 		Documents: map[string]map[string][]Resource{"shop": {"carts": nil, "hidden": {{"id": "x", "data": 1}}}},
 	}
+	// More than two pages of documents.
 
 	for i := range 1203 {
 		s.Documents["shop"]["carts"] = append(s.Documents["shop"]["carts"], Resource{
@@ -179,6 +180,7 @@ func (s *Server) serveDomain(w http.ResponseWriter, r *http.Request) {
 	writeError(w, http.StatusNotFound, "domain not found")
 }
 
+// serveDocuments responds with a page of a collection's documents, with the original's paging bug unless Fixed is set.
 func (s *Server) serveDocuments(w http.ResponseWriter, r *http.Request) {
 	namespace := s.namespace(r)
 	collection := r.URL.Query().Get("collection")
