@@ -75,7 +75,7 @@ func (c *checker) run(ctx context.Context) {
 
 	// The upstream may be a site of this process that is not listening yet. A first check whose connection fails during
 	// startup therefore does not count, and is repeated when startup ends, which closes the channel starting.
-	for starting := c.pools.options.Load().pendingStartup(); ; starting = nil {
+	for starting := c.pools.options.Load().startedIfPending(); ; starting = nil {
 		var repeat <-chan struct{}
 		// Scripted is the forwarder for all of the gateway's own requests, not only those of scripts.
 		if prober, ok := c.pools.options.Load().Scripted.(Prober); ok {

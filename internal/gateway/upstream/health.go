@@ -46,7 +46,7 @@ type TargetHealth struct {
 func (s *Service) Health() Health {
 	p := s.pool.Load()
 	h := Health{Checks: s.settings.checkKinds(), Upstreams: healthOf(p.targets)}
-	if err := s.lookupError(p); err != nil {
+	if err := s.discoveryError(p); err != nil {
 		h.Discovery = err.Error()
 	}
 	return h

@@ -40,10 +40,10 @@ func (x *Exchange) setIdentityHeaders(r *http.Request) {
 	maps.Copy(header, r.Header)
 	r.Header = header
 
-	who, known := r.Context().Value(identityKey{}).(Identity)
+	who, authenticated := r.Context().Value(identityKey{}).(Identity)
 	for name, entry := range s.IdentityHeaders {
 		delete(header, name)
-		if !known {
+		if !authenticated {
 			continue
 		}
 

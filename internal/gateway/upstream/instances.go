@@ -36,12 +36,12 @@ func (ps *Pools) UseInstances() {
 		return
 	}
 	var affected []*Service
-	health := map[trackerKey]*tracker{}
+	oldHealth := map[trackerKey]*tracker{}
 	for _, s := range ps.services {
-		if s.Resource.Instances != "" && slices.Contains(ps.staged, s.list()) {
+		if s.Resource.Instances != "" && slices.Contains(ps.staged, s.instanceListKey()) {
 			affected = append(affected, s)
 			for _, t := range s.pool.Load().targets {
-				health[t.health.key] = t.health
+				oldHealth[t.health.key] = t.health
 				delete(ps.health, t.health.key)
 			}
 		}
@@ -49,17 +49,19 @@ func (ps *Pools) UseInstances() {
 	ps.staged = nil
 	options := ps.options.Load()
 	for _, s := range affected {
-		ps.bindService(s, health, nil, options)
+		ps.bindService(s, oldHealth, nil, options)
 	}
-	ps.retire(health)
+	ps.retireTrackers(oldHealth)
 	if slices.ContainsFunc(affected, func(s *Service) bool { return s.proxied != nil }) {
-		options.keepProxies(ps.services)
+		options.retainOnlyProxiesOf(ps.services)
 	}
 	ps.startChecks()
 }
 
-// list returns the service's key in [InstanceLists].
-func (s *Service) list() [2]string { return [2]string{s.Resource.Namespace, s.Resource.Instances} }
+// instanceListKey returns the service's key in [InstanceLists].
+func (s *Service) instanceListKey() [2]string {
+	return [2]string{s.Resource.Namespace, s.Resource.Instances}
+}
 
 // instancesOf returns the addresses that replace that of the service's URL. Without Discover, a gateway is offline, and
 // its network knows only the URL. The caller holds mu.
@@ -70,7 +72,7 @@ func (ps *Pools) instancesOf(s *Service, options *Options) []string {
 	case !options.Discover:
 		return []string{s.targets[0].Dial}
 	}
-	return ps.instances[s.list()]
+	return ps.instances[s.instanceListKey()]
 }
 
 // atInstances returns a configured target at each address of a list.
@@ -78,10 +80,10 @@ func (t *Target) atInstances(addresses []string) []*Target {
 	template := t.atEndpoint(endpoint{}, false)
 	targets := make([]*Target, len(addresses))
 	for i, address := range addresses {
-		_, noIP := netip.ParseAddrPort(address)
+		_, parseErr := netip.ParseAddrPort(address)
 		targets[i] = new(*template)
 		targets[i].Dial = address
-		targets[i].Transport.Named = noIP != nil
+		targets[i].Transport.Named = parseErr != nil
 	}
 	return targets
 }

@@ -60,7 +60,7 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 		*to = *root.ResolveReference(to)
 	case to.Host == "": // an absolute path
 	case hasHost(to, x.ClientHost):
-		if x.leadsElsewhere(to, base) {
+		if x.leadsToOtherApp(to, base) {
 			return false
 		}
 	case x.namesUpstream(to):
@@ -89,8 +89,8 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 	return true
 }
 
-// leadsElsewhere reports whether a URL with the client's host belongs to another application.
-func (x *Exchange) leadsElsewhere(to *url.URL, base string) bool {
+// leadsToOtherApp reports whether a URL with the client's host belongs to another application.
+func (x *Exchange) leadsToOtherApp(to *url.URL, base string) bool {
 	if x.Elsewhere == nil {
 		return false
 	}
@@ -152,7 +152,7 @@ func (x *Exchange) warnOfPrivateRedirect(to *url.URL) {
 		return
 	}
 
-	if _, reported := x.Service.logged.LoadOrStore(x.Route[0], true); !reported {
+	if _, reported := x.Service.warnedRoutes.LoadOrStore(x.Route[0], true); !reported {
 		x.pools.log().Warn(
 			"the upstream redirects clients to its private address; set preserveHost: true on the service or the route",
 			zap.String("namespace", svc.Namespace), zap.String("route", x.Route[0]), zap.String("service", svc.Name),

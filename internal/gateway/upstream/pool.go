@@ -13,18 +13,18 @@ import (
 
 // pool holds the upstreams of a service at one time. It never changes: discovery replaces it.
 type pool struct {
-	targets   []*Target
-	proxied   *Proxied        // nil: the service needs no proxy of its own, or discovery has found nothing
-	lookups   []*lookup       // the DNS lookups of discovery
-	results   []*lookupResult // the results of lookups that targets were made from
-	instances []string        // the addresses from the instance list that targets were made from
-	bound     bool            // the targets have their health trackers
+	targets     []*Target
+	proxied     *Proxied        // nil: the service needs no proxy of its own, or discovery has found nothing
+	lookups     []*lookup       // the DNS lookups of discovery
+	results     []*lookupResult // the results of lookups that targets were made from
+	instances   []string        // the addresses from the instance list that targets were made from
+	hasTrackers bool            // the targets have their health trackers
 
 	cachedDirectory atomic.Pointer[directory] // nil until a script needs it
 }
 
-// currentPool returns the pool of the service. It waits for the first addresses, for at most totalTimeout.
-func (s *Service) currentPool(ctx context.Context) *pool {
+// awaitPool returns the pool of the service. It waits for the first addresses, for at most totalTimeout.
+func (s *Service) awaitPool(ctx context.Context) *pool {
 	p := s.pool.Load()
 	if len(p.targets) == 0 && s.Resource.TotalTimeout > 0 {
 		var cancel context.CancelFunc
@@ -45,8 +45,8 @@ func (s *Service) currentPool(ctx context.Context) *pool {
 	return p
 }
 
-// lookupError returns the first failure of discovery, or nil.
-func (s *Service) lookupError(p *pool) error {
+// discoveryError returns the first failure of discovery, or nil.
+func (s *Service) discoveryError(p *pool) error {
 	if name := s.Resource.Instances; name != "" && len(p.targets) == 0 {
 		return fmt.Errorf("the list of instances %s is empty; fill it with dgate-cli instance add", name)
 	}
@@ -75,7 +75,7 @@ func (s *Service) lookupKey(t *Target, options *Options) (lookupKey, bool) {
 // newPool expands the configured targets into a pool. With discovery, results has one entry for each configured target
 // that has a host name, in the same order.
 func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances []string) *pool {
-	p := &pool{lookups: lookups, results: results, instances: instances, bound: true}
+	p := &pool{lookups: lookups, results: results, instances: instances, hasTrackers: true}
 	for _, configured := range s.targets {
 		if s.Resource.Instances != "" {
 			p.targets = configured.atInstances(instances)

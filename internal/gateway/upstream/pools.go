@@ -26,8 +26,8 @@ type Options struct {
 	Started <-chan struct{}
 }
 
-// pendingStartup returns Started while it is open, and nil afterwards.
-func (o *Options) pendingStartup() <-chan struct{} {
+// startedIfPending returns Started while it is open, and nil afterwards.
+func (o *Options) startedIfPending() <-chan struct{} {
 	select {
 	case <-o.Started:
 		return nil
@@ -63,8 +63,8 @@ func (ps *Pools) Configure(options Options) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 
-	ps.bind(&options)
-	options.keepProxies(ps.services)
+	ps.rebindServices(&options)
+	options.retainOnlyProxiesOf(ps.services)
 	ps.options.Store(&options)
 	ps.startChecks()
 }
@@ -78,10 +78,10 @@ func (ps *Pools) Swap(services []*Service, publish func()) {
 	oldServices := ps.services
 	ps.services = services
 
-	ps.bind(options)
-	options.keepProxies(slices.Concat(oldServices, services))
+	ps.rebindServices(options)
+	options.retainOnlyProxiesOf(slices.Concat(oldServices, services))
 	publish()
-	options.keepProxies(services)
+	options.retainOnlyProxiesOf(services)
 	ps.startChecks()
 }
 
@@ -89,13 +89,13 @@ func (ps *Pools) Swap(services []*Service, publish func()) {
 func (ps *Pools) applyDiscovery() {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	ps.bind(ps.options.Load())
-	ps.options.Load().keepProxies(ps.services)
+	ps.rebindServices(ps.options.Load())
+	ps.options.Load().retainOnlyProxiesOf(ps.services)
 	ps.startChecks()
 }
 
-// keepProxies creates the proxies of some services, and retires all others.
-func (o *Options) keepProxies(services []*Service) {
+// retainOnlyProxiesOf creates the proxies of some services, and retires all others.
+func (o *Options) retainOnlyProxiesOf(services []*Service) {
 	if o.Proxies == nil {
 		return
 	}
@@ -109,8 +109,8 @@ func (o *Options) keepProxies(services []*Service) {
 	o.Proxies.Keep(all)
 }
 
-// bind gives each service its pool, and drops the state that none of them needs. The caller holds mu.
-func (ps *Pools) bind(options *Options) {
+// rebindServices gives each service its pool, and drops the state that none of them needs. The caller holds mu.
+func (ps *Pools) rebindServices(options *Options) {
 	if ps.closed {
 		return
 	}
@@ -128,7 +128,7 @@ func (ps *Pools) bind(options *Options) {
 			l.stop()
 		}
 	}
-	ps.retire(oldHealth)
+	ps.retireTrackers(oldHealth)
 }
 
 // bindService replaces the pool of a service, unless it is up to date. It enters the service's trackers and lookups in
@@ -153,14 +153,14 @@ func (ps *Pools) bindService(
 	sameEndpoints := func(a, b *lookupResult) bool { return slices.Equal(a.endpoints, b.endpoints) }
 	instances := ps.instancesOf(s, options)
 	sameLookups := slices.Equal(lookups, p.lookups) && slices.EqualFunc(results, p.results, sameEndpoints)
-	if !p.bound || !sameLookups || !slices.Equal(instances, p.instances) {
-		if !p.bound && s.auth != nil {
+	if !p.hasTrackers || !sameLookups || !slices.Equal(instances, p.instances) {
+		if !p.hasTrackers && s.auth != nil {
 			s.auth.pools = ps
 		}
 
 		// Only an address that joins a list in use waits for its first check. At startup, no address is known to be
 		// better than another.
-		awaitsCheck := p.bound && instances != nil && s.settings.HealthChecks.Active != nil
+		awaitsCheck := p.hasTrackers && instances != nil && s.settings.HealthChecks.Active != nil
 		p = s.newPool(lookups, results, instances)
 
 		for _, t := range p.targets {
@@ -175,7 +175,7 @@ func (ps *Pools) bindService(
 			if t.health == nil {
 				t.health = &tracker{key: key, logger: ps.log, report: ps.reportHealth}
 				if awaitsCheck {
-					t.health.version = s.proxied.Key // or bindChecks would reset the state
+					t.health.proxyKey = s.proxied.Key // or bindChecks would reset the state
 					t.health.state.Store(uint32(unready))
 				}
 			}
@@ -200,15 +200,15 @@ func (ps *Pools) bindService(
 // changed.
 func (ps *Pools) bindChecks(s *Service, p *pool, t *Target) {
 	tr := t.health
-	version := [32]byte{}
+	proxyKey := [32]byte{}
 	if s.proxied != nil {
-		version = s.proxied.Key
+		proxyKey = s.proxied.Key
 	}
 
-	if tr.version != version {
+	if tr.proxyKey != proxyKey {
 		tr.stopChecks()
 		tr.forgetChecks()
-		tr.version = version
+		tr.proxyKey = proxyKey
 	}
 
 	if active := s.settings.HealthChecks.Active; active != nil {

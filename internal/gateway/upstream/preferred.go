@@ -11,11 +11,11 @@ import (
 type directory struct {
 	addresses []string
 	targets   []*Target          // one for each address
-	byAddress map[string]*Target // also by [Target.normalized]
+	byAddress map[string]*Target // also by [Target.normalizedURL]
 }
 
-// directory returns the directory of the pool, and builds it on first use.
-func (p *pool) directory() *directory {
+// addressDirectory returns the directory of the pool, and builds it on first use.
+func (p *pool) addressDirectory() *directory {
 	if d := p.cachedDirectory.Load(); d != nil {
 		return d
 	}
@@ -23,7 +23,7 @@ func (p *pool) directory() *directory {
 	d := &directory{byAddress: make(map[string]*Target, len(p.targets))}
 	byPriority := func(a, b *Target) int { return a.priority - b.priority }
 	for _, t := range slices.SortedStableFunc(slices.Values(p.targets), byPriority) {
-		if address := t.address(); d.byAddress[address] == nil {
+		if address := t.urlForScripts(); d.byAddress[address] == nil {
 			d.addresses = append(d.addresses, address)
 			d.targets = append(d.targets, t)
 			d.byAddress[address] = t
@@ -32,7 +32,7 @@ func (p *pool) directory() *directory {
 
 	// Normalized spellings come second, so that they never replace an exact address.
 	for _, t := range d.targets {
-		if key := t.normalized(); d.byAddress[key] == nil {
+		if key := t.normalizedURL(); d.byAddress[key] == nil {
 			d.byAddress[key] = t
 		}
 	}
@@ -41,8 +41,9 @@ func (p *pool) directory() *directory {
 	return p.cachedDirectory.Load()
 }
 
-// address returns the service's URL, with the host and port of an instance or a discovered address in place of its own.
-func (t *Target) address() string {
+// urlForScripts returns the service's URL, with the host and port of an instance or a discovered address in place of
+// its own.
+func (t *Target) urlForScripts() string {
 	if t.Dial == t.origin || t.Transport.Socket != "" {
 		return t.url
 	}
@@ -51,9 +52,9 @@ func (t *Target) address() string {
 	return u.String()
 }
 
-// normalized returns the target's URL in a form that is equal for all its spellings, such as with and without a default
-// port or a final slash.
-func (t *Target) normalized() string {
+// normalizedURL returns the target's URL in a form that is equal for all its spellings, such as with and without a
+// default port or a final slash.
+func (t *Target) normalizedURL() string {
 	u := url.URL{Scheme: t.Scheme, Host: strings.ToLower(t.Dial), Path: strings.TrimSuffix(t.path, "/")}
 	u.RawQuery = t.query
 	return u.String()
@@ -62,12 +63,12 @@ func (t *Target) normalized() string {
 // Addresses returns the URLs of the service's current upstreams, whatever their health. The slice is the same until
 // they change, and must not be modified. It waits if discovery has not yet found the first ones.
 func (s *Service) Addresses(ctx context.Context) []string {
-	return s.currentPool(ctx).directory().addresses
+	return s.awaitPool(ctx).addressDirectory().addresses
 }
 
 // HasAddress reports whether [Request.Preferred] can name an address.
 func (s *Service) HasAddress(address string) bool {
-	return s.findTarget(s.pool.Load().directory(), address) != nil
+	return s.findTarget(s.pool.Load().addressDirectory(), address) != nil
 }
 
 // findTarget returns the target with an address, or nil.
@@ -81,19 +82,19 @@ func (s *Service) findTarget(d *directory, address string) *Target {
 	}
 	if u, err := url.Parse(address); err == nil {
 		if t, err := s.newTarget(u); err == nil {
-			return d.byAddress[t.normalized()]
+			return d.byAddress[t.normalizedURL()]
 		}
 	}
 	return nil
 }
 
-// preferred returns the targets with the given addresses, in that order and each once. Unknown ones are left out.
-func (s *Service) preferred(p *pool, addresses []string) []*Target {
+// targetsAt returns the targets with the given addresses, in that order and each once. Unknown ones are left out.
+func (s *Service) targetsAt(p *pool, addresses []string) []*Target {
 	if s.live != nil {
-		return s.live.preferredInReplay(addresses)
+		return s.live.targetsAtInReplay(addresses)
 	}
 
-	d := p.directory()
+	d := p.addressDirectory()
 	if slices.Equal(addresses, d.addresses) {
 		return d.targets
 	}
@@ -110,10 +111,10 @@ func (s *Service) preferred(p *pool, addresses []string) []*Target {
 	return targets
 }
 
-// preferredInReplay is like preferred, but returns copies of the targets without health and credentials. A replayed
+// targetsAtInReplay is like preferred, but returns copies of the targets without health and credentials. A replayed
 // hook sees the real addresses, so that a rehearsal shows which requests a new balancer moves.
-func (s *Service) preferredInReplay(addresses []string) (targets []*Target) {
-	for _, t := range s.preferred(s.pool.Load(), addresses) {
+func (s *Service) targetsAtInReplay(addresses []string) (targets []*Target) {
+	for _, t := range s.targetsAt(s.pool.Load(), addresses) {
 		clone := *t
 		clone.health = nil
 		clone.baseline = nil

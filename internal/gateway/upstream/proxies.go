@@ -99,7 +99,7 @@ func (x *Exchange) Proxied() *Proxied { return x.pool.proxied }
 func (s *Service) Dials(ctx context.Context) (dials []string, unsupported error) {
 	seen := map[string]bool{}
 	byPriority := func(a, b *Target) int { return a.priority - b.priority }
-	for _, target := range slices.SortedStableFunc(slices.Values(s.currentPool(ctx).targets), byPriority) {
+	for _, target := range slices.SortedStableFunc(slices.Values(s.awaitPool(ctx).targets), byPriority) {
 		if !seen[target.Dial] {
 			seen[target.Dial] = true
 			dials = append(dials, target.Dial)

@@ -34,7 +34,7 @@ func (s *Service) ForReplay() *Service {
 	}
 	if !bytes.Contains(s.Resource.Proxy, []byte(`"selection_policy"`)) { // the order is irrelevant to round robin
 		slices.SortFunc(configured.targets, func(a, b *Target) int {
-			return cmp.Compare(a.destination(), b.destination())
+			return cmp.Compare(a.comparisonKey(), b.comparisonKey())
 		})
 	}
 
@@ -68,9 +68,9 @@ func (x *Exchange) Upstreams() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// destination returns a text by which targets can be compared. It leaves out their connection settings, their state,
+// comparisonKey returns a text by which targets can be compared. It leaves out their connection settings, their state,
 // and the spelling of their URL.
-func (t *Target) destination() string {
+func (t *Target) comparisonKey() string {
 	clone := *t
 	clone.Transport = TransportKey{}
 	clone.Index = 0
@@ -125,14 +125,14 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	sending = map[string]string{"service": string(data)}
 	delivery = map[string]string{}
 	err = cmp.Or(
-		err, splitFields(sending, "service", sending), splitFields(sending, "service proxy", delivery),
-		splitFields(delivery, "service proxy headers", delivery),
+		err, flattenObject(sending, "service", sending), flattenObject(sending, "service proxy", delivery),
+		flattenObject(delivery, "service proxy headers", delivery),
 	)
 
 	// These nested settings stay in delivery, because they can fail requests to a working upstream.
 	nested := maps.Clone(delivery)
 	for _, name := range [...]string{"transport", "health_checks", "load_balancing"} {
-		err = cmp.Or(err, splitFields(nested, "service proxy "+name, nested))
+		err = cmp.Or(err, flattenObject(nested, "service proxy "+name, nested))
 	}
 	for _, name := range [...]string{
 		"transport read_timeout",
@@ -160,7 +160,7 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 
 	for _, t := range x.targets {
 		if len(x.targets) > 1 { // the request shows only the first
-			sending["service urls"] += t.destination()
+			sending["service urls"] += t.comparisonKey()
 		}
 		for field, value := range reflect.ValueOf(t.Transport).Fields() {
 			if !value.IsZero() {
@@ -177,8 +177,8 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	return sending, delivery, err
 }
 
-// splitFields removes a JSON object from one map, and adds its fields to another.
-func splitFields(from map[string]string, name string, to map[string]string) error {
+// flattenObject removes a JSON object from one map, and adds its fields to another.
+func flattenObject(from map[string]string, name string, to map[string]string) error {
 	var fields map[string]json.RawMessage
 	err := json.Unmarshal([]byte(cmp.Or(from[name], "{}")), &fields)
 	delete(from, name)

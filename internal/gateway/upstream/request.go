@@ -19,7 +19,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 	svc := x.Service.Resource
 	t := x.target
 	out := req.WithContext(ctx)
-	out.URL = x.url(t, req.URL)
+	out.URL = x.urlAt(t, req.URL)
 	x.sentURL = out.URL
 
 	switch {
@@ -89,8 +89,8 @@ func RemoveOwnHeaders(h http.Header) {
 	}
 }
 
-// url returns the URL of the request at a target.
-func (r *Request) url(t *Target, in *url.URL) *url.URL {
+// urlAt returns the URL of the request at a target.
+func (r *Request) urlAt(t *Target, in *url.URL) *url.URL {
 	out := &url.URL{Scheme: t.Scheme, Host: t.authority(), RawQuery: in.RawQuery, ForceQuery: in.ForceQuery}
 	if r.Service.Resource.DisableQueryParams {
 		out.RawQuery = ""
@@ -116,7 +116,7 @@ func (r *Request) url(t *Target, in *url.URL) *url.URL {
 // URLs returns the URL of the request at each of the service's URLs.
 func (r Request) URLs(in *url.URL) (all []string) {
 	for _, t := range r.Service.targets {
-		u := r.url(t, in)
+		u := r.urlAt(t, in)
 		u.Host = t.Host
 		if t.Transport.Socket != "" {
 			all = append(all, t.url+" "+u.RequestURI())

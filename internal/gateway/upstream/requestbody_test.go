@@ -65,7 +65,7 @@ func TestTrailersChangeOnlyAtTheEndOfTheirAttempt(t *testing.T) {
 				t.Fatalf("before the end of the body: trailers %v, %v", out.Trailer, err)
 			}
 			if buffered {
-				b.buffer(maxRecorded)
+				b.bufferUpTo(maxRecorded)
 			}
 
 			switch resend {

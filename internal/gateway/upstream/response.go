@@ -13,9 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// deliver prepares the response of the current attempt for the client. Unless the status already decides the attempt's
-// result, that is recorded when the exchange ends.
-func (x *Exchange) deliver(res *http.Response) error {
+// prepareForClient prepares the response of the current attempt for the client. Unless the status already decides the
+// attempt's result, that is recorded when the exchange ends.
+func (x *Exchange) prepareForClient(res *http.Response) error {
 	x.timeouts.upload.removeStallLimit()
 
 	if x.awaitsResult {
@@ -75,7 +75,7 @@ func (x *Exchange) runResponseHooks(res *http.Response) error {
 // responseBody notes how the body of a response ends. A hook may read it on another goroutine.
 type responseBody struct {
 	io.ReadCloser
-	res *http.Response // only for its trailers; nil unless it is gRPC
+	grpcResponse *http.Response // only for its trailers; nil unless it is gRPC
 
 	mu        sync.Mutex
 	progress  bodyProgress
@@ -103,7 +103,7 @@ func (b *responseBody) watch(res *http.Response) {
 	}
 	b.remaining = res.ContentLength
 	if res.ProtoMajor == 2 && res.StatusCode == http.StatusOK && isGRPC(res.Header) {
-		b.res = res
+		b.grpcResponse = res
 		b.progress.grpc = grpcFailure(res.Header)
 	}
 	if !b.progress.complete {
@@ -126,7 +126,7 @@ func (b *responseBody) Read(p []byte) (int, error) {
 		b.remaining -= int64(n)
 	}
 	// All bytes have arrived, and the client has only left before HTTP/2 ended the stream.
-	if b.remaining == 0 && b.res == nil && errors.Is(err, context.Canceled) {
+	if b.remaining == 0 && b.grpcResponse == nil && errors.Is(err, context.Canceled) {
 		err = io.EOF
 	}
 
@@ -138,8 +138,8 @@ func (b *responseBody) Read(p []byte) (int, error) {
 		b.progress.err = err
 	default:
 		b.progress.complete = true
-		if b.res != nil && b.progress.grpc == nil {
-			b.progress.grpc = grpcFailure(b.res.Trailer)
+		if b.grpcResponse != nil && b.progress.grpc == nil {
+			b.progress.grpc = grpcFailure(b.grpcResponse.Trailer)
 		}
 	}
 	return n, err

@@ -112,7 +112,7 @@ type Service struct {
 
 	Stats *Stats
 
-	logged *sync.Map // the warnings that are logged once: errors, and routes that redirect to a private address
+	warnedRoutes *sync.Map // the warnings that are logged once: errors, and routes that redirect to a private address
 
 	// IdentityHeaders is the resource's field of that name, keyed by canonical header names. It may be nil.
 	IdentityHeaders map[string]resource.IdentityHeader
@@ -132,7 +132,7 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		auth:            newServiceAuth(res),
 		settings:        parseSettings(res.Proxy),
 		IdentityHeaders: resource.IdentityHeadersOf(res),
-		logged:          new(sync.Map),
+		warnedRoutes:    new(sync.Map),
 	}
 	if res.Discovery != "" {
 		s.resolvers = resource.Resolvers(res)

@@ -107,8 +107,8 @@ type tracker struct {
 	canary         atomic.Pointer[tracker]
 	meter          traffic.Meter
 
-	checker *checker // nil without active checks; Pools.mu guards it
-	version [32]byte // of the settings that the checks have run with; Pools.mu guards it
+	checker  *checker // nil without active checks; Pools.mu guards it
+	proxyKey [32]byte // of the settings that the checks have run with; Pools.mu guards it
 
 	mu          sync.Mutex
 	streak      int    // failures since the last success
