@@ -77,7 +77,7 @@ func (ps *Pools) instancesOf(s *Service, options *Options) []string {
 
 // atInstances returns a configured target at each address of a list.
 func (t *Target) atInstances(addresses []string) []*Target {
-	template := t.atEndpoint(endpoint{}, false)
+	template := t.atEndpoint(endpoint{}, false /* srv */)
 	targets := make([]*Target, len(addresses))
 	for i, address := range addresses {
 		_, parseErr := netip.ParseAddrPort(address)

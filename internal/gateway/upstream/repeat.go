@@ -11,5 +11,8 @@ func (x *Exchange) Again() *Exchange {
 	req.Hooks = nil
 	req.Replaced = nil
 	req.Attempts = new(Attempts)
-	return &Exchange{Request: req, pools: x.pools, pool: x.pool, targets: x.targets, turn: x.turn, scriptChoseTargets: x.scriptChoseTargets}
+	return &Exchange{
+		Request: req, pools: x.pools, pool: x.pool, targets: x.targets, turn: x.turn,
+		scriptChoseTargets: x.scriptChoseTargets,
+	}
 }

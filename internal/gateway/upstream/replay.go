@@ -47,8 +47,8 @@ func (s *Service) ForReplay() *Service {
 func (x *Exchange) Replay(
 	req *http.Request, respond func(*http.Request) (*http.Response, error),
 ) (*http.Response, error) {
-	x.beginAttempt(x.targets[0], false)
-	res, err := respond(x.buildRequest(req.Context(), req, false))
+	x.beginAttempt(x.targets[0], false /* isProbe */)
+	res, err := respond(x.buildRequest(req.Context(), req, false /* keepHost */))
 	if err != nil {
 		err = x.withAddress(err)
 		x.setOutcome(attemptResult{outcome: tail.Upstream, fault: &Fault{URL: x.target.label(), Err: err}})

@@ -28,7 +28,7 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 		} else if result.fault != nil {
 			x.Attempts.Fault = result.fault
 		}
-		x.endProbe(false)
+		x.endProbe(false /* failed */)
 	}
 
 	if res.StatusCode != http.StatusSwitchingProtocols {
