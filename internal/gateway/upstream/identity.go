@@ -28,8 +28,8 @@ func WithIdentity(ctx context.Context, who Identity) context.Context {
 	return context.WithValue(ctx, identityKey{}, who)
 }
 
-// setIdentityHeaders replaces the service's identity headers in r, whoever has set them. It gives r another header,
-// because the original may also go to another service.
+// setIdentityHeaders sets the headers that tell the service who the client is, and removes any values that they had. It
+// works on a copy of r's header, because the original may also go to another service.
 func (x *Exchange) setIdentityHeaders(r *http.Request) {
 	s := x.Service
 	if s.IdentityHeaders == nil {
@@ -48,21 +48,23 @@ func (x *Exchange) setIdentityHeaders(r *http.Request) {
 		}
 
 		var value string
+		// Join is the separator for a claim that is a list.
 		if entry.Join == "" {
 			value = who.Field(entry.Claim)
 		} else {
 			value = x.joinItems(name, who.Items(entry.Claim), entry.Join)
 		}
 
-		// HTTP drops spaces at either end, which would turn the user "ada " into "ada".
+		// A value with spaces at either end is left out, because HTTP drops them, which would turn the user "ada " into
+		// "ada".
 		if value != "" && strings.Trim(value, " \t") == value && httpguts.ValidHeaderFieldValue(value) {
 			header[name] = []string{value}
 		}
 	}
 }
 
-// joinItems returns the value of a header with a list. It omits the items that an upstream would take for others when
-// it splits the value and trims the parts. The event does not quote them, because claims are personal data.
+// joinItems joins the items of a claim into a header value. It omits those that contain the separator or have outer
+// spaces, because an upstream would misread them. The warning does not quote them, because claims are personal data.
 func (x *Exchange) joinItems(header string, items []string, join string) string {
 	separator := cmp.Or(strings.TrimSpace(join), join)
 	kept := slices.DeleteFunc(items, func(item string) bool {

@@ -9,15 +9,18 @@ import (
 // InstanceLists holds addresses by the namespace and the name of their list.
 type InstanceLists map[[2]string][]string
 
-// StageInstances replaces some lists, or all. Services get them with the next [Pools.Swap] or [Pools.UseInstances]. If
-// one step switches a service to another list and empties the old one, no request therefore sees an empty list.
+// StageInstances replaces the given lists, and with all, drops the others. Services get them only with the next
+// [Pools.Swap] or [Pools.UseInstances]. So if one transaction switches a service to another list and empties the old
+// one, no request sees an empty list.
 func (ps *Pools) StageInstances(lists InstanceLists, all bool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+
 	if all || ps.instances == nil {
 		ps.staged = slices.AppendSeq(ps.staged, maps.Keys(ps.instances))
 		ps.instances = InstanceLists{}
 	}
+
 	for key, addresses := range lists {
 		ps.staged = append(ps.staged, key)
 		ps.reportInstances(key, ps.instances[key], addresses)
@@ -35,6 +38,9 @@ func (ps *Pools) UseInstances() {
 	if len(ps.staged) == 0 || ps.closed {
 		return
 	}
+
+	// The trackers of these services move to oldHealth. bindService takes back those that stay, and the rest are
+	// retired.
 	var affected []*Service
 	oldHealth := map[trackerKey]*tracker{}
 	for _, s := range ps.services {
@@ -46,11 +52,13 @@ func (ps *Pools) UseInstances() {
 			}
 		}
 	}
+
 	ps.staged = nil
 	options := ps.options.Load()
 	for _, s := range affected {
-		ps.bindService(s, oldHealth, nil, options)
+		ps.bindService(s, oldHealth, nil, options) // nil: a service with instances has no DNS lookups
 	}
+
 	ps.retireTrackers(oldHealth)
 	if slices.ContainsFunc(affected, func(s *Service) bool { return s.proxied != nil }) {
 		options.retainOnlyProxiesOf(ps.services)
@@ -63,8 +71,8 @@ func (s *Service) instanceListKey() [2]string {
 	return [2]string{s.Resource.Namespace, s.Resource.Instances}
 }
 
-// instancesOf returns the addresses that replace that of the service's URL. Without Discover, a gateway is offline, and
-// its network knows only the URL. The caller holds mu.
+// instancesOf returns the addresses of the service's list of instances, or nil if it has none. A gateway without
+// Discover is offline and can reach only the address of the service's URL, so it gets that. The caller holds mu.
 func (ps *Pools) instancesOf(s *Service, options *Options) []string {
 	switch {
 	case s.Resource.Instances == "":
@@ -75,7 +83,7 @@ func (ps *Pools) instancesOf(s *Service, options *Options) []string {
 	return ps.instances[s.instanceListKey()]
 }
 
-// atInstances returns a configured target at each address of a list.
+// atInstances returns one copy of t for each address of a list.
 func (t *Target) atInstances(addresses []string) []*Target {
 	template := t.atEndpoint(endpoint{}, false /* srv */)
 	targets := make([]*Target, len(addresses))
@@ -83,7 +91,7 @@ func (t *Target) atInstances(addresses []string) []*Target {
 		_, parseErr := netip.ParseAddrPort(address)
 		targets[i] = new(*template)
 		targets[i].Dial = address
-		targets[i].Transport.Named = parseErr != nil
+		targets[i].Transport.Named = parseErr != nil // the address has a host name, not an IP
 	}
 	return targets
 }

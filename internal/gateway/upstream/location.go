@@ -42,11 +42,11 @@ func (x *Exchange) rewriteLocation(h http.Header) {
 	}
 }
 
-// makePublic changes a URL of the upstream to the one under which the client reaches it. It returns false if the
-// original should stay.
+// makePublic changes a URL that the upstream redirects to into the one under which the client reaches it. It returns
+// false if the original should stay.
 func (x *Exchange) makePublic(to *url.URL) bool {
-	base := strings.TrimSuffix(x.target.path, "/")
-	prefix := x.forwardedPrefix()
+	base := strings.TrimSuffix(x.target.path, "/") // of the service's URL
+	prefix := x.forwardedPrefix()                  // what the route has stripped from the client's path
 
 	switch {
 	case to.Host == "" && !strings.HasPrefix(to.Path, "/"):
@@ -68,7 +68,7 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 		to.Scheme = ""
 		to.User = nil
 		to.Host = ""
-	default:
+	default: // another site
 		return false
 	}
 
@@ -95,7 +95,8 @@ func (x *Exchange) leadsToOtherApp(to *url.URL, base string) bool {
 		return false
 	}
 
-	// At the application's root, every URL extends the path, so that says nothing.
+	// A redirect that extends the path is the application's own. That test is useless at its root, which every path
+	// extends.
 	atRoot := strings.TrimSuffix(x.sentURL.EscapedPath(), "/") == base
 	if !atRoot && x.extendsSentPath(to) {
 		return false
@@ -152,6 +153,7 @@ func (x *Exchange) warnOfPrivateRedirect(to *url.URL) {
 		return
 	}
 
+	// Route is a header value, whose only element is the route's name.
 	if _, reported := x.Service.warnedRoutes.LoadOrStore(x.Route[0], true); !reported {
 		x.pools.log().Warn(
 			"the upstream redirects clients to its private address; set preserveHost: true on the service or the route",

@@ -81,6 +81,7 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances 
 			p.targets = configured.atInstances(instances)
 			break
 		}
+		// Without discovery, or with an IP address in its URL, a target is copied as it is.
 		if len(results) == 0 || !configured.Transport.Named {
 			t := *configured
 			p.targets = append(p.targets, &t)

@@ -94,7 +94,7 @@ func (ps *Pools) applyDiscovery() {
 	ps.startChecks()
 }
 
-// retainOnlyProxiesOf creates the proxies of some services, and retires all others.
+// retainOnlyProxiesOf creates the reverse proxies that these services need, and retires all others.
 func (o *Options) retainOnlyProxiesOf(services []*Service) {
 	if o.Proxies == nil {
 		return
@@ -109,7 +109,8 @@ func (o *Options) retainOnlyProxiesOf(services []*Service) {
 	o.Proxies.Keep(all)
 }
 
-// rebindServices gives each service its pool, and drops the state that none of them needs. The caller holds mu.
+// rebindServices gives each service an up-to-date pool, and drops the lookups and trackers that none of them needs. The
+// caller holds mu.
 func (ps *Pools) rebindServices(options *Options) {
 	if ps.closed {
 		return
@@ -154,6 +155,7 @@ func (ps *Pools) bindService(
 	instances := ps.instancesOf(s, options)
 	sameLookups := slices.Equal(lookups, p.lookups) && slices.EqualFunc(results, p.results, sameEndpoints)
 	if !p.hasTrackers || !sameLookups || !slices.Equal(instances, p.instances) {
+		// A service that is bound for the first time gets access to secrets.
 		if !p.hasTrackers && s.auth != nil {
 			s.auth.pools = ps
 		}
@@ -223,7 +225,7 @@ func (ps *Pools) bindChecks(s *Service, p *pool, t *Target) {
 // startChecks starts the new checkers. The caller holds mu.
 func (ps *Pools) startChecks() {
 	for _, c := range ps.pendingCheckers {
-		if c.tracker.checker == c {
+		if c.tracker.checker == c { // unless it was stopped or replaced in the meantime
 			var ctx context.Context
 			ctx, c.stop = context.WithCancel(context.Background())
 			go c.run(ctx)

@@ -90,7 +90,7 @@ func (s *Service) findTarget(d *directory, address string) *Target {
 
 // targetsAt returns the targets with the given addresses, in that order and each once. Unknown ones are left out.
 func (s *Service) targetsAt(p *pool, addresses []string) []*Target {
-	if s.live != nil {
+	if s.live != nil { // s is a copy for a rehearsal
 		return s.live.targetsAtInReplay(addresses)
 	}
 
@@ -111,7 +111,7 @@ func (s *Service) targetsAt(p *pool, addresses []string) []*Target {
 	return targets
 }
 
-// targetsAtInReplay is like preferred, but returns copies of the targets without health and credentials. A replayed
+// targetsAtInReplay is like targetsAt, but returns copies of the targets without health and credentials. A replayed
 // hook sees the real addresses, so that a rehearsal shows which requests a new balancer moves.
 func (s *Service) targetsAtInReplay(addresses []string) (targets []*Target) {
 	for _, t := range s.targetsAt(s.pool.Load(), addresses) {

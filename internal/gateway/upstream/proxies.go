@@ -34,7 +34,7 @@ type Proxied struct {
 	Canary bool
 }
 
-// newProxied returns nil for a service without a `proxy` object.
+// newProxied describes the reverse proxy that a service needs, or returns nil if it has no `proxy` object.
 func newProxied(s *Service) (*Proxied, error) {
 	if s.Resource.Proxy == nil {
 		return nil, nil

@@ -26,13 +26,16 @@ func (s *Service) ForReplay() *Service {
 	clone.Stats = new(Stats)
 	clone.replayed = true
 	clone.pool = new(atomic.Pointer[pool])
+
 	configured := &pool{proxied: s.proxied}
 	for _, t := range s.targets {
 		target := *t
 		target.auth = nil
 		configured.targets = append(configured.targets, &target)
 	}
-	if !bytes.Contains(s.Resource.Proxy, []byte(`"selection_policy"`)) { // the order is irrelevant to round robin
+
+	// The order is irrelevant to round robin. Sorting keeps a mere reordering of the URLs from showing as a difference.
+	if !bytes.Contains(s.Resource.Proxy, []byte(`"selection_policy"`)) {
 		slices.SortFunc(configured.targets, func(a, b *Target) int {
 			return cmp.Compare(a.comparisonKey(), b.comparisonKey())
 		})
@@ -92,9 +95,10 @@ func (x *Exchange) HeaderTimeout() time.Duration {
 	return min(cmp.Or(attempt, total), cmp.Or(total, attempt)) // the shorter of the two, where 0 means no limit
 }
 
-// Settings returns, by name, the settings that a replayed request does not show: the compiled targets, and the other
-// fields of the service. Those in sending decide how requests are sent, and those in delivery how responses reach the
-// client. A new field is included by default.
+// Settings returns the settings whose effects a replayed request does not show, so that a rehearsal can compare them
+// directly: the compiled targets, and the other fields of the service. Those in sending decide how requests are sent,
+// and those in delivery how responses reach the client. A key is a path with spaces, such as "service proxy transport".
+// A new field is included by default.
 func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	s := x.Service
 	remaining := *s.Resource
@@ -115,7 +119,7 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	remaining.HTTP2Only = false
 	remaining.TLSSkipVerify = false
 	remaining.ConnectTimeout = 0
-	if x.targets[0].Transport.Scripted {
+	if x.targets[0].Transport.Scripted { // a script has chosen a URL outside the service, which gets no credentials
 		remaining.Credential = nil
 		remaining.ClientCertificate = ""
 	}
@@ -169,6 +173,7 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 		}
 	}
 
+	// Secrets are not compared. It is enough to know that the candidate changes one that the service sends.
 	sendsCredentials := !x.targets[0].Transport.Scripted && s.auth != nil
 	if sendsCredentials && s.auth.overlay != nil &&
 		slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.Changes) {
@@ -177,7 +182,7 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	return sending, delivery, err
 }
 
-// flattenObject removes a JSON object from one map, and adds its fields to another.
+// flattenObject removes the JSON object from[name], and stores each of its fields in to, under "name field".
 func flattenObject(from map[string]string, name string, to map[string]string) error {
 	var fields map[string]json.RawMessage
 	err := json.Unmarshal([]byte(cmp.Or(from[name], "{}")), &fields)

@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// buildRequest returns the request for the selected target. It modifies the header of req.
+// buildRequest returns the request for the selected target: its URL, its Host unless keepHost is set, and the headers
+// that the gateway adds or removes. It modifies the header of req.
 func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost bool) *http.Request {
 	svc := x.Service.Resource
 	t := x.target
@@ -48,7 +49,8 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 		}
 	}
 
-	// The client's value for the credential header is dropped. Credentials.sign adds the real one later.
+	// The client's value for the credential header is dropped, and Credentials.withCredential adds the real one later.
+	// A URL that a script has chosen outside the service (Scripted) gets no credential.
 	if auth := x.Service.auth; auth != nil && auth.credential.Secret != "" && !t.Transport.Scripted {
 		delete(header, auth.credential.HeaderName())
 	}
@@ -63,7 +65,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 		delete(header, "Connection")
 	}
 
-	if x.Readable {
+	if x.Readable { // hooks will read the response, so only encodings that they can decode are accepted
 		httpmsg.AcceptReadable(header)
 	}
 	return out
@@ -89,7 +91,7 @@ func RemoveOwnHeaders(h http.Header) {
 	}
 }
 
-// urlAt returns the URL of the request at a target.
+// urlAt returns the URL of the request at a target. in is the URL of the incoming request.
 func (r *Request) urlAt(t *Target, in *url.URL) *url.URL {
 	out := &url.URL{Scheme: t.Scheme, Host: t.authority(), RawQuery: in.RawQuery, ForceQuery: in.ForceQuery}
 	if r.Service.Resource.DisableQueryParams {
@@ -100,12 +102,12 @@ func (r *Request) urlAt(t *Target, in *url.URL) *url.URL {
 
 	base := t.path
 	path := r.Path
-	if r.OwnPath {
+	if r.OwnPath { // the path of in replaces r.Path
 		path = "/" + strings.TrimPrefix(in.EscapedPath(), "/")
-		if !r.Dots {
+		if !r.Dots { // unless the service takes dot segments literally
 			path = urlpath.Clean(path)
 		}
-	} else if r.Slash {
+	} else if r.Slash { // the path must end in a slash, even if r.Path is "/"
 		base = strings.TrimSuffix(base, "/") + "/"
 	}
 

@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// prepareForClient prepares the response of the current attempt for the client. Unless the status already decides the
-// attempt's result, that is recorded when the exchange ends.
+// prepareForClient prepares the response of the current attempt for the client, and runs the hooks on it. If the status
+// alone decides the attempt's result, that is recorded now, and otherwise when the exchange ends.
 func (x *Exchange) prepareForClient(res *http.Response) error {
 	x.timeouts.upload.removeStallLimit()
 
@@ -23,6 +23,7 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 		if x.tracker != nil && result.evidence == healthy {
 			x.tracker.recordResponseHeader(x.began)
 		}
+		// listed means that the status is in unhealthy_status. After a 101, there is no body to wait for.
 		if result.evidence != healthy || result.listed || res.StatusCode == http.StatusSwitchingProtocols {
 			x.record(result)
 		} else if result.fault != nil {
@@ -37,7 +38,7 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 	return x.runResponseHooks(res)
 }
 
-// runResponseHooks passes the final response to the observer and the hooks.
+// runResponseHooks reports the final response to Attempts.OnResult, adjusts its header, and passes it to the hooks.
 func (x *Exchange) runResponseHooks(res *http.Response) error {
 	if x.Attempts.OnResult != nil {
 		x.Attempts.OnResult(res, nil)
@@ -51,7 +52,7 @@ func (x *Exchange) runResponseHooks(res *http.Response) error {
 	// Headers that hooks have already set on the client's response win over those of the upstream.
 	for _, name := range x.Replaced {
 		switch values := x.Header[name]; {
-		case len(values) == 0, name == "Set-Cookie":
+		case len(values) == 0, name == "Set-Cookie": // the upstream's values stay
 		case name == "Server": // proxies send only the upstream's
 			res.Header[name] = values
 		default:
@@ -112,7 +113,7 @@ func (b *responseBody) watch(res *http.Response) {
 	}
 }
 
-// Read implements [io.Reader].
+// Read implements [io.Reader]. It notes whether the reader is slow, and how the body ends.
 func (b *responseBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	b.progress.readerPaused = b.progress.readerPaused || (!b.idleSince.IsZero() && time.Since(b.idleSince) >= longWait)
@@ -125,7 +126,8 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	if b.remaining > 0 {
 		b.remaining -= int64(n)
 	}
-	// All bytes have arrived, and the client has only left before HTTP/2 ended the stream.
+	// A cancellation after the last byte is no failure: the client has merely left before HTTP/2 ended the stream. That
+	// does not hold for gRPC, whose status is in the trailers.
 	if b.remaining == 0 && b.grpcResponse == nil && errors.Is(err, context.Canceled) {
 		err = io.EOF
 	}
@@ -133,7 +135,7 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	switch {
 	case err == nil:
 		b.idleSince = time.Now()
-	case b.closed || b.progress.complete:
+	case b.closed || b.progress.complete: // it has already ended, so the error says nothing
 	case err != io.EOF: //nolint:errorlint // readers return it unwrapped
 		b.progress.err = err
 	default:
