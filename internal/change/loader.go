@@ -48,7 +48,7 @@ const joinGracePeriod = time.Hour
 //
 // # One resource
 //
-// [loader.decide] looks up the file's content in the listing:
+// [loader.decideAndRecord] looks up the file's content in the listing:
 //
 //   - It is not there. This is an edit: it is applied, whatever is stored, and becomes the latest edition.
 //   - Its serial is lower than the node's. The node has gone back to an earlier file, which is a rollback: the edition
@@ -115,8 +115,8 @@ type loader struct {
 
 	// The serials that the node loaded last time and this time, by listing name.
 	oldSerials, newSerials map[string]uint64
-	items                  []item     // one for each listed resource
-	records                []state.Op // the operations that update the listings and the node's record
+	items                  []resourceDecision // one for each listed resource
+	records                []state.Op         // the operations that update the listings and the node's record
 
 	// applyWarnings are about deleted credentials that are applied again, and about withheld resources.
 	applyWarnings lint.Findings
@@ -130,8 +130,8 @@ type loader struct {
 	unlistedWarnings lint.Findings       // warnings about resources that are no longer listed
 }
 
-// item is the decision about one resource.
-type item struct {
+// resourceDecision is the decision about one resource.
+type resourceDecision struct {
 	Listed
 	*projectStatus
 
@@ -139,10 +139,10 @@ type item struct {
 	digest       string
 	secretDigest string
 
-	owner     string // the project of the stored resource
-	version   uint64 // of the stored resource, or 0 if there is none
-	same      bool   // whether the stored resource equals the listed one
-	suspended bool   // whether the stored resource is a suspended consumer
+	owner         string // the project of the stored resource
+	version       uint64 // of the stored resource, or 0 if there is none
+	matchesStored bool   // whether the stored resource equals the listed one
+	suspended     bool   // whether the stored resource is a suspended consumer
 
 	apply    bool // whether the listed resource is to be stored
 	withheld bool // see [loader.markWithheld]
@@ -188,9 +188,9 @@ func (l *loader) plan(ctx context.Context, node string) error {
 		}
 
 		err := l.updateListing(listingKey(key), func(list *listing, name string) (err error) {
-			deleted := it.version == 0 && list.latest().Digest != ""
-			it.apply, err = l.decide(ctx, *it, list, name)
-			if it.apply && deleted && resource.MustKind(key.Kind).Credential {
+			wasDeleted := it.version == 0 && list.latest().Digest != ""
+			it.apply, err = l.decideAndRecord(ctx, *it, list, name)
+			if it.apply && wasDeleted && resource.MustKind(key.Kind).Credential {
 				l.applyWarnings = append(
 					l.applyWarnings,
 					lint.RevivedCredential.At(
@@ -212,14 +212,14 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	if l.displaced, err = l.displacedByEdits(); err != nil {
 		return err
 	}
-	if err := l.prune(); err != nil {
+	if err := l.planPruning(); err != nil {
 		return err
 	}
 	if err := l.recordUnlisted(); err != nil {
 		return err
 	}
 
-	if err := l.writeRecord(nodeRecordKey(node), nodeRecord, l.newSerials); err != nil {
+	if err := l.addRecordOp(nodeRecordKey(node), nodeRecord, l.newSerials); err != nil {
 		return err
 	}
 	return l.deleteFormerNodeRecords(node)
@@ -247,7 +247,7 @@ func (l *loader) readItems() error {
 			return err
 		}
 
-		it := item{
+		it := resourceDecision{
 			Listed:    listed,
 			version:   rec.Version,
 			owner:     resource.ProjectOf(rec.Data),
@@ -258,12 +258,12 @@ func (l *loader) readItems() error {
 		// Cached hashes save encoding a module again.
 		if h, ok := moduleHashes[listed.Object.Key()]; ok {
 			it.digest = h.digest
-			it.same = maphash.Bytes(h.seed, rec.Data) == h.hash
+			it.matchesStored = maphash.Bytes(h.seed, rec.Data) == h.hash
 		} else if it.digest, it.secretDigest, err = editionDigests(listed.Object); err != nil {
 			return err
 		}
-		if !it.same {
-			if it.version, it.same, err = l.compareWithStored(listed.Object); err != nil {
+		if !it.matchesStored {
+			if it.version, it.matchesStored, err = l.compareWithStored(listed.Object); err != nil {
 				return err
 			}
 		}
@@ -292,11 +292,11 @@ func (l *loader) updateListing(key resource.Key, edit func(list *listing, name s
 	if list.latest() != last {
 		list.Editions = list.Editions[max(len(list.Editions)-keep, 0):]
 	}
-	return l.writeRecord(key, rec, list)
+	return l.addRecordOp(key, rec, list)
 }
 
-// writeRecord adds the operation that replaces the record old with value, unless nothing would change.
-func (l *loader) writeRecord(key resource.Key, old state.Record, value any) error {
+// addRecordOp adds the operation that replaces the record old with value, unless nothing would change.
+func (l *loader) addRecordOp(key resource.Key, old state.Record, value any) error {
 	data, err := json.Marshal(value)
 	if err == nil && !bytes.Equal(data, old.Data) {
 		l.records = append(l.records, state.Op{Key: key, Data: data, If: state.IfVersion(old.Version)})
@@ -304,20 +304,20 @@ func (l *loader) writeRecord(key resource.Key, old state.Record, value any) erro
 	return err
 }
 
-// decide reports whether to apply a resource, by the four cases described at [loader]. It updates the listing, and sets
-// the node's serial in l.newSerials.
-func (l *loader) decide(ctx context.Context, it item, list *listing, name string) (apply bool, err error) {
+// decideAndRecord reports whether to apply a resource, by the four cases described at [loader]. It updates the listing,
+// and sets the node's serial in l.newSerials.
+func (l *loader) decideAndRecord(ctx context.Context, it resourceDecision, list *listing, name string) (apply bool, err error) {
 	key := listingKey(parseListingName(name))
-	public := it.digest
-	secret := it.secretDigest
-	if public == "" {
-		if public, secret, err = editionDigests(it.Object); err != nil {
+	publicDigest := it.digest
+	secretDigest := it.secretDigest
+	if publicDigest == "" {
+		if publicDigest, secretDigest, err = editionDigests(it.Object); err != nil {
 			return false, err
 		}
 	}
 
 	oldSerial := l.oldSerials[name]
-	i, readable := l.findEdition(key, list, public, secret)
+	editionIndex, isCertainMatch := l.findEdition(key, list, publicDigest, secretDigest)
 	rollbackBelow := oldSerial // going back to an edition with a lower serial is a rollback
 	if it.age == editedFiles {
 		rollbackBelow = list.latest().Serial // this node may have missed versions of the project
@@ -326,39 +326,39 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 	// The whole project lags behind another node's files.
 	if it.age == outdatedFiles {
 		l.newSerials[name] = oldSerial
-		if i >= 0 {
-			l.newSerials[name] = max(oldSerial, list.Editions[i].Serial)
+		if editionIndex >= 0 {
+			l.newSerials[name] = max(oldSerial, list.Editions[editionIndex].Serial)
 		}
 		return false, nil
 	}
 
 	// An edit or a rollback.
-	if i < 0 || (l.mode != RecordOnly && list.Editions[i].Serial < rollbackBelow) {
-		if !readable {
-			i = -1 // it may be another node's edition, so it stays
+	if editionIndex < 0 || (l.mode != RecordOnly && list.Editions[editionIndex].Serial < rollbackBelow) {
+		if !isCertainMatch {
+			editionIndex = -1 // it may be another node's edition, so it stays
 		}
 
-		e := edition{Digest: public}
-		if e.Secrets, err = l.sealDigest(ctx, key, secret); err != nil {
+		e := edition{Digest: publicDigest}
+		if e.Secrets, err = l.sealDigest(ctx, key, secretDigest); err != nil {
 			return false, err
 		}
 
-		if l.mode == RecordOnly && !it.same && len(list.Editions) > 0 { // another node's edition is in use
+		if l.mode == RecordOnly && !it.matchesStored && len(list.Editions) > 0 { // another node's edition is in use
 			list.Editions = slices.Insert(list.Editions, 0, e)
 			l.newSerials[name] = oldSerial
 			return false, nil
 		}
 
 		list.File = it.File
-		l.newSerials[name] = list.appendEdition(e, i)
+		l.newSerials[name] = list.appendEdition(e, editionIndex)
 		return true, nil
 	}
 
 	// The edition is the latest, or the node lags.
-	e := &list.Editions[i]
+	e := &list.Editions[editionIndex]
 	l.newSerials[name] = oldSerial
 	switch {
-	case readable:
+	case isCertainMatch:
 		l.newSerials[name] = max(e.Serial, oldSerial)
 		if e.Serial == list.latest().Serial {
 			list.File = it.File
@@ -371,7 +371,7 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 	case e.Serial == oldSerial:
 		// The digest was encrypted with a key that is gone, so encrypt it again. This fails while the keys of a
 		// restored backup are missing. The reload that adds them tries again.
-		if sealed, err := l.sealDigest(ctx, key, secret); err == nil {
+		if sealed, err := l.sealDigest(ctx, key, secretDigest); err == nil {
 			e.Secrets = sealed
 		}
 	}
@@ -381,13 +381,13 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 // findEdition returns the index of the edition with the given digests, or -1. A restore can replace the key that
 // [edition.Secrets] was encrypted with. If no edition is known to match, one that may match is returned as not
 // readable: the one that the node loaded last, or else the latest.
-func (l *loader) findEdition(key resource.Key, list *listing, public, secret string) (index int, readable bool) {
+func (l *loader) findEdition(key resource.Key, list *listing, publicDigest, secretDigest string) (index int, isCertainMatch bool) {
 	index = -1
 	for i, e := range slices.Backward(list.Editions) {
-		if e.Digest != public || (e.Secrets == "") != (secret == "") {
+		if e.Digest != publicDigest || (e.Secrets == "") != (secretDigest == "") {
 			continue
 		}
-		if secret == "" {
+		if secretDigest == "" {
 			return i, true
 		}
 
@@ -395,7 +395,7 @@ func (l *loader) findEdition(key resource.Key, list *listing, public, secret str
 			break
 		}
 		switch plain, err := l.writer.Sealer.Open(key, secretsField, e.Secrets); {
-		case err == nil && plain == secret:
+		case err == nil && plain == secretDigest:
 			return i, true
 		case err != nil && (index < 0 || e.Serial == l.oldSerials[key.Name]):
 			index = i
@@ -449,8 +449,8 @@ func (l *loader) deleteFormerNodeRecords(self string) error {
 // changesToApply turns the plan into the changes to store, and the resources that differ from the store but are
 // skipped. It first adds the missing resources that applied ones refer to, directly or indirectly.
 func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error) {
-	missing := map[resource.Key]*item{}
-	var applied []*item
+	missing := map[resource.Key]*resourceDecision{}
+	var applied []*resourceDecision
 	for i := range l.items {
 		it := &l.items[i]
 		if key := it.Object.Key(); it.apply {
@@ -473,11 +473,11 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 	for _, it := range l.items {
 		mayAdopt := it.age != outdatedFiles && !it.withheld && l.mayAdoptFrom(it.owner)
 		adopts := mayAdopt && it.version != 0 && it.owner != it.project()
-		if !it.same && !it.apply && !it.withheld {
+		if !it.matchesStored && !it.apply && !it.withheld {
 			skipped = append(skipped, it.Listed)
 		}
 
-		needsWrite := !it.same || it.Recheck || it.owner != it.project()
+		needsWrite := !it.matchesStored || it.Recheck || it.owner != it.project()
 		switch {
 		case it.apply && needsWrite:
 			changes = append(changes, Change{Object: it.Object, Adopt: adopts})
@@ -487,7 +487,7 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 				return nil, nil, err
 			}
 			changes = append(changes, c)
-		case it.same && it.Recheck:
+		case it.matchesStored && it.Recheck:
 			obj := resource.InProject(it.Object, it.owner)
 			changes = append(changes, Change{Object: obj, If: state.IfVersion(it.version)})
 		}

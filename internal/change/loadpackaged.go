@@ -38,7 +38,7 @@ func wasSetUpWithoutDefaults(db *state.DB, node string) (without bool, err error
 	if _, err := readJSON(db, nodeRecordKey(node), &serials); err != nil {
 		return false, err
 	}
-	loaded := func(project string) bool {
+	nodeHasLoaded := func(project string) bool {
 		_, ok := serials[projectListingKey(project).Name]
 		return ok
 	}
@@ -46,7 +46,7 @@ func wasSetUpWithoutDefaults(db *state.DB, node string) (without bool, err error
 		stored, _, err := r.Get(defaultNamespace)
 		owner := resource.ProjectOf(stored.Data)
 		inUse := r.Count("route", resource.DefaultNamespace, "") > 0 || stored.UpdatedAt.After(stored.CreatedAt)
-		shared := loaded(owner) && loaded(resource.PackagedProject) // both have listed the namespace until now
+		shared := nodeHasLoaded(owner) && nodeHasLoaded(resource.PackagedProject) // both have listed the namespace until now
 		without = inUse && owner != resource.PackagedProject && !shared
 		return err
 	})

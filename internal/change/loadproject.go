@@ -11,13 +11,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// age is how a node's version of a whole project relates to those that the cluster has loaded; see [loader].
-type age int
+// projectAge is how a node's version of a whole project relates to those that the cluster has loaded; see [loader].
+type projectAge int
 
 const (
 	// Files have no age if they lack a project, are incomplete, or have the changes of a canary. Each resource is then
 	// decided on its own.
-	_ age = iota
+	_ projectAge = iota
 	// editedFiles are new to the cluster, or a rollback.
 	editedFiles
 	// latestFiles are the last ones that any node has applied.
@@ -28,7 +28,7 @@ const (
 
 // projectStatus is what a load has found out about the files of one project.
 type projectStatus struct {
-	age       age
+	age       projectAge
 	lags      bool // whether the cluster has a later edition of one of the resources
 	withholds bool // whether one of the resources is withheld
 }
@@ -70,7 +70,7 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 	}
 
 	// The project as a whole is treated like one resource.
-	whole := item{digest: digestOfAll(publicDigests), projectStatus: l.projects[project]}
+	whole := resourceDecision{digest: digestOfAll(publicDigests), projectStatus: l.projects[project]}
 	if secretDigests != nil {
 		whole.secretDigest = digestOfAll(secretDigests)
 	}
@@ -93,7 +93,7 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 			return nil
 		}
 
-		_, err := l.decide(ctx, whole, list, name)
+		_, err := l.decideAndRecord(ctx, whole, list, name)
 		if l.mode != RecordOnly {
 			whole.age = filesAge
 		}
@@ -132,8 +132,8 @@ func (l *loader) adoptionChange(key resource.Key, project string) (Change, error
 	return Change{Object: obj, If: state.IfVersion(rec.Version), Adopt: true}, nil
 }
 
-// prune sets l.removals to the unlisted members of the projects that this load deletes.
-func (l *loader) prune() error {
+// planPruning sets l.removals to the unlisted members of the projects that this load deletes.
+func (l *loader) planPruning() error {
 	projects := slices.DeleteFunc(slices.Clone(l.files.Projects), func(project string) bool {
 		return l.projects[project].age == outdatedFiles
 	})
@@ -171,7 +171,7 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	if _, err := readJSON(l.db, listingKey(key), &list); err != nil {
 		return "", err
 	}
-	owner, err := ownerOf(l.db, key)
+	owner, err := storedProjectOf(l.db, key)
 	if err != nil {
 		return "", err
 	}
@@ -219,15 +219,15 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 	}
 
 	public, _, err := editionDigests(obj)
-	asListed := slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Digest == public })
+	matchesAnEdition := slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Digest == public })
 	message := fmt.Sprintf("%s is no longer in %s", key, list.File)
 	switch {
-	case l.displaced[key] && (asListed || justRemoved):
+	case l.displaced[key] && (matchesAnEdition || justRemoved):
 		l.removals = append(l.removals, Change{Key: key, If: state.IfVersion(rec.Version)})
 		l.unlistedWarnings = append(l.unlistedWarnings, lint.ReplacedLeftover.At(
 			key, "", "%s, and is deleted because it conflicts with a listed %s", message, key.Kind,
 		))
-	case asListed || key != defaultNamespace: // the default namespace can only be edited, not deleted
+	case matchesAnEdition || key != defaultNamespace: // the default namespace can only be edited, not deleted
 		l.unlistedWarnings = append(l.unlistedWarnings, lint.StillInEffect.At(
 			key, "", "%s, but is still in effect; delete it with dgate-cli %s delete", message, key.Kind,
 		))
@@ -255,7 +255,7 @@ func (l *loader) recordUnlisted() error {
 
 	for _, name := range names {
 		key := parseListingName(name)
-		owner, err := ownerOf(l.db, key)
+		owner, err := storedProjectOf(l.db, key)
 		if err != nil {
 			return err
 		}
@@ -295,7 +295,7 @@ func (l *loader) recordUnlisted() error {
 func (l *loader) displacedByEdits() (map[resource.Key]bool, error) {
 	displaced := map[resource.Key]bool{}
 	for _, it := range l.items {
-		if !it.apply || it.same {
+		if !it.apply || it.matchesStored {
 			continue
 		}
 		keys, err := displacedKeys(l.db, it.Object)

@@ -25,7 +25,7 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 			continue // what a module writes belongs to no project, so no project deletes it
 		}
 
-		owner, err := ownerOf(a.db, c.Target())
+		owner, err := storedProjectOf(a.db, c.Target())
 		if err != nil {
 			return err
 		}
@@ -62,8 +62,8 @@ func isShareable(obj resource.Object) bool {
 	return obj.Metadata().Project == "" || obj.Key().Kind == "namespace"
 }
 
-// ownerOf returns the project of a stored resource, or "".
-func ownerOf(db *state.DB, key resource.Key) (string, error) {
+// storedProjectOf returns the project of a stored resource, or "".
+func storedProjectOf(db *state.DB, key resource.Key) (string, error) {
 	rec, _, err := db.Get(key)
 	return resource.ProjectOf(rec.Data), err
 }

@@ -32,17 +32,17 @@ func Prune(
 		db:       db,
 		listed:   listed,
 		unlisted: map[resource.Key]resource.Object{},
-		users:    map[resource.Key]resource.Key{},
+		neededBy: map[resource.Key]resource.Key{},
 	}
 	for _, c := range members {
 		p.unlisted[c.Key] = nil
 	}
-	if err := p.findUsers(members); err != nil {
+	if err := p.findNeededMembers(members); err != nil {
 		return nil, nil, err
 	}
 
 	for _, c := range members {
-		if user, needed := p.users[c.Key]; needed {
+		if user, needed := p.neededBy[c.Key]; needed {
 			kept = append(kept, stillNeededWarning(c.Key, user))
 			continue
 		}
@@ -94,16 +94,16 @@ type pruner struct {
 	db       *state.DB
 	listed   map[resource.Key]bool
 	unlisted map[resource.Key]resource.Object // nil values, which [storedSecretUsers] takes for deletions
-	users    map[resource.Key]resource.Key    // for each member that stays, one resource that needs it
+	neededBy map[resource.Key]resource.Key    // for each member that stays, one resource that needs it
 }
 
-// findUsers fills p.users with the members that have to stay.
-func (p *pruner) findUsers(members []Change) error {
+// findNeededMembers fills p.users with the members that have to stay.
+func (p *pruner) findNeededMembers(members []Change) error {
 	var staying []resource.Key // resources whose dependencies have to stay too
 	for key := range p.listed {
 		if namespace := (resource.Key{Kind: "namespace", Name: key.Namespace}); namespace != defaultNamespace {
 			// This key exists only to be printed in the warning.
-			staying = p.keep(staying, namespace, resource.Key{Kind: "a listed", Name: "resource"})
+			staying = p.keepIfUnlisted(staying, namespace, resource.Key{Kind: "a listed", Name: "resource"})
 		}
 	}
 
@@ -120,12 +120,12 @@ func (p *pruner) findUsers(members []Change) error {
 
 	return p.db.View(func(r *state.Reader) error {
 		for _, c := range members {
-			user, found, err := p.outsideUser(r, c.Key)
+			user, found, err := p.outsideReferrer(r, c.Key)
 			if err != nil {
 				return err
 			}
 			if found {
-				staying = p.keep(staying, c.Key, user)
+				staying = p.keepIfUnlisted(staying, c.Key, user)
 			}
 		}
 
@@ -139,38 +139,38 @@ func (p *pruner) findUsers(members []Change) error {
 				continue
 			}
 			for _, needed := range divide.Needs(obj) {
-				staying = p.keep(staying, needed, staying[i])
+				staying = p.keepIfUnlisted(staying, needed, staying[i])
 			}
 		}
 		return nil
 	})
 }
 
-// keep records that user needs key, and appends key to staying if it would have been deleted otherwise.
-func (p *pruner) keep(staying []resource.Key, key, user resource.Key) []resource.Key {
+// keepIfUnlisted records that user needs key, and appends key to staying if it would have been deleted otherwise.
+func (p *pruner) keepIfUnlisted(staying []resource.Key, key, user resource.Key) []resource.Key {
 	_, unlisted := p.unlisted[key]
-	_, alreadyKept := p.users[key]
-	if alreadyKept || !unlisted || !dependsOn(user, key) {
+	_, alreadyKept := p.neededBy[key]
+	if alreadyKept || !unlisted || !preventsRemoval(user, key) {
 		return staying
 	}
 
-	p.users[key] = user
+	p.neededBy[key] = user
 	return append(staying, key)
 }
 
-// dependsOn reports whether a reference from user prevents the removal of target. The namespace default is reset
+// preventsRemoval reports whether a reference from user prevents the removal of target. The namespace default is reset
 // instead of deleted, which matters only to routes, because they would lose its guards.
-func dependsOn(user, target resource.Key) bool {
+func preventsRemoval(user, target resource.Key) bool {
 	return target != defaultNamespace || user.Kind == "route"
 }
 
-// outsideUser returns a resource that refers to key, and that the files neither list nor delete.
-func (p *pruner) outsideUser(r *state.Reader, key resource.Key) (_ resource.Key, found bool, _ error) {
+// outsideReferrer returns a resource that refers to key, and that the files neither list nor delete.
+func (p *pruner) outsideReferrer(r *state.Reader, key resource.Key) (_ resource.Key, found bool, _ error) {
 	for user, err := range r.Referrers(key) {
 		if err != nil {
 			return user, false, err
 		}
-		if _, unlisted := p.unlisted[user]; !unlisted && !p.listed[user] && dependsOn(user, key) {
+		if _, unlisted := p.unlisted[user]; !unlisted && !p.listed[user] && preventsRemoval(user, key) {
 			return user, true, nil
 		}
 	}

@@ -71,7 +71,7 @@ func (l *loader) planRequirements(ctx context.Context) error {
 			continue
 		}
 
-		due, err := l.decideRequirement(ctx, n)
+		mustApply, err := l.decideRequirement(ctx, n)
 		if err != nil {
 			return err
 		}
@@ -80,8 +80,8 @@ func (l *loader) planRequirements(ctx context.Context) error {
 			return err
 		}
 
-		isAppliedInNamespace := func(it item) bool { return it.apply && it.Object.Key().Namespace == n.Name }
-		if due || (stored == nil && slices.ContainsFunc(l.items, isAppliedInNamespace)) {
+		isAppliedInNamespace := func(it resourceDecision) bool { return it.apply && it.Object.Key().Namespace == n.Name }
+		if mustApply || (stored == nil && slices.ContainsFunc(l.items, isAppliedInNamespace)) {
 			l.requirements = append(l.requirements, n)
 		} else if stored != nil {
 			l.warnIfUnmet(n, stored)
@@ -92,25 +92,25 @@ func (l *loader) planRequirements(ctx context.Context) error {
 
 // decideRequirement reports whether this load has to give a required namespace its safe defaults, and updates the
 // listing of the requirement.
-func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (due bool, err error) {
+func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (mustApply bool, err error) {
 	key := listingKey(resource.Key{Kind: requirementKind, Name: n.Name})
 
 	// Find a project that requires it, and whose files are neither outdated nor withheld.
-	current := slices.IndexFunc(n.Projects, func(project string) bool {
+	currentIndex := slices.IndexFunc(n.Projects, func(project string) bool {
 		s := l.statusOf(project)
 		return s.age != outdatedFiles && !s.withholds
 	})
-	if current < 0 {
+	if currentIndex < 0 {
 		l.newSerials[key.Name] = l.oldSerials[key.Name]
 		return false, nil
 	}
 
-	it := item{digest: requirementKind, projectStatus: &projectStatus{age: l.statusOf(n.Projects[current]).age}}
+	it := resourceDecision{digest: requirementKind, projectStatus: &projectStatus{age: l.statusOf(n.Projects[currentIndex]).age}}
 	err = l.updateListing(key, func(list *listing, name string) (err error) {
-		due, err = l.decide(ctx, it, list, name)
+		mustApply, err = l.decideAndRecord(ctx, it, list, name)
 		return err
 	})
-	return due || (l.mode == Reloaded && !it.lags), err
+	return mustApply || (l.mode == Reloaded && !it.lags), err
 }
 
 // warnIfUnmet warns if a stored namespace lacks some of the safe defaults.

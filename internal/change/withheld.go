@@ -119,7 +119,7 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 	}
 
 	if len(list.Editions) > 0 {
-		return l.writeRecord(key, rec, list)
+		return l.addRecordOp(key, rec, list)
 	}
 	if rec.Version != 0 {
 		l.records = append(l.records, state.Delete(key, state.IfVersion(rec.Version)))
@@ -189,8 +189,8 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	}
 
 	// Both maps are keyed by the ID of the canary.
-	asInCanary := map[string][]*item{} // items that have the canary's edition
-	edited := map[string][]*item{}     // items of the canary that have a new edition
+	asInCanary := map[string][]*resourceDecision{} // items that have the canary's edition
+	edited := map[string][]*resourceDecision{}     // items of the canary that have a new edition
 	for i := range l.items {
 		it := &l.items[i]
 		key := withheldKey(it.Object.Key())
@@ -202,11 +202,11 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		public := it.digest
 		secret := it.secretDigest
 		switch at, found := l.findEdition(key, list, public, secret); {
-		case found && it.same: // a command has applied it since
+		case found && it.matchesStored: // a command has applied it since
 			err = l.setWithheld(ctx, Change{Object: it.Object}, nil)
 		case found:
 			asInCanary[list.Editions[at].Canary] = append(asInCanary[list.Editions[at].Canary], it)
-		case !it.same && l.isNewEdition(it, public, secret):
+		case !it.matchesStored && l.isNewEdition(it, public, secret):
 			for _, e := range list.Editions {
 				edited[e.Canary] = append(edited[e.Canary], it)
 			}
@@ -216,7 +216,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		}
 	}
 
-	var withheld []*item
+	var withheld []*resourceDecision
 	for _, id := range slices.Sorted(maps.Keys(asInCanary)) {
 		withheld = append(withheld, asInCanary[id]...)
 		withheld = append(withheld, edited[id]...)
@@ -237,7 +237,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 }
 
 // isNewEdition reports whether no file has had the edition with these digests before.
-func (l *loader) isNewEdition(it *item, public, secret string) bool {
+func (l *loader) isNewEdition(it *resourceDecision, public, secret string) bool {
 	var list listing
 	key := listingKey(it.Object.Key())
 	_, err := readJSON(l.db, key, &list) // plan reads it again, and returns the error
@@ -247,10 +247,10 @@ func (l *loader) isNewEdition(it *item, public, secret string) bool {
 
 // withholdWithReferrers marks the items in queue as withheld, and also those that cannot be stored without them. It
 // returns each marked item once.
-func (l *loader) withholdWithReferrers(queue []*item) (marked []*item) {
-	referrers := map[resource.Key][]*item{}
+func (l *loader) withholdWithReferrers(queue []*resourceDecision) (marked []*resourceDecision) {
+	referrers := map[resource.Key][]*resourceDecision{}
 	for i := range l.items {
-		if it := &l.items[i]; !it.same {
+		if it := &l.items[i]; !it.matchesStored {
 			for _, ref := range it.Object.References() {
 				referrers[ref.Target] = append(referrers[ref.Target], it)
 			}
@@ -272,7 +272,7 @@ func (l *loader) withholdWithReferrers(queue []*item) (marked []*item) {
 	return marked
 }
 
-func itemNames(items []*item) string {
+func itemNames(items []*resourceDecision) string {
 	names := make([]string, len(items))
 	for i, it := range items {
 		names[i] = it.Object.Key().String()
