@@ -130,7 +130,7 @@ type loader struct {
 	unlistedWarnings lint.Findings       // warnings about resources that are no longer listed
 }
 
-// resourceDecision is the decision about one resource.
+// resourceDecision is what a load has found out about one listed resource, and whether it applies it.
 type resourceDecision struct {
 	Listed
 	*projectStatus
@@ -162,6 +162,7 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	}
 
 	l.newSerials = make(map[string]uint64, len(listed))
+	// Share totalEditions among the listings that one command can change.
 	l.editionsToKeep = min(maxEditions, totalEditions/min(max(len(listed), len(l.oldSerials), 1), state.MaxOps))
 	l.maxSerials = max(len(listed), state.MaxOps) + state.MaxOps
 
@@ -180,7 +181,7 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	for i := range l.items {
 		it := &l.items[i]
 		key := it.Object.Key()
-		if it.withheld {
+		if it.withheld { // keep the node's serial, as if the files had not changed
 			if serial, ok := l.oldSerials[listingKey(key).Name]; ok {
 				l.newSerials[listingKey(key).Name] = serial
 			}
@@ -317,6 +318,7 @@ func (l *loader) decideAndRecord(ctx context.Context, it resourceDecision, list 
 	}
 
 	oldSerial := l.oldSerials[name]
+	// editionIndex is negative if the listing does not have this content.
 	editionIndex, isCertainMatch := l.findEdition(key, list, publicDigest, secretDigest)
 	rollbackBelow := oldSerial // going back to an edition with a lower serial is a rollback
 	if it.age == editedFiles {
@@ -335,7 +337,7 @@ func (l *loader) decideAndRecord(ctx context.Context, it resourceDecision, list 
 	// An edit or a rollback.
 	if editionIndex < 0 || (l.mode != RecordOnly && list.Editions[editionIndex].Serial < rollbackBelow) {
 		if !isCertainMatch {
-			editionIndex = -1 // it may be another node's edition, so it stays
+			editionIndex = -1 // replace nothing, because it may be another node's edition
 		}
 
 		e := edition{Digest: publicDigest}
@@ -379,8 +381,8 @@ func (l *loader) decideAndRecord(ctx context.Context, it resourceDecision, list 
 }
 
 // findEdition returns the index of the edition with the given digests, or -1. A restore can replace the key that
-// [edition.Secrets] was encrypted with. If no edition is known to match, one that may match is returned as not
-// readable: the one that the node loaded last, or else the latest.
+// [edition.Secrets] was encrypted with. If no edition is known to match, it returns one that may match, with
+// isCertainMatch false: the one that the node loaded last, or else the latest.
 func (l *loader) findEdition(key resource.Key, list *listing, publicDigest, secretDigest string) (index int, isCertainMatch bool) {
 	index = -1
 	for i, e := range slices.Backward(list.Editions) {
@@ -412,6 +414,7 @@ func (l *loader) sealDigest(ctx context.Context, key resource.Key, secret string
 	if secret == "" {
 		return "", nil
 	}
+	// There is no stored ciphertext ("") to reuse.
 	return l.writer.sealerFor(ctx)(key, secretsField, "", secret)
 }
 
@@ -481,6 +484,7 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 		switch {
 		case it.apply && needsWrite:
 			changes = append(changes, Change{Object: it.Object, Adopt: adopts})
+			// Only the project changes, and the stored content stays.
 		case adopts:
 			c, err := l.adoptionChange(it.Object.Key(), it.project())
 			if err != nil {
@@ -489,7 +493,7 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 			changes = append(changes, c)
 		case it.matchesStored && it.Recheck:
 			obj := resource.InProject(it.Object, it.owner)
-			changes = append(changes, Change{Object: obj, If: state.IfVersion(it.version)})
+			changes = append(changes, Change{Object: obj, If: state.IfVersion(it.version)}) // written unchanged, only to be validated again
 		}
 	}
 	return append(changes, l.removals...), skipped, nil

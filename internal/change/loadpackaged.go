@@ -8,11 +8,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// withoutMisplacedDefaults leaves out the package's project if that is still as installed, but the gateway was set up
-// without it. That happens when a new node joins an older cluster, whose routes the safe defaults would close.
+// withoutMisplacedDefaults leaves out the project that DGate's installation package ships, if that is still as
+// installed, but the gateway was set up without it. That happens when a new node joins an older cluster, whose routes
+// the safe defaults would close.
 func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, lint.Findings, error) {
 	isPackaged := func(listed Listed) bool { return listed.project() == resource.PackagedProject }
 	i := slices.IndexFunc(files.Listed, isPackaged)
+	// As installed, the project has exactly one resource.
 	if i < 0 || slices.ContainsFunc(files.Listed[i+1:], isPackaged) || !resource.IsAsInstalled(files.Listed[i].Object) {
 		return files, nil, nil
 	}

@@ -11,7 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// projectAge is how a node's version of a whole project relates to those that the cluster has loaded; see [loader].
+// projectAge is how a node's version of a whole project relates to those that the cluster has loaded. The cluster keeps
+// a "listing" for each resource and project: the contents ("editions") that files have had for it, each with a serial
+// number. See [loader].
 type projectAge int
 
 const (
@@ -79,6 +81,7 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 	return l.updateListing(key, func(list *listing, name string) error {
 		filesAge := editedFiles
 		i, _ := l.findEdition(key, list, whole.digest, whole.secretDigest)
+		// Content that is unknown (i < 0), or older than what this node loaded last, counts as edited.
 		if i >= 0 && list.Editions[i].Serial >= l.oldSerials[name] {
 			filesAge = outdatedFiles
 			if i == len(list.Editions)-1 {
@@ -132,7 +135,8 @@ func (l *loader) adoptionChange(key resource.Key, project string) (Change, error
 	return Change{Object: obj, If: state.IfVersion(rec.Version), Adopt: true}, nil
 }
 
-// planPruning sets l.removals to the unlisted members of the projects that this load deletes.
+// planPruning sets l.removals to the members that this load deletes: the stored resources of the projects that their
+// files no longer list.
 func (l *loader) planPruning() error {
 	projects := slices.DeleteFunc(slices.Clone(l.files.Projects), func(project string) bool {
 		return l.projects[project].age == outdatedFiles
@@ -142,6 +146,7 @@ func (l *loader) planPruning() error {
 	}
 
 	var spareErr error
+	// The callback reports whether to spare a resource.
 	removals, keptWarnings, err := Prune(l.db, projects, l.listed, func(key resource.Key) bool {
 		if l.files.Required.Has(key) {
 			return true
@@ -192,6 +197,8 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 		return "the files have the changes of a canary that is running or was aborted", nil
 	case project.lags:
 		return "a later version of the files has been applied", nil
+		// Delete on a reload. At a start, delete only what these files have removed, and not what a command may have
+		// created.
 	case l.mode == Reloaded, removedHere, project.age != latestFiles && !broughtBack:
 		return "", nil
 	}

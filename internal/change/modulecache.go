@@ -41,10 +41,11 @@ func (c *ModuleCache) hashModules(listed []Listed) map[resource.Key]hashedModule
 
 		hashed := c.modules[m.Key()]
 		if !reflect.DeepEqual(&hashed.module, m) {
+			// The module is new or has changed, so hash it again.
 			data, _ := resource.Encode(m) // a module's field types always marshal
 			hashed.digest = digest(data)
 			hashed.seed = maphash.MakeSeed()
-			// The digest of an edition leaves out the project.
+			// The digest leaves out the project, so that declaring one is no edit.
 			if m.Project != "" {
 				hashed.digest, _, _ = editionDigests(m)
 			}

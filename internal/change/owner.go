@@ -43,6 +43,7 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// Files may list a shareable resource of another project, as long as they do not change it.
 		// A preview cannot compare secrets, and assumes that they are equal.
 		unchanged := same || len(c.sealed) > 0
 		if !unchanged || !isShareable(c.Object) {

@@ -97,7 +97,7 @@ type pruner struct {
 	neededBy map[resource.Key]resource.Key    // for each member that stays, one resource that needs it
 }
 
-// findNeededMembers fills p.users with the members that have to stay.
+// findNeededMembers fills p.neededBy with the members that have to stay.
 func (p *pruner) findNeededMembers(members []Change) error {
 	var staying []resource.Key // resources whose dependencies have to stay too
 	for key := range p.listed {

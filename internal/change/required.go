@@ -25,6 +25,7 @@ func WithRequired(
 			return nil, nil, err
 		}
 		owners := func() (map[string]string, error) { return routeOwners(db, namespace.Name, changes) }
+		// Meet returns the namespace with the safe defaults, or nil if it needs no change.
 		next, err := namespace.Meet(stored, owners)
 		if err != nil {
 			return nil, nil, err
@@ -105,6 +106,7 @@ func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (m
 		return false, nil
 	}
 
+	// A requirement has no content, so a constant serves as its digest.
 	it := resourceDecision{digest: requirementKind, projectStatus: &projectStatus{age: l.statusOf(n.Projects[currentIndex]).age}}
 	err = l.updateListing(key, func(list *listing, name string) (err error) {
 		mustApply, err = l.decideAndRecord(ctx, it, list, name)
