@@ -64,7 +64,7 @@ func (a *autopilot) runAsLeader(ctx context.Context) {
 // [autopilot.runAsLeader].
 func (a *autopilot) runAsStandaloneLeader(ctx context.Context) {
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
-		memberRecords, _, err := a.records()
+		memberRecords, _, err := a.readMemberRecords()
 		if err == nil {
 			err = errors.Join(a.finishRecovery(ctx), a.raiseFeatureLevel(ctx, a.servers(), memberRecords))
 		}
@@ -92,7 +92,7 @@ func (a *autopilot) reconcile(ctx context.Context) error {
 
 	// Read the member records before the raft configuration. A joining server is added to the configuration before its
 	// record is written. In the opposite order, we could see a record without its server and delete it as stale.
-	records, _, err := a.records()
+	records, _, err := a.readMemberRecords()
 	if err != nil {
 		return err
 	}
@@ -247,7 +247,7 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 
 	server, ok := findServer(a.servers(), next)
 	checked, _ := findServer(servers, next)
-	rn := a.runningRaftNode()
+	rn := a.currentRaftNode()
 	stillPromotable := ok && server == checked && server.Suffrage != raft.Voter
 	if rn == nil || !stillPromotable {
 		return nil // the server was changed or removed during the reachability check
@@ -281,7 +281,7 @@ func (a *autopilot) demote(ctx context.Context, id string) error {
 		return a.transferLeadership(ctx, "") // to any healthy voter
 	}
 
-	rn := a.runningRaftNode()
+	rn := a.currentRaftNode()
 	if rn == nil {
 		return nil // raft is stopped or restarting
 	}

@@ -43,7 +43,7 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 		return nil, err
 	}
 
-	records, _, err := a.records()
+	records, _, err := a.readMemberRecords()
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 		}
 	}
 
-	rn := a.runningRaftNode()
+	rn := a.currentRaftNode()
 	if rn == nil {
 		return notLeader()
 	}
@@ -149,7 +149,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 
 // removeServer removes a server from the configuration and deletes its record. The caller holds a.changeMu.
 func (a *autopilot) removeServer(ctx context.Context, id string) error {
-	rn := a.runningRaftNode()
+	rn := a.currentRaftNode()
 	if rn == nil {
 		return notLeader()
 	}
@@ -163,7 +163,7 @@ func (a *autopilot) removeServer(ctx context.Context, id string) error {
 func (a *autopilot) deleteRecord(ctx context.Context, id string) error {
 	a.contacts.forget(id)
 
-	records, versions, err := a.records()
+	records, versions, err := a.readMemberRecords()
 	if _, known := records[id]; !known || err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ func (a *autopilot) removeDead(ctx context.Context) error {
 	a.changeMu.Lock()
 	defer a.changeMu.Unlock()
 
-	records, _, err := a.records()
+	records, _, err := a.readMemberRecords()
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 // upsertMember updates a server's member record and address from its status report. It runs only on the leader. If the
 // sender must stop using its server ID, for example because its data directory is a stale copy, stopReason says why.
 func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason string, err error) {
-	records, _, err := a.records()
+	records, _, err := a.readMemberRecords()
 	if err != nil {
 		return "", err
 	}
@@ -39,7 +39,7 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 		return "", err
 	}
 
-	records, versions, err := a.records()
+	records, versions, err := a.readMemberRecords()
 	if err != nil {
 		return "", err
 	}
@@ -140,7 +140,7 @@ func (a *autopilot) moveServer(id, address string) error {
 	other := servers[i]
 	otherAddress := a.addressOf(other)
 	if other.ID == a.id() {
-		otherAddress = a.advertised()
+		otherAddress = a.advertisedAddress()
 	}
 	if otherAddress == address || otherAddress == "" {
 		return resource.Errorf(
@@ -164,7 +164,7 @@ const placeholderSuffix = ".invalid:1"
 
 // writeAddress changes the address of a server in the configuration.
 func (a *autopilot) writeAddress(server raft.Server, address string) error {
-	rn := a.runningRaftNode()
+	rn := a.currentRaftNode()
 	if rn == nil {
 		return errors.New("this node is being restarted")
 	}

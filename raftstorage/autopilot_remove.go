@@ -106,7 +106,7 @@ func (a *autopilot) serveTransfer(ctx context.Context, _ peer.Identity, in serve
 // transferLeadership transfers leadership to the server with the given ID or name. An empty string selects a healthy
 // voter. transferLeadership returns when the transfer completes or times out.
 func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
-	rn := a.runningRaftNode()
+	rn := a.currentRaftNode()
 	if rn == nil {
 		return notLeader()
 	}

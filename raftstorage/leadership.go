@@ -94,9 +94,9 @@ func (l *leadership) wait(ctx context.Context) (leader, error) {
 // errDeposed cancels a call to a server that is no longer the known leader.
 var errDeposed = errors.New("leadership lost")
 
-// whileLeading returns a context that is canceled, with the cause errDeposed, once the given leader is no longer the
+// untilDeposed returns a context that is canceled, with the cause errDeposed, once the given leader is no longer the
 // current one. Without it, an RPC to an unreachable leader would keep waiting long after a new election.
-func (l *leadership) whileLeading(ctx context.Context, expected leader) (context.Context, context.CancelFunc) {
+func (l *leadership) untilDeposed(ctx context.Context, expected leader) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	current, changed := l.get()
 	if current != expected {

@@ -52,15 +52,15 @@ func (s *store) trackCommitIndex(ctx context.Context) {
 	for ctx.Err() == nil {
 		l, changed := s.leading.get()
 		if l.known() && !l.self {
-			var answer commitResponse
+			var response commitResponse
 			callCtx, cancel := context.WithTimeout(ctx, s.cfg.timing.propose)
-			err := s.callLeader(callCtx, "barrier", nil, &answer)
+			err := s.callLeader(callCtx, "barrier", nil, &response)
 			cancel()
 			if err != nil {
 				s.leading.waitForChange(ctx, l, s.cfg.timing.members.minJoinBackoff)
 				continue
 			}
-			s.leading.noteCommitted(changed, answer.Index)
+			s.leading.raiseCatchUpTarget(changed, response.Index)
 		}
 
 		select {
@@ -70,9 +70,9 @@ func (s *store) trackCommitIndex(ctx context.Context) {
 	}
 }
 
-// noteCommitted raises the catch-up target to index, unless the leader has changed since [leadership.get] returned the
-// channel.
-func (l *leadership) noteCommitted(changed <-chan struct{}, index uint64) {
+// raiseCatchUpTarget raises the catch-up target to index, unless the leader has changed since [leadership.get] returned
+// the channel.
+func (l *leadership) raiseCatchUpTarget(changed <-chan struct{}, index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.changed == changed {
@@ -81,9 +81,9 @@ func (l *leadership) noteCommitted(changed <-chan struct{}, index uint64) {
 	}
 }
 
-// noteApplied records the applied index in a status report, if it comes from the leader. The index becomes the catch-up
-// target only with the next report, because healthy followers also lag briefly.
-func (l *leadership) noteApplied(info nodeInfo) {
+// recordLeaderApplied records the applied index in a status report, if it comes from the leader. The index becomes the
+// catch-up target only with the next report, because healthy followers also lag briefly.
+func (l *leadership) recordLeaderApplied(info nodeInfo) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if string(l.current.id) == info.ID {

@@ -87,7 +87,7 @@ func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error
 
 // serverFields returns the log fields that identify a server.
 func (ms *membership) serverFields(id raft.ServerID, address string) []zap.Field {
-	records, _, _ := ms.records() // on error, fall back to the ID
+	records, _, _ := ms.readMemberRecords() // on error, fall back to the ID
 	return []zap.Field{
 		zap.String("node", cmp.Or(records[string(id)].Name, string(id))),
 		zap.String("id", string(id)), zap.String("address", address),

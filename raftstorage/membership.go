@@ -69,7 +69,7 @@ type host interface {
 	now() time.Time
 	exiting() bool
 	clusterConfig() *Cluster
-	runningRaftNode() *raftNode // may be stopped; nil before the first start
+	currentRaftNode() *raftNode // may be stopped; nil before the first start
 	stoppedReason() string      // why raft does not run, or ""
 	storageFailure() error      // the current storage error, or nil
 	yieldLocks(context.Context)
@@ -86,30 +86,30 @@ type host interface {
 	divergenceReason() string              // why the state must be replaced, or ""
 	startRepair(why string, from nodeInfo) // replaces the state with that of from's leader
 	checkNoLeader(context.Context, []raft.Server) error
-	retire() // stops raft permanently; the last state is still served
+	stopRaftForGood() // stops raft permanently; the last state is still served
 }
 
 // membership tracks the members of the cluster, including this node, and handles joining and leaving. It lives as long
 // as the store.
 type membership struct {
 	host
-	db           *state.DB
-	leading      *leadership
-	addresses    *wire.Addresses // the addresses that the raft transport dials
-	pledge       *form.Pledge
-	bootstrapper *form.Bootstrapper
-	contacts     *contacts
-	autopilot    *autopilot
-	nonce        string // identifies this process
-	level        int    // the highest supported feature level
-	started      time.Time
-	timing       memberTiming
-	resolver     resolver
+	db             *state.DB
+	leadership     *leadership
+	addresses      *wire.Addresses // the addresses that the raft transport dials
+	pledge         *form.Pledge
+	bootstrapper   *form.Bootstrapper
+	contacts       *contacts
+	autopilot      *autopilot
+	nonce          string // identifies this process
+	supportedLevel int    // the highest supported feature level
+	started        time.Time
+	timing         memberTiming
+	resolver       resolver
 
-	copyCheck sync.Once              // see confirmOwnServerID
-	forming   atomic.Bool            // a bootstrap is in progress
-	joining   atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
-	joinNow   chan struct{}          // wakes maintainMembership, to join or report status now
+	copyCheck   sync.Once              // see confirmOwnServerID
+	forming     atomic.Bool            // a bootstrap is in progress
+	joinProblem atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
+	joinNow     chan struct{}          // wakes maintainMembership, to join or report status now
 
 	mu              sync.Mutex
 	joinAddresses   []string // addresses to join through, from Node.Join or a repair
@@ -129,8 +129,8 @@ type membership struct {
 
 func (s *store) newMembership() *membership {
 	ms := &membership{
-		host: s, db: s.db, leading: &s.leading, addresses: &s.addresses, pledge: s.pledge,
-		nonce: randomHex(8), level: cmp.Or(s.cfg.level, state.FeatureLevel), timing: s.cfg.timing.members,
+		host: s, db: s.db, leadership: &s.leading, addresses: &s.addresses, pledge: s.pledge,
+		nonce: randomHex(8), supportedLevel: cmp.Or(s.cfg.level, state.FeatureLevel), timing: s.cfg.timing.members,
 		resolver: net.DefaultResolver,
 		started:  time.Now(),
 		joinNow:  make(chan struct{}, 1),
@@ -146,9 +146,9 @@ func (s *store) newMembership() *membership {
 func (ms *membership) methods() map[string]method {
 	all := map[string]method{
 		"hello":     ms.serveHello,
-		methodPulse: ms.recordSource(ms.servePulse),
+		methodPulse: ms.withSourceRecorded(ms.servePulse),
 		methodStray: withJSON(ms.serveStray),
-		"join":      ms.recordSource(withJSON(ms.autopilot.serveJoin)),
+		"join":      ms.withSourceRecorded(withJSON(ms.autopilot.serveJoin)),
 		"reach":     withJSON(ms.serveReach),
 		"remove":    withJSON(ms.autopilot.serveRemove),
 		"removed":   ms.serveRemoved,
@@ -168,7 +168,7 @@ func allowsOtherClusters(name string) bool {
 
 // currentRaft returns the current raft instance, which may be stopped, or nil before the first start.
 func (ms *membership) currentRaft() *raft.Raft {
-	if rn := ms.runningRaftNode(); rn != nil {
+	if rn := ms.currentRaftNode(); rn != nil {
 		return rn.raft
 	}
 	return nil
@@ -176,15 +176,15 @@ func (ms *membership) currentRaft() *raft.Raft {
 
 // servers returns the servers in this node's raft configuration. The list is empty until the node is in a cluster.
 func (ms *membership) servers() []raft.Server {
-	if rn := ms.runningRaftNode(); rn != nil && rn.raft != nil {
+	if rn := ms.currentRaftNode(); rn != nil && rn.raft != nil {
 		return rn.servers()
 	}
 	return nil
 }
 
-// advertised returns the address at which peers reach this server, or "" if it has no cluster port.
-func (ms *membership) advertised() string {
-	if rn := ms.runningRaftNode(); rn != nil && rn.networked {
+// advertisedAddress returns the address at which peers reach this server, or "" if it has no cluster port.
+func (ms *membership) advertisedAddress() string {
+	if rn := ms.currentRaftNode(); rn != nil && rn.networked {
 		return string(rn.address)
 	}
 	return ""
@@ -192,11 +192,11 @@ func (ms *membership) advertised() string {
 
 // leads reports whether this server is the leader and has applied all entries of earlier terms.
 func (ms *membership) leads() bool {
-	rn := ms.runningRaftNode()
+	rn := ms.currentRaftNode()
 	if rn == nil || rn.raft == nil {
 		return false
 	}
-	l, _ := ms.leading.get()
+	l, _ := ms.leadership.get()
 	return l.self && rn.settledTerm.Load() == l.term
 }
 
@@ -229,8 +229,8 @@ const maxNonces = 32
 
 func memberKey(id string) resource.Key { return resource.Key{Kind: state.Member, Name: id} }
 
-// records returns the member records and their versions, by server ID.
-func (ms *membership) records() (map[string]memberRecord, map[string]uint64, error) {
+// readMemberRecords returns the member records and their versions, by server ID.
+func (ms *membership) readMemberRecords() (map[string]memberRecord, map[string]uint64, error) {
 	found := map[string]memberRecord{}
 	versions := map[string]uint64{}
 	err := ms.db.View(func(r *state.Reader) error {

@@ -173,9 +173,9 @@ func (cs *contacts) problems() map[string]string {
 	return found
 }
 
-// whereabouts is a server's last known address and applied index. Age is the time since the address was observed, in
-// milliseconds.
-type whereabouts struct {
+// lastKnownAddress is a server's last known address and applied index. Age is the time since the address was observed,
+// in milliseconds.
+type lastKnownAddress struct {
 	Address string `json:"address"`
 	Age     int64  `json:"age"`
 	Nonce   string `json:"nonce,omitempty"`
@@ -183,14 +183,14 @@ type whereabouts struct {
 }
 
 // knownAddresses returns the last known addresses of the other servers.
-func (cs *contacts) knownAddresses() map[string]whereabouts {
+func (cs *contacts) knownAddresses() map[string]lastKnownAddress {
 	self := string(cs.self())
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	all := map[string]whereabouts{}
+	all := map[string]lastKnownAddress{}
 	for id, c := range cs.byID {
 		if id != self && !c.addressAt.IsZero() {
-			all[id] = whereabouts{
+			all[id] = lastKnownAddress{
 				Address: c.address,
 				Age:     time.Since(c.addressAt).Milliseconds(),
 				Nonce:   c.report.Nonce,

@@ -38,7 +38,7 @@ func (ms *membership) confirmOwnServerID(ctx context.Context) bool {
 		}
 
 		me := ms.nodeInfo()
-		records, _, _ := ms.records() // on error, the leader still checks
+		records, _, _ := ms.readMemberRecords() // on error, the leader still checks
 		if why := ms.duplicateIDReason(ctx, me, records[me.ID]); why != "" {
 			ms.giveUpServerID(why)
 		}

@@ -12,7 +12,7 @@ import (
 func (c *cluster) copies(t *testing.T) *cluster {
 	t.Helper()
 	c.eventually("record all members", func() bool {
-		records, _, _ := c.nodes[0].store.membership.records()
+		records, _, _ := c.nodes[0].store.membership.readMemberRecords()
 		return len(records) == len(c.nodes)
 	})
 

@@ -54,7 +54,7 @@ func TestStoppedVoterBlocksNeitherTransferNorPromotion(t *testing.T) {
 	s, stopped := mustStore(t, c.nodes[l]), c.nodes[(l+1)%5].ID()
 	stop(t, c.nodes[(l+1)%5])
 	c.eventually("find a successor", func() bool {
-		next, found := mustStore(t, c.nodes[c.leads()]).runningRaftNode().findSuccessor(t.Context())
+		next, found := mustStore(t, c.nodes[c.leads()]).currentRaftNode().findSuccessor(t.Context())
 		if string(next.ID) == stopped {
 			t.Fatal("the successor is the stopped voter")
 		}

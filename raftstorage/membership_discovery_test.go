@@ -154,4 +154,4 @@ func TestCountListed(t *testing.T) {
 type idleHost struct{ host }
 
 func (idleHost) id() raft.ServerID          { return "self" }
-func (idleHost) runningRaftNode() *raftNode { return nil }
+func (idleHost) currentRaftNode() *raftNode { return nil }

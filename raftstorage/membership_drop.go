@@ -18,8 +18,8 @@ func (ms *membership) handleOtherCluster(other nodeInfo) {
 		return
 	}
 
-	eitherCouldYield := other.Untouched && ms.isUntouched() && other.Servers == 1
-	if eitherCouldYield && ms.db.ClusterID() < other.Cluster {
+	eitherCouldDrop := other.Untouched && ms.hasNoUserData() && other.Servers == 1
+	if eitherCouldDrop && ms.db.ClusterID() < other.Cluster {
 		return // the other server will join our cluster
 	}
 
@@ -61,7 +61,7 @@ func (ms *membership) checkDroppable(other nodeInfo) error {
 			other.Cluster,
 			other.ID,
 		)
-	case !ms.isUntouched():
+	case !ms.hasNoUserData():
 		return resource.Errorf(
 			resource.Conflict, "this node has data of its own (cluster %s) and cannot join cluster %s of server %s. "+
 				"If you have recovered this node, keep its data, and empty the data directory of that server. Otherwise, to migrate its resources, "+

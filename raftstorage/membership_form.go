@@ -21,7 +21,7 @@ func (h formHost) Self() (self form.Server, expect int) {
 	if c := h.ms.clusterConfig(); c != nil {
 		expect = c.Expect
 	}
-	return form.Server{ID: string(h.ms.id()), Address: h.ms.advertised()}, expect
+	return form.Server{ID: string(h.ms.id()), Address: h.ms.advertisedAddress()}, expect
 }
 
 // Cluster implements [form.Host].

@@ -142,12 +142,12 @@ func TestPromiseIsAskedForAgain(t *testing.T) {
 	c.eventually("have a name", func() bool { return leader.db.ClusterID() != "" })
 
 	p := form.Proposal{Cluster: leader.db.ClusterID(), Proposer: string(leader.id()), Number: 1}
-	if err := leader.rpc.call(t.Context(), other.membership.advertised(), "promise", p, nil); err != nil {
+	if err := leader.rpc.call(t.Context(), other.membership.advertisedAddress(), "promise", p, nil); err != nil {
 		t.Errorf("the same cluster: %v", err)
 	}
 	p.Cluster = "another"
 	if err := leader.rpc.call(
-		t.Context(), other.membership.advertised(), "promise", p, nil,
+		t.Context(), other.membership.advertisedAddress(), "promise", p, nil,
 	); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("another cluster: %v", err)
 	}

@@ -22,11 +22,12 @@ import (
 // fields, so the leader queries them for the missing fields.
 const methodPulse = "announce"
 
-// echo is the response to a pulse, a member's periodic status report. The embedded nodeInfo describes the responder.
-type echo struct {
+// pulseResponse is the response to a pulse, a member's periodic status report. The embedded nodeInfo describes the
+// responder.
+type pulseResponse struct {
 	nodeInfo
 	// Known holds the responder's last known addresses of other servers.
-	Known map[string]whereabouts `json:"known,omitempty"`
+	Known map[string]lastKnownAddress `json:"known,omitempty"`
 	// Recovered is true if the responder's cluster was made from the caller's, by [Node.Recover].
 	Recovered bool `json:"recovered,omitempty"`
 	// Restored is true if the backup that the responder's cluster restored last is of the caller's cluster.
@@ -51,7 +52,7 @@ type echo struct {
 // sendPulses sends this server's status to the leader. If there is no leader, or this server is the only member, the
 // status goes to all known addresses, including those learned from the responses.
 func (ms *membership) sendPulses(ctx context.Context) {
-	l, _ := ms.leading.get()
+	l, _ := ms.leadership.get()
 	switch {
 	case l.self && len(ms.servers()) > 1:
 		return // the leader receives pulses and sends none
@@ -60,7 +61,7 @@ func (ms *membership) sendPulses(ctx context.Context) {
 		return
 	}
 
-	skip := []string{"", ms.advertised(), string(localAddress)}
+	skip := []string{"", ms.advertisedAddress(), string(localAddress)}
 	var listed []string
 	if c := ms.clusterConfig(); c != nil {
 		listed, _ = resolveJoin(ctx, ms.resolver, c.Join) // partial results are enough
@@ -89,7 +90,7 @@ func (ms *membership) memberAddresses(listed []string) []string {
 		}
 	}
 
-	records, _, _ := ms.records() // on error there are just fewer addresses
+	records, _, _ := ms.readMemberRecords() // on error there are just fewer addresses
 	for id, r := range records {
 		if id != string(ms.id()) {
 			addresses = append(addresses, r.Address)
@@ -109,17 +110,17 @@ func (ms *membership) sendPulseTo(ctx context.Context, addresses []string) {
 		term = ms.currentRaft().CurrentTerm()
 	}
 
-	responses := make(chan echo, len(addresses))
+	responses := make(chan pulseResponse, len(addresses))
 	for _, address := range addresses {
 		go func() {
 			ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
 			defer cancel()
-			var res echo
+			var res pulseResponse
 			err := ms.call(ctx, address, methodPulse, me, &res)
 			if err != nil {
-				res = echo{}
+				res = pulseResponse{}
 			}
-			ms.notePulse(address, term, err)
+			ms.recordPulseResult(address, term, err)
 			res.dialed = address
 			responses <- res
 		}()
@@ -133,23 +134,23 @@ func (ms *membership) sendPulseTo(ctx context.Context, addresses []string) {
 // handlePulseResponse processes a peer's response to this server's status report. It records the addresses that the
 // peer knows, and reacts if this server was removed, has lost its ID to another process, or has diverged from the
 // leader's state.
-func (ms *membership) handlePulseResponse(ctx context.Context, res echo) {
+func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse) {
 	if res.ID == "" {
 		return
 	}
 
-	ms.noteCluster(res.nodeInfo)
+	ms.recordPeerCluster(res.nodeInfo)
 	if res.Cluster != ms.db.ClusterID() {
 		ms.notifyIfStrayCluster(ctx, res.nodeInfo)
 		ms.handleOtherCluster(res.nodeInfo)
-		if res.Recovered || (res.Restored && ms.joinsThrough(ctx, res.dialed)) {
+		if res.Recovered || (res.Restored && ms.joinListIncludes(ctx, res.dialed)) {
 			ms.followRecovery(ctx, res.nodeInfo)
 		}
 		return
 	}
 
-	ms.noteReportedProblem(res.nodeInfo)
-	ms.leading.noteApplied(res.nodeInfo)
+	ms.recordReportedProblem(res.nodeInfo)
+	ms.leadership.recordLeaderApplied(res.nodeInfo)
 
 	// Record what the peer knows about itself and the other servers.
 	now := time.Now()
@@ -235,7 +236,7 @@ func (ms *membership) giveUpServerID(why string) {
 		ms.log().Error(
 			"this node is no longer a member and is read-only; serving its last known state", zap.String("reason", why),
 		)
-		ms.runInBackground(ms.retire)
+		ms.runInBackground(ms.stopRaftForGood)
 	}
 }
 
@@ -250,7 +251,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		return nil, resource.Errorf(resource.Unauthorized, "server %s claims to be server %s", from.ServerID, caller.ID)
 	}
 
-	res := echo{nodeInfo: ms.nodeInfo()}
+	res := pulseResponse{nodeInfo: ms.nodeInfo()}
 	if callerCluster := r.Header.Get(headerCluster); callerCluster == "" || callerCluster != ms.db.ClusterID() {
 		_, res.Recovered, _ = ms.db.Get(recoveredKey(callerCluster)) // on error, the next pulse tries again
 		last, found, _ := ms.db.LastRestore()
@@ -263,12 +264,12 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	// Leave out former members that have long been silent. Otherwise, each leader would pass on to the next all the
 	// servers that an autoscaler has ever started.
 	servers := ms.servers()
-	maps.DeleteFunc(res.Known, func(id string, w whereabouts) bool {
+	maps.DeleteFunc(res.Known, func(id string, w lastKnownAddress) bool {
 		_, member := findServer(servers, id)
 		return !member && w.Age > ms.timing.deadEphemeral.Milliseconds()
 	})
 
-	records, _, err := ms.records()
+	records, _, err := ms.readMemberRecords()
 	if err != nil {
 		return nil, err
 	}
@@ -302,7 +303,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		return res, nil
 	}
 
-	if why := ms.runningRaftNode().confirmConflict(ctx, caller); why != "" {
+	if why := ms.currentRaftNode().confirmConflict(ctx, caller); why != "" {
 		res.Decided = true
 		res.Diverged = why
 		return res, nil

@@ -71,8 +71,8 @@ func (ms *membership) serveHello(_ context.Context, _ peer.Identity, _ *http.Req
 func (ms *membership) nodeInfo() nodeInfo {
 	c := ms.clusterConfig()
 	info := nodeInfo{
-		ID: string(ms.id()), Address: ms.advertised(), Cluster: ms.boundClusterID(), Level: ms.level, Nonce: ms.nonce,
-		Contact: -1, Untouched: ms.isUntouched(), Clock: ms.now(), Exiting: ms.exiting(),
+		ID: string(ms.id()), Address: ms.advertisedAddress(), Cluster: ms.boundClusterID(), Level: ms.supportedLevel, Nonce: ms.nonce,
+		Contact: -1, Untouched: ms.hasNoUserData(), Clock: ms.now(), Exiting: ms.exiting(),
 	}
 	info.Applied, info.Hash = ms.db.AppliedHash()
 	if c != nil {
@@ -94,7 +94,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 	info.Member = len(servers) > 0
 	info.Servers = len(servers)
 
-	if rn := ms.runningRaftNode(); rn != nil && rn.raft != nil {
+	if rn := ms.currentRaftNode(); rn != nil && rn.raft != nil {
 		r := rn.raft
 		address, leader := rn.knownLeader()
 		info.Last = r.LastIndex()
@@ -138,7 +138,7 @@ func (ms *membership) queryServer(ctx context.Context, address string) (nodeInfo
 
 	err := ms.call(ctx, address, "hello", nil, &info)
 	if err == nil {
-		ms.noteReportedProblem(info)
+		ms.recordReportedProblem(info)
 		ms.contacts.edit(info.ID, func(c *contact) {
 			c.level = info.Level
 			c.clock = readClock(info)
@@ -169,8 +169,8 @@ func (ms *membership) boundClusterID() string {
 	return ms.joinTarget
 }
 
-// isUntouched reports whether the store has no other members and no user data, so that it can be discarded safely.
-func (ms *membership) isUntouched() bool {
+// hasNoUserData reports whether the store has no other members and no user data, so that it can be discarded safely.
+func (ms *membership) hasNoUserData() bool {
 	servers := ms.servers()
 	if len(servers) > 1 || (len(servers) == 1 && servers[0].ID != ms.id()) {
 		return false

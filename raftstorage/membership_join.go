@@ -26,7 +26,7 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 
 	backoff := ms.timing.minJoinBackoff
 	for {
-		_, changed := ms.leading.get()
+		_, changed := ms.leadership.get()
 		select {
 		case <-ctx.Done():
 			return
@@ -37,7 +37,7 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 		}
 
 		var next time.Duration
-		leader, _ := ms.leading.get()
+		leader, _ := ms.leadership.get()
 		switch {
 		case !ms.confirmOwnServerID(ctx):
 			return
@@ -46,7 +46,7 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 			next = 10 * time.Millisecond
 		case len(ms.servers()) == 0:
 			why := ms.tryJoinOrBootstrap(ctx)
-			ms.joining.Store(&why)
+			ms.joinProblem.Store(&why)
 			next = backoff + rand.N(backoff/2+1) //nolint:gosec // jitter
 			backoff = min(2*backoff, ms.timing.maxJoinBackoff)
 		default:
@@ -69,7 +69,7 @@ func (ms *membership) isReplaced() bool {
 // markJoined is called once this server is in its cluster. It clears ms.joining and the stored promise to join that
 // cluster, which is no longer needed.
 func (ms *membership) markJoined() {
-	ms.joining.Store(new(string))
+	ms.joinProblem.Store(new(string))
 	if ms.db.ClusterID() == "" || ms.pledge.Promises().Recovering != "" {
 		return
 	}
@@ -91,7 +91,7 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 	entries := append(slices.Clone(ms.joinAddresses), c.Join...)
 	ms.mu.Unlock()
 	addresses, err := resolveJoin(ctx, ms.resolver, entries)
-	ownAddress := ms.advertised()
+	ownAddress := ms.advertisedAddress()
 	infos, errs := ms.queryAll(ctx, addresses)
 
 	var problems []string
@@ -174,7 +174,7 @@ func (ms *membership) countListed(c *Cluster, addresses []string, infos []nodeIn
 	servers := map[string]bool{string(ms.id()): true}
 	for i, address := range addresses {
 		switch {
-		case address == ms.advertised():
+		case address == ms.advertisedAddress():
 		case errs[i] == nil:
 			servers[infos[i].ID] = true
 		case literal[address]:

@@ -65,7 +65,7 @@ func (ms *membership) requireLevel(level int) error {
 
 // upgradeHint lists the members that must be started or upgraded to reach level.
 func (ms *membership) upgradeHint(level int) string {
-	records, _, _ := ms.records() // on error, every server is listed as not started
+	records, _, _ := ms.readMemberRecords() // on error, every server is listed as not started
 	var steps []string
 	for _, server := range ms.servers() {
 		switch record := records[string(server.ID)]; {
@@ -93,7 +93,7 @@ func (ms *membership) queryCommonLevel(ctx context.Context) int {
 	servers := ms.servers()
 	infos, errs := ms.queryMembers(ctx, servers)
 
-	common := ms.level
+	common := ms.supportedLevel
 	for i, server := range servers {
 		level := infos[i].Level
 		if errs[i] != nil {
@@ -124,7 +124,7 @@ func (ms *membership) awaitFeatureLevel(ctx context.Context, level int) error {
 // levelMayRise reports whether the cluster may soon reach the given feature level. That is the case if all members
 // support it, or if some member has not reported its level yet.
 func (ms *membership) levelMayRise(level int) bool {
-	records, _, err := ms.records()
+	records, _, err := ms.readMemberRecords()
 	if err != nil {
 		return false
 	}
@@ -135,13 +135,13 @@ func (ms *membership) levelMayRise(level int) bool {
 // allSupportLevel reports whether all members currently support the given feature level. Checking the cluster's level
 // is not enough, because that level is not lowered when a member is downgraded.
 func (ms *membership) allSupportLevel(level int) bool {
-	records, _, err := ms.records()
+	records, _, err := ms.readMemberRecords()
 	return err == nil && ms.usedFeatureLevel() >= level && ms.commonFeatureLevel(ms.servers(), records) >= level
 }
 
 // commonFeatureLevel returns the highest feature level that all servers support, or 0 if one has no member record yet.
 func (ms *membership) commonFeatureLevel(servers []raft.Server, records map[string]memberRecord) int {
-	common := ms.level
+	common := ms.supportedLevel
 	for _, server := range servers {
 		if server.ID != ms.id() {
 			common = min(common, records[string(server.ID)].Level)

@@ -34,9 +34,9 @@ func (ms *membership) checkCluster(info nodeInfo) error {
 	return &otherClusterError{server: info.ID, theirs: info.Cluster, ours: ours}
 }
 
-// noteCluster records which cluster the server that reported info is in. It logs once if a member of our cluster has
-// moved to another cluster.
-func (ms *membership) noteCluster(info nodeInfo) {
+// recordPeerCluster records which cluster the server that reported info is in. It logs once if a member of our cluster
+// has moved to another cluster.
+func (ms *membership) recordPeerCluster(info nodeInfo) {
 	err := ms.checkCluster(info)
 	previous := ""
 	otherCluster := ""
@@ -53,9 +53,9 @@ func (ms *membership) noteCluster(info nodeInfo) {
 	}
 }
 
-// joinsThrough reports whether address is in the join list. A cluster that has restored this cluster's backup is
+// joinListIncludes reports whether address is in the join list. A cluster that has restored this cluster's backup is
 // treated as its replacement only then, because the restore could also be a drill.
-func (ms *membership) joinsThrough(ctx context.Context, address string) bool {
+func (ms *membership) joinListIncludes(ctx context.Context, address string) bool {
 	c := ms.clusterConfig()
 	if c == nil {
 		return false
@@ -90,7 +90,7 @@ func (ms *membership) noLeaderReason() string {
 // recoveredReason describes the members that have moved to a new cluster through [Node.Recover]. It returns "" while
 // this node knows a leader, because this cluster then still has a quorum without them.
 func (ms *membership) recoveredReason() string {
-	if l, _ := ms.leading.get(); l.known() {
+	if l, _ := ms.leadership.get(); l.known() {
 		return ""
 	}
 

@@ -75,7 +75,7 @@ func (ms *membership) findMember(servers []raft.Server, idOrName string) (raft.S
 		return server, nil
 	}
 
-	records, _, err := ms.records()
+	records, _, err := ms.readMemberRecords()
 	if err != nil {
 		return raft.Server{}, err
 	}

@@ -42,8 +42,8 @@ func unreachableReason(err error, sourceHost, address string) string {
 	)
 }
 
-// recordSource wraps the RPC handler run, so that a calling member's IP address is saved in contact.sourceHost.
-func (ms *membership) recordSource(run method) method {
+// withSourceRecorded wraps the RPC handler run, so that a calling member's IP address is saved in contact.sourceHost.
+func (ms *membership) withSourceRecorded(run method) method {
 	return func(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 		_, member := findServer(ms.servers(), from.ServerID)
 		if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil && member {
@@ -53,9 +53,9 @@ func (ms *membership) recordSource(run method) method {
 	}
 }
 
-// notePulse records the result of sending a status report to address. term is the current raft term if the report went
-// to the leader, and otherwise 0.
-func (ms *membership) notePulse(address string, term uint64, err error) {
+// recordPulseResult records the result of sending a status report to address. term is the current raft term if the
+// report went to the leader, and otherwise 0.
+func (ms *membership) recordPulseResult(address string, term uint64, err error) {
 	for _, server := range ms.servers() {
 		if ms.addressOf(server) == address {
 			ms.contacts.edit(string(server.ID), func(c *contact) {
@@ -82,9 +82,9 @@ func (ms *membership) leaderUnreachable(leader raft.ServerID) string {
 	return ""
 }
 
-// noteReportedProblem saves why the leader cannot reach or does not promote this server. It does nothing unless info is
-// the leader's status report.
-func (ms *membership) noteReportedProblem(info nodeInfo) {
+// recordReportedProblem saves why the leader cannot reach or does not promote this server. It does nothing unless info
+// is the leader's status report.
+func (ms *membership) recordReportedProblem(info nodeInfo) {
 	if info.ID != info.Leader {
 		return
 	}
@@ -95,7 +95,7 @@ func (ms *membership) noteReportedProblem(info nodeInfo) {
 
 // disconnectedReason explains why this node has no leader although peers are running, or returns "".
 func (ms *membership) disconnectedReason() string {
-	if l, _ := ms.leading.get(); l.known() {
+	if l, _ := ms.leadership.get(); l.known() {
 		return ""
 	}
 
@@ -117,7 +117,7 @@ func (ms *membership) disconnectedReason() string {
 
 // isolationReason explains why this node takes no part in a cluster, or returns "".
 func (ms *membership) isolationReason() string {
-	if ms.runningRaftNode() == nil {
+	if ms.currentRaftNode() == nil {
 		return ""
 	}
 
@@ -127,7 +127,7 @@ func (ms *membership) isolationReason() string {
 		return reason
 	}
 
-	switch why := ms.joining.Load(); {
+	switch why := ms.joinProblem.Load(); {
 	case len(servers) == 0 && why != nil && *why != "":
 		return "this node is not part of a cluster yet: " + *why
 	case len(servers) == 0:
@@ -157,7 +157,7 @@ func (ms *membership) waitingReason() string {
 // is not the one in the member's record. Only the leader decides whether a new process may take over a member's ID.
 // While there is no leader, no report is ignored.
 func (ms *membership) ignoresReport(record memberRecord, info nodeInfo) bool {
-	l, _ := ms.leading.get()
+	l, _ := ms.leadership.get()
 	return l.known() && record.Nonce != "" && record.Nonce != info.Nonce
 }
 

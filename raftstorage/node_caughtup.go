@@ -25,7 +25,7 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 	}
 
 	if !s.stateIncomplete.Load() {
-		if c := s.cluster.Load(); c != nil && len(c.Join) > 0 && s.membership.isUntouched() {
+		if c := s.cluster.Load(); c != nil && len(c.Join) > 0 && s.membership.hasNoUserData() {
 			// The node ran standalone before, and will discard its empty store when it reaches the cluster.
 			return 0, errNotJoined
 		}

@@ -23,7 +23,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 		return nil, err
 	}
 
-	records, _, err := s.membership.records()
+	records, _, err := s.membership.readMemberRecords()
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 
 		members[i].Address = s.membership.addressOf(server)
 		if server.ID == s.id() {
-			members[i].Address = s.membership.advertised()
+			members[i].Address = s.membership.advertisedAddress()
 		}
 	}
 
@@ -76,7 +76,7 @@ func (n *Node) Roles() map[MemberRole]int {
 		return count
 	}
 
-	records, _, _ := s.membership.records() // on error, edges count as non-voters
+	records, _, _ := s.membership.readMemberRecords() // on error, edges count as non-voters
 	for _, server := range s.membership.servers() {
 		count[roleIn(server, records[string(server.ID)])]++
 	}

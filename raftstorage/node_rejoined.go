@@ -90,7 +90,7 @@ func (ms *membership) checkLeaderless(ctx context.Context, join []string) error 
 	resolveCtx, cancel := context.WithTimeout(ctx, ms.timing.query/2)
 	defer cancel()
 	listed, _ := resolveJoin(resolveCtx, ms.resolver, join) // partial results are enough
-	addresses := slices.DeleteFunc(ms.memberAddresses(listed), func(a string) bool { return a == ms.advertised() })
+	addresses := slices.DeleteFunc(ms.memberAddresses(listed), func(a string) bool { return a == ms.advertisedAddress() })
 	infos, errs := ms.queryAll(ctx, addresses)
 
 	var responded bool

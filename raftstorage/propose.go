@@ -198,7 +198,7 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 	}
 
 	// Forward the command, and stop waiting for the response if the leader changes.
-	leaderCtx, cancel := s.leading.whileLeading(ctx, l)
+	leaderCtx, cancel := s.leading.untilDeposed(ctx, l)
 	defer cancel()
 	if leaderCtx.Err() != nil && ctx.Err() == nil {
 		return state.Outcome{}, raft.ErrNotLeader

@@ -74,7 +74,7 @@ func (n *Node) JobTime() time.Time {
 
 // jobTime implements [Node.JobTime].
 func (ms *membership) jobTime() time.Time {
-	leader, _ := ms.leading.get()
+	leader, _ := ms.leadership.get()
 	own := ms.now()
 	if !leader.self {
 		if now, known := ms.contacts.of(string(leader.id)).jobTime.now(); known {

@@ -58,7 +58,7 @@ func (n *Node) NameOf(id string) string {
 	if err != nil {
 		return id
 	}
-	records, _, _ := s.membership.records() // on error, fall back to the ID
+	records, _, _ := s.membership.readMemberRecords() // on error, fall back to the ID
 	return cmp.Or(records[id].Name, id)
 }
 

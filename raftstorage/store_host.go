@@ -17,8 +17,8 @@ func (s *store) exiting() bool { return s.cfg.Exiting != nil && s.cfg.Exiting() 
 // run in a raftNode's goroutines, because a restart waits for those to exit.
 func (s *store) runInBackground(job func()) { s.wg.Go(job) }
 
-// retire permanently stops raft and closes the cluster port. The node keeps serving its last state.
-func (s *store) retire() {
+// stopRaftForGood permanently stops raft and closes the cluster port. The node keeps serving its last state.
+func (s *store) stopRaftForGood() {
 	if !s.lockConfiguring() {
 		return
 	}
@@ -65,8 +65,8 @@ func (s *store) callLeader(ctx context.Context, method string, in, out any) erro
 	return s.rpc.callLeader(ctx, method, in, out)
 }
 
-// runningRaftNode returns the current raftNode, which may be stopped, or nil before the first start.
-func (s *store) runningRaftNode() *raftNode { return s.raftNode.Load() }
+// currentRaftNode returns the current raftNode, which may be stopped, or nil before the first start.
+func (s *store) currentRaftNode() *raftNode { return s.raftNode.Load() }
 
 // stoppedReason says why raft does not run, or "".
 func (s *store) stoppedReason() string {
