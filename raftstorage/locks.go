@@ -23,7 +23,7 @@ func (n *Node) Lock(ctx context.Context, name string) (*Lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.locks.Acquire(ctx, name, true)
+	return s.locks.Acquire(ctx, name, true) // wait until it is free
 }
 
 // TryLock is like Lock but returns nil if the lock is already held.
@@ -32,7 +32,7 @@ func (n *Node) TryLock(ctx context.Context, name string) (*Lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.locks.Acquire(ctx, name, false)
+	return s.locks.Acquire(ctx, name, false) // do not wait
 }
 
 // Once elects one caller in the cluster to run a job. slot identifies one run of the job, such as its scheduled time.

@@ -60,7 +60,7 @@ var routineMessages = []string{
 	"skipping application of old log",
 }
 
-// Log implements hclog.Logger.
+// Log implements hclog.Logger. It drops messages below WARN, lowers routine ones to DEBUG, and limits repetitions.
 func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	if level < hclog.Warn {
 		return
@@ -77,7 +77,7 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	}
 	entry := l.target().Check(zapLevel, msg)
 	if entry == nil {
-		return
+		return // the level is disabled
 	}
 
 	args = append(slices.Clip(l.args), args...)
@@ -129,7 +129,7 @@ func zapFields(args []any) []zap.Field {
 	for i := 0; i+1 < len(args); i += 2 {
 		name := fmt.Sprint(args[i])
 		switch v := args[i+1].(type) {
-		case hclog.Format:
+		case hclog.Format: // a format string, followed by its arguments
 			if format, ok := v[0].(string); ok {
 				all = append(all, zap.String(name, fmt.Sprintf(format, v[1:]...)))
 			}

@@ -54,7 +54,8 @@ func (rn *raftNode) logLeader(current leader) {
 	log.Info("another node is the cluster leader", rn.s.membership.serverFields(current.id, current.address)...)
 }
 
-// logReachability logs members that have become unreachable or reachable again. errs holds the query errors by ID.
+// logReachability logs members that have become unreachable or reachable again, once per change. errs holds the query
+// errors by ID.
 func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error) {
 	for _, server := range servers {
 		var wentDown, cameBack bool
@@ -68,7 +69,7 @@ func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error
 			continue
 		}
 
-		fields := a.serverFields(server.ID, a.addressOf(server))
+		fields := a.serverFields(server.ID, a.addressOf(server)) // the first is the name
 		// The logged event's state also ends when the member is removed, or when this node stops leading.
 		fields = append(fields, event.StateWhile(event.Subject{Task: "member", Name: fields[0].String}, func() bool {
 			return a.contacts.of(string(server.ID)).loggedUnreachable

@@ -96,12 +96,12 @@ type membership struct {
 	db             *state.DB
 	leadership     *leadership
 	addresses      *wire.Addresses // the addresses that the raft transport dials
-	pledge         *form.Pledge
+	pledge         *form.Pledge    // which cluster this node has promised to join or form
 	bootstrapper   *form.Bootstrapper
 	contacts       *contacts
 	autopilot      *autopilot
 	nonce          string // identifies this process
-	supportedLevel int    // the highest supported feature level
+	supportedLevel int    // the highest supported feature level (version of the log format)
 	started        time.Time
 	timing         memberTiming
 	resolver       resolver
@@ -117,7 +117,7 @@ type membership struct {
 	removed         bool
 	confirmed       bool   // a leader has confirmed membership since this process started
 	replacedReason  string // why this process must stop using its server ID, or ""
-	sawReplacedBy   bool   // a peer has sent echo.ReplacedBy; a second one sets replacedReason
+	sawReplacedBy   bool   // a peer has sent pulseResponse.ReplacedBy; a second one sets replacedReason
 	reportedProblem string // why the leader cannot reach or does not promote this server, or ""
 
 	// decidedAt is when a leader last said whether this server is a member.

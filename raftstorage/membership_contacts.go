@@ -86,6 +86,7 @@ func (cs *contacts) recordReport(info nodeInfo) {
 		c.report = info
 		c.applied = c.applied.with(info.Nonce, info.Applied)
 
+		// Contact is how many milliseconds ago the server heard from its leader, or negative if it never has.
 		followsUs := info.Leader == self && info.Contact >= 0 && info.Contact < recentContact.Milliseconds()
 		if info.ID != self && !followsUs {
 			c.followingSince = time.Time{}

@@ -12,14 +12,14 @@ import (
 // another process with that ID at the address in the server's member record.
 func (ms *membership) duplicateIDReason(ctx context.Context, info nodeInfo, record memberRecord) string {
 	if record.Nonce == info.Nonce {
-		return ""
+		return "" // the record is of this very process
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.query/2) // the process is waiting for a response
 	defer cancel()
 	other, err := ms.queryServer(ctx, record.Address)
 	if err != nil || other.ID != info.ID || other.Nonce == info.Nonce {
-		return ""
+		return "" // no other process responds under this ID
 	}
 
 	return fmt.Sprintf(

@@ -46,7 +46,7 @@ func parseJoin(entry string) (joinEntry, error) {
 	}
 
 	switch scheme {
-	case "", "dns":
+	case "", "dns": // checked below
 	case "srv":
 		if !strings.HasPrefix(rest, "_") || strings.Contains(rest, ":") || strings.Count(rest, ".") < 2 {
 			return invalid("does not name a service, such as srv://_dgate._tcp.example.com")
@@ -63,7 +63,7 @@ func parseJoin(entry string) (joinEntry, error) {
 	return joinEntry{scheme: scheme, host: host, port: port}, nil
 }
 
-// splitAddress splits an address; the port can be left out.
+// splitAddress splits an address into host and port, and validates both. A missing port means [DefaultPort].
 func splitAddress(address string) (host, port string, err error) {
 	host, port, err = net.SplitHostPort(address)
 	if missing, ok := errors.AsType[*net.AddrError](err); ok && missing.Err == "missing port in address" {
@@ -114,7 +114,7 @@ func resolveJoin(ctx context.Context, r resolver, entries []string) (addresses [
 	return unique, errors.Join(problems...)
 }
 
-// resolve looks up the addresses of one entry.
+// resolve looks up the addresses of one entry. A plain host:port is returned as it is.
 func (e joinEntry) resolve(ctx context.Context, r resolver) (addresses []string, err error) {
 	switch e.scheme {
 	case "dns":

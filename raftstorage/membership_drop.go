@@ -18,6 +18,7 @@ func (ms *membership) handleOtherCluster(other nodeInfo) {
 		return
 	}
 
+	// Untouched means that the other server has no user data.
 	eitherCouldDrop := other.Untouched && ms.hasNoUserData() && other.Servers == 1
 	if eitherCouldDrop && ms.db.ClusterID() < other.Cluster {
 		return // the other server will join our cluster

@@ -36,8 +36,9 @@ func (h formHost) Call(ctx context.Context, address, method string, in, out any)
 	return h.ms.call(ctx, address, method, in, out)
 }
 
-// Begin implements [form.Host]. It restarts raft in the background, because a restart waits for the calling goroutine
-// to exit and would deadlock. After a failure, the next bootstrap round retries.
+// Begin implements [form.Host]. It bootstraps the cluster that the servers in p have agreed to form. It restarts raft
+// in the background, because a restart waits for the calling goroutine to exit and would deadlock. After a failure, the
+// next bootstrap round retries.
 func (h formHost) Begin(p form.Proposal) error {
 	ms := h.ms
 	var servers []raft.Server
@@ -51,7 +52,7 @@ func (h formHost) Begin(p form.Proposal) error {
 	}
 
 	if !ms.forming.CompareAndSwap(false, true) {
-		return nil
+		return nil // a bootstrap is already running
 	}
 
 	ms.log().Info("bootstrapping a new cluster", zap.String("cluster", p.Cluster), zap.Int("servers", len(servers)))

@@ -104,7 +104,8 @@ func (ms *membership) memberAddresses(listed []string) []string {
 // sendPulseTo sends this server's status to the addresses concurrently, and processes the responses.
 func (ms *membership) sendPulseTo(ctx context.Context, addresses []string) {
 	me := ms.nodeInfo()
-	// The term stays 0 unless the pulse goes to a leader; see [contact.failedTerm].
+	// A failed pulse to a leader is recorded with the current term. Otherwise the term stays 0; see
+	// [contact.failedTerm].
 	var term uint64
 	if me.Leader != "" {
 		term = ms.currentRaft().CurrentTerm()
@@ -136,13 +137,14 @@ func (ms *membership) sendPulseTo(ctx context.Context, addresses []string) {
 // leader's state.
 func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse) {
 	if res.ID == "" {
-		return
+		return // the pulse failed
 	}
 
 	ms.recordPeerCluster(res.nodeInfo)
 	if res.Cluster != ms.db.ClusterID() {
 		ms.notifyIfStrayCluster(ctx, res.nodeInfo)
 		ms.handleOtherCluster(res.nodeInfo)
+		// The responder's cluster succeeds ours: it was recovered from it, or restored from its backup.
 		if res.Recovered || (res.Restored && ms.joinListIncludes(ctx, res.dialed)) {
 			ms.followRecovery(ctx, res.nodeInfo)
 		}
@@ -161,6 +163,7 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse
 		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.with(known.Nonce, known.Applied) })
 	}
 
+	// Only a leader sends JobTime, the clock by which scheduled jobs run.
 	if !res.JobTime.IsZero() {
 		ms.contacts.edit(res.ID, func(c *contact) { c.jobTime = clockReading{res.JobTime, now} })
 	}
@@ -197,6 +200,7 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse
 	ms.mu.Unlock()
 
 	switch {
+	// No leader has confirmed this process yet, so the server left at its last shutdown, or was removed as dead.
 	case res.Gone && !wasMember && c != nil && c.LeaveOnExit:
 		ms.rejoinAfterLeave(res.nodeInfo)
 	case res.Gone && !wasRemoved:
@@ -240,8 +244,9 @@ func (ms *membership) giveUpServerID(why string) {
 	}
 }
 
-// servePulse handles another server's periodic status report. The leader also updates the sender's member record if its
-// details have changed.
+// servePulse handles another server's periodic status report. Any member responds with its own status and the addresses
+// that it knows. The leader also decides whether the sender is still a member, may use its server ID and has the right
+// data, and updates the sender's member record if its details have changed.
 func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 	var caller nodeInfo
 	if err := decode(r, &caller); err != nil {
@@ -274,7 +279,8 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		return nil, err
 	}
 
-	// An earlier process of this server is still running, so its data directory was copied.
+	// Before lists the nonces (random IDs) of this server's earlier processes. If one of them is still running, the
+	// data directory was copied.
 	if slices.Contains(records[caller.ID].Before, caller.Nonce) {
 		res.Decided = true
 		res.ReplacedBy = copiedDirMessage(caller.ID)
@@ -320,7 +326,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	switch {
 	case stopReason == "":
 		res.Compared, res.Diverged = compareStates(ms.db, caller.Applied, caller.Hash)
-	case stopReason != copiedDirMessage(caller.ID):
+	case stopReason != copiedDirMessage(caller.ID): // upsertMember's only other reason to stop
 		res.Diverged = "its data directory is older than what this server has acknowledged"
 	}
 	return res, nil
