@@ -107,7 +107,7 @@ func (f *fetch) removeSuperseded(status int) {
 	switch {
 	case f.staleEntry == nil || status >= 500 || isRequestSpecificStatus(status):
 	case (status == http.StatusNotFound || status == http.StatusGone) && f.staleEntry.status < 400:
-		f.cache.store.remove(f.key.target)
+		f.cache.store.removeURL(f.key.target)
 	case f.r.Method == http.MethodHead && status == f.staleEntry.status && !f.validating: // the body may be the same
 	case f.entry == nil: // otherwise the stale entry serves until the new one is complete
 		f.discardStale()
@@ -116,7 +116,7 @@ func (f *fetch) removeSuperseded(status int) {
 
 // discardStale removes the stale entry, and older ones that would take its place.
 func (f *fetch) discardStale() {
-	f.cache.store.discard(f.key, func(e *entry) bool {
+	f.cache.store.removeEntries(f.key, func(e *entry) bool {
 		return e == f.staleEntry ||
 			(!e.generated.After(f.staleEntry.generated) && e.matches(f.requestHeader, f.header.earlier))
 	})

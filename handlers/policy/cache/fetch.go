@@ -62,7 +62,7 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	f.ResponseWriter = w
 	f.r = r
 	f.requestHeader = r.Header.Clone()
-	f.header = newDraft(w.Header())
+	f.header = newDraftHeader(w.Header())
 	f.state.SetField(logField, cacheMiss)
 	f.personalMarksBefore = f.state.Personal()
 	f.requestTime = clock.Now()
@@ -170,7 +170,7 @@ func (f *fetch) WriteHeader(status int) {
 	// Without a fresh entry to share, the waiting requests need not wait for the body.
 	if f.entry == nil || !f.entry.isFresh(now) {
 		if f.flight != nil && f.entry == nil && status < 500 {
-			f.cache.store.markUncacheable(f.key, now)
+			f.cache.store.pauseCollapsing(f.key, now)
 		}
 		f.flight.releaseWaiters()
 	}
@@ -229,7 +229,7 @@ func (f *fetch) Write(p []byte) (int, error) {
 
 // stopStoring stops storing a body that has become too large. The client still gets all of it.
 func (f *fetch) stopStoring() {
-	f.cache.store.markUncacheable(f.key, clock.Now())
+	f.cache.store.pauseCollapsing(f.key, clock.Now())
 	f.entry = nil
 	f.removeSuperseded(f.status)
 	f.flight.releaseWaiters()

@@ -33,7 +33,7 @@ type flight struct {
 func (s *cacheStore) joinOrStartFlight(k cacheKey, v *variants, h http.Header) (f *flight, leads bool) {
 	key := flightKey{cacheKey: k}
 	if v != nil && len(v.entries) > 0 {
-		key.varyValues = strings.Join(valuesOf(h, v.entries[0].vary), "\n")
+		key.varyValues = strings.Join(headerValues(h, v.entries[0].vary), "\n")
 	}
 
 	s.mu.Lock()

@@ -18,7 +18,7 @@ type draftHeader struct {
 // spareValues is how many values a draft's header field can gain without moving to another array.
 const spareValues = 8
 
-func newDraft(earlier http.Header) draftHeader {
+func newDraftHeader(earlier http.Header) draftHeader {
 	initial := make(http.Header, len(earlier))
 	for name, values := range earlier {
 		initial[name] = append(make([]string, 0, len(values)+spareValues), values...)
@@ -127,18 +127,18 @@ func (e *headerEdits) applyTo(header http.Header, spare int) []string {
 		}
 	}
 
-	merge := len(header) > 0
-	all := make([]string, spare, spare+e.valueCount) // a copy, because handlers may change what they are given
+	hasEarlierValues := len(header) > 0
+	allValues := make([]string, spare, spare+e.valueCount) // a copy, because handlers may change what they are given
 	for name, values := range e.header {
-		from := len(all)
-		all = append(all, values...)
-		if merge {
-			appendValues(header, name, all[from:len(all):len(all)])
+		from := len(allValues)
+		allValues = append(allValues, values...)
+		if hasEarlierValues {
+			appendValues(header, name, allValues[from:len(allValues):len(allValues)])
 		} else {
-			header[name] = all[from:len(all):len(all)]
+			header[name] = allValues[from:len(allValues):len(allValues)]
 		}
 	}
-	return all[:spare:spare]
+	return allValues[:spare:spare]
 }
 
 // appendValues adds values to a header, which takes over the slice if it had none.

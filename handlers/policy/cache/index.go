@@ -19,7 +19,7 @@ func newURLIndex[T comparable]() *urlIndex[T] {
 func (ix *urlIndex[T]) add(s slot, value T) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	for _, t := range s.targets() {
+	for _, t := range s.invalidationTargets() {
 		if ix.values[t] == nil {
 			ix.values[t] = map[T]struct{}{}
 		}
@@ -30,7 +30,7 @@ func (ix *urlIndex[T]) add(s slot, value T) {
 func (ix *urlIndex[T]) remove(s slot, value T) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	for _, t := range s.targets() {
+	for _, t := range s.invalidationTargets() {
 		delete(ix.values[t], value)
 		if len(ix.values[t]) == 0 {
 			delete(ix.values, t)

@@ -72,7 +72,7 @@ func (inv *invalidator) BeforeHeader(status int) {
 
 	targets := []target{inv.slot.target, inv.slot.clientTarget(inv.slot.query), inv.slot.clientTarget(anyQuery)}
 	for _, name := range [...]string{"Location", "Content-Location"} {
-		if t, ok := inv.slot.resolve(inv.Header().Get(name)); ok {
+		if t, ok := inv.slot.resolveReference(inv.Header().Get(name)); ok {
 			rewritten := t
 			rewritten.query = anyQuery
 			targets = append(targets, t, rewritten)
@@ -87,9 +87,9 @@ func (inv *invalidator) BeforeHeader(status int) {
 	}
 }
 
-// resolve returns the target of a URI reference in a response, if it is on the request's host. The scheme may differ,
-// because an upstream behind TLS termination often does not know it.
-func (s slot) resolve(reference string) (t target, ok bool) {
+// resolveReference returns the target of a URI reference in a response, if it is on the request's host. The scheme may
+// differ, because an upstream behind TLS termination often does not know it.
+func (s slot) resolveReference(reference string) (t target, ok bool) {
 	if reference == "" {
 		return t, false
 	}

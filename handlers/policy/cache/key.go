@@ -23,23 +23,23 @@ type slot struct {
 	route, step string
 	canary      string // the candidate that served the request, or ""
 	user        user
-	edits       uint64 // see [request.Chain]
-	choice      upstreamChoice
-	share       int // the index in the route's split
+	editsHash   uint64 // see [request.Chain]
+	upstream    upstreamChoice
+	splitIndex  int // the index in the route's split
 }
 
 // upstreamChoice is where earlier hooks have sent a request, if not where its route says.
 type upstreamChoice struct {
-	service, url string
-	preferred    uint64 // a hash of the list of addresses, or 0 without one
-	ownHost      bool   // the upstream gets routedHost
+	service, url  string
+	preferredHash uint64 // a hash of the list of addresses, or 0 without one
+	ownHost       bool   // the upstream gets routedHost
 }
 
 // user is who a request is authenticated as. The zero value is anonymous.
 type user struct {
-	id          identity.Key // also set by Caddy's own authentication
-	identity    uint64       // see [request.State.IdentityHash]
-	certificate uint64       // a hash of the client certificate, which the site may pass to the upstream in any way
+	id              identity.Key // also set by Caddy's own authentication
+	identityHash    uint64       // see [request.State.IdentityHash]
+	certificateHash uint64       // a hash of the client certificate, which the site may pass to the upstream in any way
 	// mayBeSeveralUsers is true if the other fields may be equal for different users. Such a slot has only public
 	// responses, so its requests do not get the pages of anonymous clients either.
 	mayBeSeveralUsers bool
@@ -53,16 +53,16 @@ type cacheKey struct {
 	revision uint64
 }
 
-var listSeed = maphash.MakeSeed() //nolint:gochecknoglobals // it never changes
+var addressSeed = maphash.MakeSeed() //nolint:gochecknoglobals // it never changes
 
-// hashList hashes the first address of a list, and the others in any order. If their order counted, a balancer that
-// shuffles six addresses would spread one response over 720 entries. The result is never 0.
-func hashList(list []string) uint64 {
+// hashAddresses hashes the first address of a list, and the others in any order. If their order counted, a balancer
+// that shuffles six addresses would spread one response over 720 entries. The result is never 0.
+func hashAddresses(list []string) uint64 {
 	var sum uint64
 	for i, address := range list {
-		hash := maphash.String(listSeed, address)
+		hash := maphash.String(addressSeed, address)
 		if i == 0 {
-			hash = maphash.Comparable(listSeed, hash)
+			hash = maphash.Comparable(addressSeed, hash)
 		}
 		sum += hash
 	}
@@ -84,19 +84,19 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 	}
 
 	if state.Chain != nil {
-		k.edits = state.Chain.Edits
+		k.editsHash = state.Chain.Edits
 		if route := state.Chain.Match.Route; route != nil && route.Share != nil {
-			k.share = route.Share.Index
+			k.splitIndex = route.Share.Index
 		}
 	}
 
 	decided := state.Script.Decisions()
-	k.choice = upstreamChoice{service: decided.Service, ownHost: decided.OwnHost}
+	k.upstream = upstreamChoice{service: decided.Service, ownHost: decided.OwnHost}
 	if decided.URL != nil {
-		k.choice.url = decided.URL.String()
+		k.upstream.url = decided.URL.String()
 	}
 	if decided.Preferred != nil {
-		k.choice.preferred = hashList(decided.Preferred)
+		k.upstream.preferredHash = hashAddresses(decided.Preferred)
 	}
 
 	if state.InCanary {
@@ -116,7 +116,7 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 // userOf returns the user that earlier steps have identified for a request.
 func userOf(r *http.Request, state *request.State) user {
 	u := user{
-		id: request.IdentityOf(r).Key(), identity: state.IdentityHash(), certificate: request.CertificateHash(r),
+		id: request.IdentityOf(r).Key(), identityHash: state.IdentityHash(), certificateHash: request.CertificateHash(r),
 		mayBeSeveralUsers: state.Script.Examined,
 	}
 	if r.Header["Authorization"] != nil && u != (user{}) {
@@ -131,16 +131,16 @@ func (c *Cache) commonKey(k cacheKey) (_ cacheKey, ok bool) {
 	if !c.SharePublic {
 		return k, false
 	}
-	authenticated := k.user.identity != 0 || k.user.id != (identity.Key{})
-	k.user = user{certificate: k.user.certificate, mayBeSeveralUsers: true, allUsers: true}
+	authenticated := k.user.identityHash != 0 || k.user.id != (identity.Key{})
+	k.user = user{certificateHash: k.user.certificateHash, mayBeSeveralUsers: true, allUsers: true}
 	return k, authenticated
 }
 
 // anyQuery stands for the client's query after a rewrite. The real one is not stored, because it may hold an API key.
 const anyQuery = "#"
 
-// targets returns the URLs whose invalidation removes the slot.
-func (s slot) targets() []target {
+// invalidationTargets returns the URLs whose invalidation removes the slot.
+func (s slot) invalidationTargets() []target {
 	if s.clientPath == s.path {
 		return []target{s.target}
 	}

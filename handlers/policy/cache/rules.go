@@ -80,9 +80,9 @@ func (c *Cache) newEntry(
 	h := response.header
 
 	// CDN-Cache-Control takes the place of Cache-Control and Expires.
-	general := parseCacheControl(h["Cache-Control"])
+	plainCacheControl := parseCacheControl(h["Cache-Control"])
 	expires := h["Expires"]
-	cc := general
+	cc := plainCacheControl
 	if targeted := parseCDNCacheControl(h["Cdn-Cache-Control"]); targeted != nil {
 		cc = targeted
 		expires = nil
@@ -110,7 +110,7 @@ func (c *Cache) newEntry(
 	e := &entry{
 		status:              status,
 		vary:                vary,
-		varyValues:          valuesOf(requestHeader, vary),
+		varyValues:          headerValues(requestHeader, vary),
 		allowsAuthorization: cc.has("public", "must-revalidate", "s-maxage"),
 	}
 	e.public = cc.has("public", "s-maxage")
@@ -132,7 +132,7 @@ func (c *Cache) newEntry(
 	// Without an explicit lifetime, only the option ttl can provide one.
 	if !e.explicitLifetime {
 		ttlApplies := c.TTL != 0 && ttlAppliesTo(status) && len(requestHeader["Cookie"]) == 0
-		if !ttlApplies || general.has("no-store", "no-cache", "private") {
+		if !ttlApplies || plainCacheControl.has("no-store", "no-cache", "private") {
 			return nil
 		}
 		e.generated = now
@@ -221,8 +221,8 @@ func parseHeaderNames(lines []string) (names []string) {
 	return names
 }
 
-// valuesOf returns the normalized values of the named headers.
-func valuesOf(h http.Header, names []string) []string {
+// headerValues returns the normalized values of the named headers.
+func headerValues(h http.Header, names []string) []string {
 	values := make([]string, len(names))
 	for i, name := range names {
 		values[i] = normalizeValues(h[name])

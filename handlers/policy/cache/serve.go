@@ -39,7 +39,7 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 	k := keyOf(r, state)
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
-		if c.bypassed || needsUpstream(r) || c.skipsRule(r) {
+		if c.bypassed || needsUpstream(r) || c.hitWouldSkipSiteRule(r) {
 			return next.ServeHTTP(w, r)
 		}
 	case http.MethodOptions, http.MethodTrace, http.MethodConnect:
@@ -70,11 +70,11 @@ func (c *Cache) serveSafe(
 ) error {
 	now := clock.Now()
 	earlier := w.Header() // the response headers that earlier steps have set
-	if common, ok := c.commonKey(k); ok && c.store.find(common).find(r.Header, earlier) != nil {
+	if common, ok := c.commonKey(k); ok && c.store.find(common).match(r.Header, earlier) != nil {
 		k = common
 	}
 	stored := c.store.find(k)
-	cached := stored.find(r.Header, earlier)
+	cached := stored.match(r.Header, earlier)
 
 	if cached != nil && !cached.satisfiesRange(r.Header["Range"]) {
 		return next.ServeHTTP(w, r)
@@ -84,7 +84,7 @@ func (c *Cache) serveSafe(
 		return serveEntry(state, cached, w, r, now, cacheHit)
 	}
 	if cached != nil && cached.usableWithin(now, cached.staleWhileRevalidate) {
-		c.revalidate(r, earlier, next, k, cached)
+		c.revalidateInBackground(r, earlier, next, k, cached)
 		state.SetTimeSaved(cached.fetchTime)
 		return serveEntry(state, cached, w, r, now, cacheStale)
 	}
@@ -99,35 +99,35 @@ func (c *Cache) serveSafe(
 		}
 	}
 
-	if isUncollapsible(r, cached) || (stored != nil && now.Before(stored.passUntil)) {
+	if isUncollapsible(r, cached) || (stored != nil && now.Before(stored.noCollapseUntil)) {
 		return miss.run(w, r, next)
 	}
 
 	// Wait for a concurrent request if there is one. A second round is needed if its response is for another variant,
 	// because only that response shows by which headers the requests differ.
 	for range 2 {
-		fl, leads := c.store.joinOrStartFlight(k, stored, r.Header)
+		shared, leads := c.store.joinOrStartFlight(k, stored, r.Header)
 		if leads {
 			// Another flight may have stored the entry since the lookup above.
-			if e := c.store.find(k).find(r.Header, earlier); e != nil && e.isFresh(now) {
-				fl.complete(e, cacheHit)
+			if e := c.store.find(k).match(r.Header, earlier); e != nil && e.isFresh(now) {
+				shared.complete(e, cacheHit)
 				return serveEntry(state, e, w, r, now, cacheHit)
 			}
-			miss.flight = fl
+			miss.flight = shared
 			return miss.run(w, r, next)
 		}
 
 		select {
-		case <-fl.done:
+		case <-shared.done:
 		case <-r.Context().Done():
 			return caddyhttp.Error(statusClientLeft, context.Cause(r.Context()))
 		}
 
-		if fl.entry == nil {
+		if shared.entry == nil {
 			break
 		}
-		if fl.entry.matches(r.Header, earlier) {
-			return serveEntry(state, fl.entry, w, r, clock.Now(), fl.result)
+		if shared.entry.matches(r.Header, earlier) {
+			return serveEntry(state, shared.entry, w, r, clock.Now(), shared.result)
 		}
 		stored = c.store.find(k)
 	}
@@ -162,8 +162,8 @@ func serveEntry(
 	return e.serve(w, r, now, "dgate; hit; ttl="+strconv.FormatInt(int64(ttl), 10))
 }
 
-// revalidate refreshes a stale entry in the background, unless another request is already fetching it.
-func (c *Cache) revalidate(
+// revalidateInBackground refreshes a stale entry in the background, unless another request is already fetching it.
+func (c *Cache) revalidateInBackground(
 	r *http.Request, earlier http.Header, next caddyhttp.Handler, k cacheKey, staleEntry *entry,
 ) {
 	fl, leads := c.store.joinOrStartFlight(k, c.store.find(k), r.Header)
@@ -193,7 +193,7 @@ func (c *Cache) revalidate(
 		fwdReason:  "stale",
 		subject:    request.IdentityOf(clientReq).Subject,
 	}
-	subject := request.SubjectOf(clientReq.Context(), "cache revalidation", request.StateOf(clientReq).Route)
+	eventSubject := request.SubjectOf(clientReq.Context(), "cache revalidation", request.StateOf(clientReq).Route)
 
 	go func() {
 		defer cancel()
@@ -207,7 +207,7 @@ func (c *Cache) revalidate(
 		// Clients get an error only once the entry is too old. Until then, this event is the only sign of a failure.
 		_ = refresh.run(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			err := next.ServeHTTP(w, r)
-			c.events.Attempted(ctx, subject, revalidationProblem(refresh.status, err))
+			c.events.Attempted(ctx, eventSubject, revalidationProblem(refresh.status, err))
 			return err
 		}))
 	}()

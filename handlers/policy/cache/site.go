@@ -30,7 +30,7 @@ func (c *Cache) findPlace(ctx caddy.Context) func() *site.Place {
 	})
 }
 
-// skipsRule reports whether a hit would let a request avoid a rule of the site.
-func (c *Cache) skipsRule(r *http.Request) bool {
+// hitWouldSkipSiteRule reports whether a hit would let a request avoid a rule of the site.
+func (c *Cache) hitWouldSkipSiteRule(r *http.Request) bool {
 	return c.place != nil && slices.ContainsFunc(c.place().Later, func(rule site.Rule) bool { return rule.Covers(r) })
 }

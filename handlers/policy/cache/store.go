@@ -13,14 +13,14 @@ import (
 
 // variants are the responses for one URL, the newest first. They never change.
 type variants struct {
-	revision  uint64 // the revision of the route
-	entries   []*entry
-	passUntil time.Time // until then, no request waits for the response of another
+	revision        uint64 // the revision of the route
+	entries         []*entry
+	noCollapseUntil time.Time // until then, no request waits for the response of another
 }
 
-// find returns the newest response that matches the request header h and the response headers of earlier steps, or nil.
-// v may be nil.
-func (v *variants) find(h, earlier http.Header) *entry {
+// match returns the newest response that matches the request header h and the response headers of earlier steps, or
+// nil. v may be nil.
+func (v *variants) match(h, earlier http.Header) *entry {
 	if v != nil {
 		for _, e := range v.entries {
 			if e.matches(h, earlier) {
@@ -38,13 +38,13 @@ const (
 	// entryWeight is about what an entry needs beside its body and headers, in bytes.
 	entryWeight = 512
 
-	// passDuration is how long requests for an uncacheable URL are not collapsed.
-	passDuration = 2 * time.Minute
+	// noCollapseDuration is how long requests for an uncacheable URL are not collapsed.
+	noCollapseDuration = 2 * time.Minute
 )
 
 // slotWeight estimates the memory of a slot and its variants, in bytes.
 func slotWeight(k slot, v *variants) uint32 {
-	weight := entryWeight*(1+len(k.targets())) + len(k.host) + len(k.path) + len(k.clientPath) + len(k.query)
+	weight := entryWeight*(1+len(k.invalidationTargets())) + len(k.host) + len(k.path) + len(k.clientPath) + len(k.query)
 	for _, e := range v.entries {
 		weight += e.weight()
 	}
@@ -93,7 +93,7 @@ func (s *cacheStore) find(k cacheKey) *variants {
 
 // put stores an entry in place of outdated, which may be nil, unless its URL was invalidated after the request was
 // sent.
-func (s *cacheStore) put(k cacheKey, e, outdated *entry, invalidated *atomic.Bool, now time.Time) {
+func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Bool, now time.Time) {
 	s.urls.Compute(k.slot, func(v *variants, _ bool) (*variants, otter.ComputeOp) {
 		// Index the slot before checking the flag, so that a concurrent invalidation either finds the slot or has set
 		// the flag.
@@ -107,7 +107,7 @@ func (s *cacheStore) put(k cacheKey, e, outdated *entry, invalidated *atomic.Boo
 
 		next := &variants{revision: k.revision, entries: []*entry{e}}
 		if !e.isFresh(now) { // the upstream wants every request revalidated
-			next.passUntil = now.Add(passDuration)
+			next.noCollapseUntil = now.Add(noCollapseDuration)
 		}
 
 		if v != nil && v.revision == k.revision {
@@ -115,7 +115,7 @@ func (s *cacheStore) put(k cacheKey, e, outdated *entry, invalidated *atomic.Boo
 			// store.
 			room := s.size/2 - e.weight()
 			for _, old := range v.entries {
-				if old == outdated || old.sameVariant(e) {
+				if old == replaced || old.sameVariant(e) {
 					continue
 				}
 				room -= old.weight()
@@ -129,11 +129,11 @@ func (s *cacheStore) put(k cacheKey, e, outdated *entry, invalidated *atomic.Boo
 	})
 }
 
-// markUncacheable stops collapsing requests for a key, for passDuration.
-func (s *cacheStore) markUncacheable(k cacheKey, now time.Time) {
+// pauseCollapsing stops collapsing requests for a key, for noCollapseDuration.
+func (s *cacheStore) pauseCollapsing(k cacheKey, now time.Time) {
 	s.urls.Compute(k.slot, func(v *variants, _ bool) (*variants, otter.ComputeOp) {
 		s.index.add(k.slot, k.slot)
-		next := &variants{revision: k.revision, passUntil: now.Add(passDuration)}
+		next := &variants{revision: k.revision, noCollapseUntil: now.Add(noCollapseDuration)}
 		if v != nil && v.revision == k.revision {
 			next.entries = v.entries
 		}
@@ -141,11 +141,11 @@ func (s *cacheStore) markUncacheable(k cacheKey, now time.Time) {
 	})
 }
 
-// discard removes the variants of a key for which outdated returns true.
-func (s *cacheStore) discard(k cacheKey, outdated func(*entry) bool) {
+// removeEntries removes the variants of a key for which outdated returns true.
+func (s *cacheStore) removeEntries(k cacheKey, shouldRemove func(*entry) bool) {
 	s.urls.ComputeIfPresent(k.slot, func(v *variants) (*variants, otter.ComputeOp) {
 		next := *v
-		next.entries = slices.DeleteFunc(slices.Clone(v.entries), outdated)
+		next.entries = slices.DeleteFunc(slices.Clone(v.entries), shouldRemove)
 		return &next, otter.WriteOp
 	})
 }
@@ -155,11 +155,11 @@ func (s *cacheStore) invalidate(t target) {
 	for _, invalidated := range s.pendingFetches.find(t) {
 		invalidated.Store(true)
 	}
-	s.remove(t)
+	s.removeURL(t)
 }
 
-// remove removes the stored responses of all routes and users for a URL.
-func (s *cacheStore) remove(t target) {
+// removeURL removes the stored responses of all routes and users for a URL.
+func (s *cacheStore) removeURL(t target) {
 	for _, found := range s.index.find(t) {
 		s.urls.Invalidate(found)
 	}
