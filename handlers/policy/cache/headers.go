@@ -18,6 +18,7 @@ type draftHeader struct {
 // spareValues is how many values a draft's header field can gain without moving to another array.
 const spareValues = 8
 
+// newDraftHeader returns a draft that starts as a copy of earlier, the response headers of the steps before the cache.
 func newDraftHeader(earlier http.Header) draftHeader {
 	initial := make(http.Header, len(earlier))
 	for name, values := range earlier {
@@ -34,10 +35,10 @@ func (d draftHeader) edits() headerEdits {
 		switch added := d.Header[name]; {
 		case field.removed && len(added) > 0:
 			field.replaced = slices.Clone(d.earlier[name])
-		case field.removed:
-		case len(added) == len(d.earlier[name]):
+		case field.removed: // deleted, so there are no values to record
+		case len(added) == len(d.earlier[name]): // unchanged
 			delete(e.header, name)
-		default:
+		default: // appended to
 			e.header[name] = added[len(d.earlier[name]):]
 		}
 		e.earlier = append(e.earlier, field)
@@ -118,8 +119,8 @@ func (e *headerEdits) appliesAfter(earlier http.Header) bool {
 	return true
 }
 
-// applyTo repeats the edits on the headers of earlier steps. It returns a slice of spare empty strings, which shares
-// the allocation of the header values.
+// applyTo repeats the edits on header, which has the headers of earlier steps. It also returns spare empty strings for
+// the caller's own header values, which share one allocation with the stored ones.
 func (e *headerEdits) applyTo(header http.Header, spare int) []string {
 	for _, f := range e.earlier {
 		if f.removed {

@@ -70,6 +70,7 @@ func (inv *invalidator) BeforeHeader(status int) {
 		return
 	}
 
+	// Entries are indexed by their URL after any rewrite, and by the client's path with anyQuery in place of its query.
 	targets := []target{inv.slot.target, inv.slot.clientTarget(inv.slot.query), inv.slot.clientTarget(anyQuery)}
 	for _, name := range [...]string{"Location", "Content-Location"} {
 		if t, ok := inv.slot.resolveReference(inv.Header().Get(name)); ok {

@@ -23,9 +23,9 @@ type slot struct {
 	route, step string
 	canary      string // the candidate that served the request, or ""
 	user        user
-	editsHash   uint64 // see [request.Chain]
+	editsHash   uint64 // identifies the route's header and URL edits: see [request.Chain]
 	upstream    upstreamChoice
-	splitIndex  int // the index in the route's split
+	splitIndex  int // which part of the route's traffic split got the request
 }
 
 // upstreamChoice is where earlier hooks have sent a request, if not where its route says.
@@ -69,7 +69,8 @@ func hashAddresses(list []string) uint64 {
 	return sum | 1
 }
 
-// keyOf returns the cache key of a request.
+// keyOf returns the cache key of a request: its URL, route and user, and everything else that earlier steps have
+// decided and that may change the response.
 func keyOf(r *http.Request, state *request.State) cacheKey {
 	host := strings.ToLower(r.Host)
 	path := r.URL.EscapedPath()
@@ -90,6 +91,7 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 		}
 	}
 
+	// Hooks may have chosen another service or upstream than the route's.
 	decided := state.Script.Decisions()
 	k.upstream = upstreamChoice{service: decided.Service, ownHost: decided.OwnHost}
 	if decided.URL != nil {
@@ -106,6 +108,8 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 	if r.TLS != nil {
 		k.scheme = "https"
 	}
+
+	// Behind a trusted proxy, the URL is the one that the proxy's client has requested.
 	if trusted, _ := caddyhttp.GetVar(r.Context(), caddyhttp.TrustedProxyVarKey).(bool); trusted {
 		k.scheme = cmp.Or(strings.ToLower(r.Header.Get("X-Forwarded-Proto")), k.scheme)
 		k.host = cmp.Or(strings.ToLower(r.Header.Get("X-Forwarded-Host")), k.host)
@@ -117,7 +121,7 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 func userOf(r *http.Request, state *request.State) user {
 	u := user{
 		id: request.IdentityOf(r).Key(), identityHash: state.IdentityHash(), certificateHash: request.CertificateHash(r),
-		mayBeSeveralUsers: state.Script.Examined,
+		mayBeSeveralUsers: state.Script.Examined, // earlier code has looked at the client, maybe without naming a user
 	}
 	if r.Header["Authorization"] != nil && u != (user{}) {
 		u.mayBeSeveralUsers = true // even a verified token may be that of a backend that acts for many customers

@@ -18,7 +18,7 @@ import (
 
 // purge says which responses a cache is to remove. It travels to other nodes as JSON.
 type purge struct {
-	Cache      string   `json:"cache"` // the id of the cache, or "" for all
+	Cache      string   `json:"cache"` // the hash of the cache's options, or "" for all caches
 	Namespace  string   `json:"namespace"`
 	Host       string   `json:"host,omitempty"`
 	Path       string   `json:"path,omitempty"`       // after any rewrite; can end in *
@@ -45,7 +45,8 @@ func matchPath(pattern, path string) bool {
 // broadcastTimeout bounds the broadcast to the other nodes.
 const broadcastTimeout = 5 * time.Second
 
-// servePurge removes responses here, and has the other nodes do so.
+// servePurge handles a PURGE request from an allowed address. It removes the responses for the request's tags, or else
+// for its path, and has the other nodes do the same.
 func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey) error {
 	addr, err := request.VerifiedAddr(r)
 	if err != nil {

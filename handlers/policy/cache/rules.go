@@ -73,7 +73,8 @@ func isRequestSpecificStatus(status int) bool {
 	return false
 }
 
-// newEntry returns an entry without a body, or nil if the rules of HTTP do not allow storing the response.
+// newEntry returns an entry without a body, or nil if the rules of HTTP do not allow storing the response. It works out
+// how long the entry is fresh, and how long it may then be served stale.
 func (c *Cache) newEntry(
 	requestHeader http.Header, status int, response headerEdits, requestTime, now time.Time,
 ) *entry {

@@ -20,9 +20,10 @@ import (
 // caches because their copies may be just as stale.
 type insideFetchKey struct{ *Cache }
 
-// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+// ServeHTTP implements [caddyhttp.MiddlewareHandler]. GET and HEAD may be served from the cache, PURGE removes
+// responses, and unsafe methods invalidate their URL. Other requests pass through.
 func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	if r.Context().Value(insideFetchKey{c}) != nil || r.Context().Value(insideFetchKey{}) != nil {
+	if r.Context().Value(insideFetchKey{c}) != nil || r.Context().Value(insideFetchKey{}) != nil { // see insideFetchKey
 		return next.ServeHTTP(w, r)
 	}
 
@@ -30,8 +31,9 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 	if state.Field(logField) == "" { // a request counts once, however many caches it passes
 		defer func() { state.Stats.Count(requestsCounter, state.Field(logField)) }()
 	}
-	state.SetField(logField, cacheBypass)
+	state.SetField(logField, cacheBypass) // until there is another result
 
+	// If earlier directives of the site have looked at the client, the response may be personal.
 	if c.place != nil && c.place().Examined(r) {
 		state.Script.Examined = true
 	}
@@ -70,11 +72,12 @@ func (c *Cache) serveSafe(
 ) error {
 	now := clock.Now()
 	earlier := w.Header() // the response headers that earlier steps have set
+	// Prefer a response that all authenticated users share, if there is one.
 	if common, ok := c.commonKey(k); ok && c.store.find(common).match(r.Header, earlier) != nil {
 		k = common
 	}
 	stored := c.store.find(k)
-	cached := stored.match(r.Header, earlier)
+	cached := stored.match(r.Header, earlier) // the one of the stored responses that fits this request, or nil
 
 	if cached != nil && !cached.satisfiesRange(r.Header["Range"]) {
 		return next.ServeHTTP(w, r)
@@ -103,8 +106,8 @@ func (c *Cache) serveSafe(
 		return miss.run(w, r, next)
 	}
 
-	// Wait for a concurrent request if there is one. A second round is needed if its response is for another variant,
-	// because only that response shows by which headers the requests differ.
+	// Wait for a concurrent request if there is one. Its response may turn out, by its Vary header, not to fit this
+	// request. Then a second round waits with the requests that have the same values of those headers.
 	for range 2 {
 		shared, leads := c.store.joinOrStartFlight(k, stored, r.Header)
 		if leads {
@@ -123,7 +126,7 @@ func (c *Cache) serveSafe(
 			return caddyhttp.Error(statusClientLeft, context.Cause(r.Context()))
 		}
 
-		if shared.entry == nil {
+		if shared.entry == nil { // nothing to share, so each request is forwarded
 			break
 		}
 		if shared.entry.matches(r.Header, earlier) {

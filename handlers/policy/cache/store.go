@@ -91,8 +91,8 @@ func (s *cacheStore) find(k cacheKey) *variants {
 	return nil
 }
 
-// put stores an entry in place of outdated, which may be nil, unless its URL was invalidated after the request was
-// sent.
+// put stores an entry in place of replaced, which may be nil, and of any other for the same requests. It does nothing
+// if invalidated is set: the URL was invalidated after the request was sent.
 func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Bool, now time.Time) {
 	s.urls.Compute(k.slot, func(v *variants, _ bool) (*variants, otter.ComputeOp) {
 		// Index the slot before checking the flag, so that a concurrent invalidation either finds the slot or has set
@@ -111,7 +111,7 @@ func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Boo
 		}
 
 		if v != nil && v.revision == k.revision {
-			// The variants of a slot are evicted together, so the oldest are dropped here to stay within half of the
+			// The responses of a slot are evicted together, so the oldest are dropped here to stay within half of the
 			// store.
 			room := s.size/2 - e.weight()
 			for _, old := range v.entries {
@@ -129,7 +129,8 @@ func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Boo
 	})
 }
 
-// pauseCollapsing stops collapsing requests for a key, for noCollapseDuration.
+// pauseCollapsing lets the requests for a key go to the upstream without waiting for each other, for
+// noCollapseDuration. It is for responses that cannot be stored.
 func (s *cacheStore) pauseCollapsing(k cacheKey, now time.Time) {
 	s.urls.Compute(k.slot, func(v *variants, _ bool) (*variants, otter.ComputeOp) {
 		s.index.add(k.slot, k.slot)
@@ -141,7 +142,7 @@ func (s *cacheStore) pauseCollapsing(k cacheKey, now time.Time) {
 	})
 }
 
-// removeEntries removes the variants of a key for which outdated returns true.
+// removeEntries removes the responses of a key for which shouldRemove returns true.
 func (s *cacheStore) removeEntries(k cacheKey, shouldRemove func(*entry) bool) {
 	s.urls.ComputeIfPresent(k.slot, func(v *variants) (*variants, otter.ComputeOp) {
 		next := *v

@@ -75,7 +75,7 @@ func (*CORS) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_cors", New: func() caddy.Module { return new(CORS) }}
 }
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. It validates the options, and normalizes the origins and methods.
 func (c *CORS) Provision(ctx caddy.Context) error {
 	c.env.LogWarnings(ctx, c)
 	env := cmp.Or(c.env, policy.SiteEnv())
@@ -177,10 +177,12 @@ func (c *CORS) allows(origin string) bool {
 		})
 }
 
-// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+// ServeHTTP implements [caddyhttp.MiddlewareHandler]. It answers a preflight request itself, and adds the CORS headers
+// to the response of any other.
 func (c *CORS) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	origin := r.Header.Get("Origin")
-	// Only the browser fails a request from another origin, so the event is the operator's only sign of it.
+	// A request from an origin that is not allowed fails only in the browser, so this event is the operator's only sign
+	// of it.
 	if isCrossOrigin(r, origin) && !c.allows(origin) {
 		subject := request.SubjectOf(r.Context(), "CORS", request.StateOf(r).Route)
 		c.events.Warn(r.Context(), subject, "an origin is not allowed", origin)
@@ -195,7 +197,7 @@ func (c *CORS) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	cw := &responseWriter{cors: c, origin: origin}
 	cw.ResponseWriter = w
 	cw.Hook = cw
-	cw.BeforeHeader(0) // error responses are written by Caddy, and do not pass cw
+	cw.BeforeHeader(0) // set them now too, because Caddy writes error responses without cw
 	return next.ServeHTTP(cw, r)
 }
 
