@@ -104,7 +104,7 @@ func (s *Set) resumeChain(
 	run.chain.Edits = previous.chain.Edits
 	run.clientHeaders = previous.clientHeaders
 	run.reservedHeaders = previous.reservedHeaders
-	run.unverified = previous.unverified
+	run.ambiguousPreflight = previous.ambiguousPreflight
 	run.detours = previous.detours + 1
 	state.Chain = &run.chain
 
@@ -119,7 +119,7 @@ func (s *Set) resumeChain(
 	entry := &run.links[0]
 	for _, st := range c.steps {
 		if st.index <= lastDone {
-			entry.from = max(entry.from, int16(st.next))
+			entry.resumeAt = max(entry.resumeAt, int16(st.next))
 		}
 		if st.index < m.Chain().Common {
 			for _, name := range st.traits.IdentityHeaders {
@@ -142,5 +142,5 @@ func (s *Set) resumeChain(
 			delete(run.clientHeaders, name)
 		}
 	}
-	return run.end(state, r, entry.ServeHTTP(w, r))
+	return run.noteOutcome(state, r, entry.ServeHTTP(w, r))
 }

@@ -30,13 +30,13 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 	c := s.acquire(m.Chain())
 	defer s.release(c)
 	chain := &request.Chain{Source: m.Chain(), Match: m, Params: &c.params}
-	s.begin(c, chain, request.StateOf(r), r)
+	s.prepareRequest(c, chain, request.StateOf(r), r)
 
-	next := 0
+	firstEligible := 0
 	for i, st := range c.steps {
 		out := &steps[st.index]
-		switch runs, ambiguity, err := st.selects(chain, r); {
-		case i < next:
+		switch runs, ambiguity, err := st.runsForAnyReading(chain, r); {
+		case i < firstEligible:
 			out.State = explain.Skipped
 			out.Why = "another step of this policy takes precedence"
 		case st.when != nil && st.when.LiveInput() != "":
@@ -61,7 +61,7 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 			out.Why = "no guard has accepted the request yet"
 		default:
 			out.State = explain.Runs
-			next = st.next
+			firstEligible = st.next
 		}
 
 		if (st.traits.Admits || st.admission.Public) && out.State != explain.Skipped {

@@ -13,13 +13,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 )
 
-// selects reports whether a step runs for a request. A step that can reject the request runs if its condition holds
-// for any reading, that is, any way in which an upstream may interpret the request.
+// runsForAnyReading reports whether a step runs for a request. A step that can reject the request runs if its condition
+// holds for any reading, that is, any way in which an upstream may interpret the request.
 //
 // If the condition holds only for another reading of the path, ambiguity is the 400 error for that reading. For a step
 // that is not built in, that error is returned as err instead, because the step may judge by the path as it was sent.
-func (st *step) selects(chain *request.Chain, r *http.Request) (runs bool, ambiguity, err error) {
-	if runs, err = st.applies(r); runs || err != nil || st.traits.NeverRejects {
+func (st *step) runsForAnyReading(chain *request.Chain, r *http.Request) (runs bool, ambiguity, err error) {
+	if runs, err = st.conditionHolds(r); runs || err != nil || st.traits.NeverRejects {
 		return runs, nil, err
 	}
 
@@ -39,9 +39,9 @@ func (st *step) selects(chain *request.Chain, r *http.Request) (runs bool, ambig
 	return ambiguity != nil, ambiguity, nil
 }
 
-// admits reports whether a step that runs counts as a guard. It does not if its condition is false for a reading of the
-// path or for one of the repeated values, because the upstream may use that one.
-func (st *step) admits(chain *request.Chain, r *http.Request) bool {
+// countsAsGuard reports whether a step that runs counts as a guard. It does not if its condition is false for a reading
+// of the path or for one of the repeated values, because the upstream may use that one.
+func (st *step) countsAsGuard(chain *request.Chain, r *http.Request) bool {
 	if !st.traits.Admits || st.when == nil {
 		return st.traits.Admits
 	}
@@ -61,9 +61,9 @@ func (st *step) admits(chain *request.Chain, r *http.Request) bool {
 	return chain.Match.Routing.CheckSkipped(st.index, r.URL, failsFor) == nil
 }
 
-// applies evaluates the condition of a step. If that needs a value which the request lacks, the stricter choice is
-// made; where neither is known to be stricter, the request is rejected.
-func (st *step) applies(r *http.Request) (bool, error) {
+// conditionHolds evaluates the condition of a step. If that needs a value which the request lacks, the stricter choice
+// is made; where neither is known to be stricter, the request is rejected.
+func (st *step) conditionHolds(r *http.Request) (bool, error) {
 	if st.when == nil {
 		return true, nil
 	}

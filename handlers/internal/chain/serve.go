@@ -29,17 +29,17 @@ type run struct {
 	// reservedHeaders are the headers of strictGuards that carry credentials, and so are removed after the last step.
 	reservedHeaders []string
 
-	route      admission.Route
-	unverified bool  // the request is an ambiguous preflight
-	detours    uint8 // how often a hook has replaced its service
+	route              admission.Route
+	ambiguousPreflight bool  // the request is an ambiguous preflight
+	detours            uint8 // how often a hook has replaced its service
 }
 
 // link is the handler that a step calls as its next: it runs the rest of the chain.
 type link struct {
 	*run
-	from   int16 // the position in steps at which to continue
-	after  int16 // the index of the step in the source chain
-	admits bool  // the step is a guard, so a request that gets here has been accepted
+	resumeAt     int16 // the position in steps at which to continue
+	stepIndex    int16 // the index of the step in the source chain
+	followsGuard bool  // the step is a guard, so a request that gets here has been accepted
 }
 
 // Serve sends a request through the steps of its match, and to last if all of them admit it.
@@ -58,15 +58,15 @@ func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, las
 	}
 
 	run := s.newRun(c, m, state, last)
-	run.reservedHeaders = s.begin(c, &run.chain, state, r)
+	run.reservedHeaders = s.prepareRequest(c, &run.chain, state, r)
 	run.saveClientRequest(state, r)
 
 	// An ambiguous preflight is not verified: a browser sends it without credentials, and a step responds to it.
-	run.unverified = m.Routing.Ambiguity != nil && m.Route.RespondsToPreflight(r)
-	if m.Routing.Ambiguity == nil || run.unverified {
-		return run.end(state, r, run.links[0].ServeHTTP(w, r))
+	run.ambiguousPreflight = m.Routing.Ambiguity != nil && m.Route.RespondsToPreflight(r)
+	if m.Routing.Ambiguity == nil || run.ambiguousPreflight {
+		return run.noteOutcome(state, r, run.links[0].ServeHTTP(w, r))
 	}
-	return run.end(state, r, s.Verify(m, w, r, &run.links[0]))
+	return run.noteOutcome(state, r, s.Verify(m, w, r, &run.links[0]))
 }
 
 // newRun returns a run with one link for the start of the chain, followed by one for each step.
@@ -80,10 +80,10 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 		chain: request.Chain{Source: m.Chain(), Match: m, Params: &c.params, Errors: c},
 	}
 
-	run.links = append(slices.Grow(run.inlineLinks[:0], len(c.steps)+1), link{run: run, after: -1})
+	run.links = append(slices.Grow(run.inlineLinks[:0], len(c.steps)+1), link{run: run, stepIndex: -1})
 	for i := range c.steps {
 		st := &c.steps[i]
-		next := link{run: run, from: int16(st.next), after: int16(st.index), admits: st.traits.Admits}
+		next := link{run: run, resumeAt: int16(st.next), stepIndex: int16(st.index), followsGuard: st.traits.Admits}
 		run.links = append(run.links, next)
 	}
 	return run
@@ -110,9 +110,9 @@ func (run *run) saveClientRequest(state *request.State, r *http.Request) {
 	}
 }
 
-// end records why a request has ended with err, which may be nil, and which step writes the error response. It returns
-// err.
-func (run *run) end(state *request.State, r *http.Request, err error) error {
+// noteOutcome records why a request has ended with err, which may be nil, and which step writes the error response. It
+// returns err.
+func (run *run) noteOutcome(state *request.State, r *http.Request, err error) error {
 	if err != nil && state.Policy != "" && state.Reason == "" {
 		state.Reason = request.Reason(err)
 	}
@@ -131,7 +131,7 @@ func (run *run) end(state *request.State, r *http.Request, err error) error {
 // errorWriter returns the first step that writes error responses and applies to the request, or nil.
 func (c *compiled) errorWriter(r *http.Request) *step {
 	for i, st := range c.errorWriters {
-		if applies, _ := st.applies(r); applies { // the request has failed already
+		if applies, _ := st.conditionHolds(r); applies { // the request has failed already
 			return &c.errorWriters[i]
 		}
 	}
@@ -141,9 +141,9 @@ func (c *compiled) errorWriter(r *http.Request) *step {
 // Formatted reports whether a step writes the error responses of a request.
 func (c *compiled) Formatted(r *http.Request) bool { return c.errorWriter(r) != nil }
 
-// begin prepares a request for the first step: it sets the placeholders of the route, and removes the identity headers
-// that the client has sent. It returns the result of [gateway.Match.DropReservedHeaders].
-func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *http.Request) (reserved []string) {
+// prepareRequest prepares a request for the first step: it sets the placeholders of the route, and removes the identity
+// headers that the client has sent. It returns the result of [gateway.Match.DropReservedHeaders].
+func (s *Set) prepareRequest(c *compiled, chain *request.Chain, state *request.State, r *http.Request) (reserved []string) {
 	state.Chain = chain
 	state.Index = 0
 	if when := chain.Source.Captures; when != nil && c.readsCaptures {
@@ -162,22 +162,22 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r) // not kept in the run: a cache continues with a copy of the request
 	progress := &state.Script.Admission
 	state.Policy = ""
-	if l.admits {
+	if l.followsGuard {
 		progress.Accept()
 	}
 
-	if int(l.after) < l.chain.Source.Common && l.hookChoseOtherService(state) {
-		return l.continueInChosenChain(int(l.after), w, r)
+	if int(l.stepIndex) < l.chain.Source.Common && l.hookChoseOtherService(state) {
+		return l.continueInChosenChain(int(l.stepIndex), w, r)
 	}
 
-	for i := int(l.from); i < len(l.steps); i++ {
+	for i := int(l.resumeAt); i < len(l.steps); i++ {
 		st := &l.steps[i]
 		next := &l.links[i+1]
-		applies, ambiguity, err := st.selects(&l.chain, r)
+		applies, ambiguity, err := st.runsForAnyReading(&l.chain, r)
 
-		reliesOnStep := applies && progress.Denied(l.route) && next.admits // passing this step would admit the request
-		if reliesOnStep && (ambiguity != nil || !st.admits(&l.chain, r)) {
-			next.admits = false
+		reliesOnStep := applies && progress.Denied(l.route) && next.followsGuard // passing this step would admit the request
+		if reliesOnStep && (ambiguity != nil || !st.countsAsGuard(&l.chain, r)) {
+			next.followsGuard = false
 		}
 		if applies && st.traits.Caches {
 			state.AddIdentity(r.Header, l.identityHeaders)
@@ -200,14 +200,14 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	progress.EndSteps(l.route)
-	return l.leave(w, r, state)
+	return l.finishChain(w, r, state)
 }
 
-// runStep runs the step that precedes l. ambiguity is the result of [step.selects].
+// runStep runs the step that precedes l. ambiguity is the result of [step.runsForAnyReading].
 func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *request.State, ambiguity error) error {
 	if st.handler == nil { // the step is a module
 		var denied error
-		if !l.admits && !st.admission.Public {
+		if !l.followsGuard && !st.admission.Public {
 			denied = l.chain.Match.Denied(&state.Trace)
 		}
 
@@ -224,7 +224,7 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 	}
 
 	state.Enter(&l.chain, st.index)
-	err := st.serve(w, r, state, st.recordForCache(r, st.noteSetHeaders(l)))
+	err := st.serve(w, r, state, st.recordForCache(r, st.recordSetHeadersThen(l)))
 	stoppedHere := err != nil && state.Policy != "" && state.Chain == &l.chain && int(state.Index) == st.index
 	if !stoppedHere {
 		return err
@@ -235,7 +235,7 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 		l.extendRetryAfter(w.Header(), r)
 		state.Enter(&l.chain, st.index)
 	}
-	return asAmbiguity(err, ambiguity)
+	return preferAmbiguityError(err, ambiguity)
 }
 
 // serve runs a policy.
@@ -251,9 +251,9 @@ func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.Sta
 	})
 }
 
-// leave finishes the chain after its last step: it removes the credential headers that no step has replaced, and
+// finishChain finishes the chain after its last step: it removes the credential headers that no step has replaced, and
 // passes the request to the final handler.
-func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.State) error {
+func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *request.State) error {
 	// A step of the service has chosen another service. The service's other steps have run nevertheless.
 	if l.hookChoseOtherService(state) {
 		return l.continueInChosenChain(l.chain.Source.Common-1, w, r)
@@ -267,7 +267,7 @@ func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.Stat
 	}
 
 	if ambiguity := l.chain.Match.Routing.Ambiguity; ambiguity != nil {
-		if l.unverified { // the step has passed the preflight on
+		if l.ambiguousPreflight { // the step has passed the preflight on
 			return ambiguity.Err
 		}
 		state.MarkPersonal() // a cache among the steps does not know the user that Verify saw
@@ -295,8 +295,8 @@ func (l *link) extendRetryAfter(header http.Header, r *http.Request) {
 		return
 	}
 
-	for _, st := range l.steps[l.from:] {
-		if applies, err := st.applies(r); err == nil && !applies {
+	for _, st := range l.steps[l.resumeAt:] {
+		if applies, err := st.conditionHolds(r); err == nil && !applies {
 			continue
 		}
 
@@ -317,7 +317,7 @@ func (s *Set) ServeCORS(chain *gateway.Chain, w http.ResponseWriter, r *http.Req
 	c := s.acquire(chain)
 	defer s.release(c)
 	for _, st := range c.steps {
-		if applies, _ := st.applies(r); applies { // the request has failed already
+		if applies, _ := st.conditionHolds(r); applies { // the request has failed already
 			return st.handler.ServeHTTP(w, r, last)
 		}
 	}

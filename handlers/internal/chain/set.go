@@ -34,9 +34,9 @@ type Set struct {
 	compiler  *condition.Compiler
 	pool      *caddy.UsagePool // of *part, by partKey
 
-	updating sync.Mutex // held while compiling, which requests do not wait for
-	round    int        // counts the calls of Keep
-	closed   bool
+	updating  sync.Mutex // held while compiling, which requests do not wait for
+	keepRound int        // counts the calls of Keep
+	closed    bool
 
 	mu     sync.RWMutex
 	chains map[[sha256.Size]byte]*compiled // written with both locks held
@@ -75,15 +75,15 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 		chains = nil
 	}
 
-	s.round++
+	s.keepRound++
 	for _, chain := range chains {
 		if !chain.OnDemand || s.chains[chain.Key] != nil {
-			s.add(chain).lastKeepRound = s.round
+			s.findOrCompile(chain).lastKeepRound = s.keepRound
 		}
 	}
 
 	for key, c := range s.chains {
-		if c.lastKeepRound != s.round {
+		if c.lastKeepRound != s.keepRound {
 			s.mu.Lock()
 			delete(s.chains, key)
 			s.mu.Unlock()
@@ -116,11 +116,12 @@ func (s *Set) Add(chain *gateway.Chain) error {
 	if s.closed {
 		return nil // Serve compiles it for one request
 	}
-	return s.add(chain).err
+	return s.findOrCompile(chain).err
 }
 
-// add returns the compiled form of a chain, which it compiles and stores if necessary. The caller holds s.updating.
-func (s *Set) add(chain *gateway.Chain) *compiled {
+// findOrCompile returns the compiled form of a chain, which it compiles and stores if necessary. The caller holds
+// s.updating.
+func (s *Set) findOrCompile(chain *gateway.Chain) *compiled {
 	c := s.chains[chain.Key]
 	if c != nil {
 		return c
@@ -145,8 +146,8 @@ func (s *Set) Close() {
 	s.Keep(nil)
 }
 
-// find returns a compiled chain, which the caller must release, or nil.
-func (s *Set) find(chain *gateway.Chain) *compiled {
+// acquireExisting returns a compiled chain, which the caller must release, or nil.
+func (s *Set) acquireExisting(chain *gateway.Chain) *compiled {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	c := s.chains[chain.Key]
@@ -158,7 +159,7 @@ func (s *Set) find(chain *gateway.Chain) *compiled {
 
 // acquire returns a compiled chain, which the caller must release.
 func (s *Set) acquire(chain *gateway.Chain) *compiled {
-	if c := s.find(chain); c != nil {
+	if c := s.acquireExisting(chain); c != nil {
 		return c
 	}
 	return s.compile(chain) // the request was routed by a table that has been replaced since
@@ -167,7 +168,7 @@ func (s *Set) acquire(chain *gateway.Chain) *compiled {
 // acquireOnDemand is like acquire for the chain of a service that a hook has chosen, and adds that chain to the set. A
 // chain with an error is not added, or a client could make the node report a problem.
 func (s *Set) acquireOnDemand(chain *gateway.Chain) *compiled {
-	if c := s.find(chain); c != nil {
+	if c := s.acquireExisting(chain); c != nil {
 		return c
 	}
 

@@ -22,8 +22,8 @@ func (c *compiled) findSetHeaders() {
 	}
 }
 
-// noteSetHeaders returns a handler that records the headers that the step has set, and then calls next.
-func (st *step) noteSetHeaders(next caddyhttp.Handler) caddyhttp.Handler {
+// recordSetHeadersThen returns a handler that records the headers that the step has set, and then calls next.
+func (st *step) recordSetHeadersThen(next caddyhttp.Handler) caddyhttp.Handler {
 	if len(st.setHeaders) == 0 {
 		return next
 	}

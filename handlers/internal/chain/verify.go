@@ -13,9 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// asAmbiguity returns ambiguity instead of a guard's 401 or 403, if the guard has run only because of another reading
-// of the path. Otherwise ambiguity is nil, and it returns rejection.
-func asAmbiguity(rejection, ambiguity error) error {
+// preferAmbiguityError returns ambiguity instead of a guard's 401 or 403, if the guard has run only because of another
+// reading of the path. Otherwise ambiguity is nil, and it returns rejection.
+func preferAmbiguityError(rejection, ambiguity error) error {
 	status := request.StatusOf(rejection)
 	if ambiguity != nil && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
 		return ambiguity
@@ -35,7 +35,7 @@ func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, ne
 	request.StateOf(r).MarkPersonal()
 	identity := http.Header{}
 	for _, other := range ambiguity.Routes {
-		if passed, err := s.verifyAs(gateway.RouteOf(other), m, w, r, identity); !passed {
+		if passed, err := s.verifyForRoute(gateway.RouteOf(other), m, w, r, identity); !passed {
 			return err
 		}
 	}
@@ -49,10 +49,10 @@ func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, ne
 	return next.ServeHTTP(w, r)
 }
 
-// verifyAs does the work of Verify for one other route. It runs the missing steps regardless of their conditions. Ahead
-// of a limit it also runs the authentication steps, because the limit may count by user. It adds the identity headers
-// that the request should get to identity.
-func (s *Set) verifyAs(
+// verifyForRoute does the work of Verify for one other route. It runs the missing steps regardless of their conditions.
+// Ahead of a limit it also runs the authentication steps, because the limit may count by user. It adds the identity
+// headers that the request should get to identity.
+func (s *Set) verifyForRoute(
 	other *gateway.Route, m gateway.Match, w http.ResponseWriter, r *http.Request, identity http.Header,
 ) (passed bool, err error) {
 	c := s.acquire(other.Chain)
@@ -72,7 +72,7 @@ func (s *Set) verifyAs(
 		Match:  gateway.Match{Route: other, Routing: router.Match{Route: other.Route, Path: m.Routing.Path}},
 		Params: &c.params,
 	}
-	s.begin(c, chain, request.StateOf(detached), detached)
+	s.prepareRequest(c, chain, request.StateOf(detached), detached)
 
 	var handler caddyhttp.Handler = caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
 		for _, name := range c.identityHeaders {
@@ -107,7 +107,7 @@ func (s *Set) verifyAs(
 	}
 
 	if err = handler.ServeHTTP(w, detached); err != nil {
-		return false, asAmbiguity(err, m.Routing.Ambiguity.Err)
+		return false, preferAmbiguityError(err, m.Routing.Ambiguity.Err)
 	}
 	return passed, nil
 }

@@ -44,9 +44,9 @@ var operators = []string{
 }
 
 // These patterns identify the placeholders whose values are determined by the method, URL and headers alone: those
-// that match knownInAdvance, but not connectionSpecific.
+// that match requestPlaceholder, but not connectionSpecific.
 var (
-	knownInAdvance     = regexp.MustCompile(`^http\.(request|dgate)\.`)
+	requestPlaceholder = regexp.MustCompile(`^http\.(request|dgate)\.`)
 	connectionSpecific = regexp.MustCompile(`^http\.request\.(remote|tls|proto|local|uuid|duration)`)
 )
 
@@ -73,7 +73,7 @@ func (cc *Compiler) compile(source string, anyItem bool) (*Condition, error) {
 	}
 
 	ast.PostOrderVisit(
-		parsed.NativeRep().Expr(), ast.NewExprVisitor(func(e ast.Expr) { err = cmp.Or(err, c.inspect(e)) }),
+		parsed.NativeRep().Expr(), ast.NewExprVisitor(func(e ast.Expr) { err = cmp.Or(err, c.checkAndAdaptNode(e)) }),
 	)
 	if err != nil {
 		return nil, err
@@ -107,8 +107,8 @@ func forbiddenPlaceholder(name string) error {
 	)
 }
 
-// inspect rejects a node that could read more than the request, and selects how its placeholders are read.
-func (c *Condition) inspect(expr ast.Expr) error {
+// checkAndAdaptNode rejects a node that could read more than the request, and selects how its placeholders are read.
+func (c *Condition) checkAndAdaptNode(expr ast.Expr) error {
 	if text, ok := expr.AsLiteral().(types.String); ok &&
 		(hasBrace(string(text)) || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
 		return when.ErrBrace
@@ -128,7 +128,7 @@ func (c *Condition) inspect(expr ast.Expr) error {
 		if name, ok := strings.CutPrefix(key, policyinfo.QueryPrefix); ok {
 			c.queryNames = append(c.queryNames, name)
 		}
-		if !knownInAdvance.MatchString(key) || connectionSpecific.MatchString(key) {
+		if !requestPlaceholder.MatchString(key) || connectionSpecific.MatchString(key) {
 			c.liveInput = "{" + key + "}"
 		}
 	case matchers[name].build != nil:

@@ -65,18 +65,18 @@ func (w *itemRewriter) rewrite(e ast.Expr, negated bool) {
 	case celops.NotEquals:
 		if negated {
 			equals := w.NewCall(w.nextID(), celops.Equals, call.Args()...)
-			w.extend(equals)
+			w.extendToItems(equals)
 			e.SetKindCase(w.NewCall(e.ID(), celops.LogicalNot, equals))
 		}
 	case celops.Equals, celops.In, "startsWith", "endsWith", "matches":
 		if !negated {
-			w.extend(e)
+			w.extendToItems(e)
 		}
 	}
 }
 
-// extend turns a comparison such as `claim == x` into `([claim] + items).exists(item, item == x)`.
-func (w *itemRewriter) extend(comparison ast.Expr) {
+// extendToItems turns a comparison such as `claim == x` into `([claim] + items).exists(item, item == x)`.
+func (w *itemRewriter) extendToItems(comparison ast.Expr) {
 	const item, found = "@item", "@found"
 	claim := claimIn(comparison.AsCall())
 	if claim == nil {
