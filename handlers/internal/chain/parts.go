@@ -77,7 +77,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 		)
 	}
 
-	p := s.loadPart(c, partKey{source.Policy, source.OptionsText()}, func() *part {
+	p := s.loadPart(c, partKey{policy: source.Policy, source: source.OptionsText()}, func() *part {
 		return s.newHandler(spec, source.Options)
 	})
 	st.handler = p.handler

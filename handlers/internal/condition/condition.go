@@ -52,7 +52,7 @@ var (
 
 // Compile checks and compiles an expression.
 func (cc *Compiler) Compile(source string) (*Condition, error) {
-	c, err := cc.compile(source, false)
+	c, err := cc.compile(source, false) // claims are compared as a whole
 	if err == nil && c.reads.Does(policyinfo.User) {
 		c.anyItem, err = cc.compile(source, true)
 	}
