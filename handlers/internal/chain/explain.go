@@ -18,7 +18,10 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 	if m.Routing.Ambiguity != nil {
 		rejection = m.Routing.Ambiguity.Err
 	}
+	// denied is the error for a request that no guard accepts, or nil if the route needs no guard.
 	denied := m.Denied(new(gateway.Trace))
+	// Neither error applies if routing has rejected the request for another reason, or if a step answers it as a
+	// preflight.
 	if m.Routing.Rejection != nil || m.Route.RespondsToPreflight(r) {
 		rejection = nil
 		denied = nil
@@ -32,7 +35,7 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 	chain := &request.Chain{Source: m.Chain(), Match: m, Params: &c.params}
 	s.prepareRequest(c, chain, request.StateOf(r), r)
 
-	firstEligible := 0
+	firstEligible := 0 // earlier positions belong to an exclusive policy of which a step has run
 	for i, st := range c.steps {
 		out := &steps[st.index]
 		switch runs, ambiguity, err := st.runsForAnyReading(chain, r); {
@@ -64,6 +67,7 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 			firstEligible = st.next
 		}
 
+		// Credentials are unknown here, so a guard that may run is assumed to accept the request.
 		if (st.traits.Admits || st.admission.Public) && out.State != explain.Skipped {
 			denied = nil
 		}

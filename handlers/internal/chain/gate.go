@@ -30,6 +30,7 @@ func (run *run) serveGated(
 	}
 
 	defer func() {
+		// Drop is set if the gate has withheld the response.
 		if !g.Drop {
 			return
 		}
@@ -50,6 +51,7 @@ func (run *run) serveGated(
 				"move it after them, or set public: true on its step", cmp.Or(source.Policy, "module "+source.Module))
 	}()
 
+	// A step that has written nothing still responds, so the gate must decide about that response too.
 	if err = serve(g); err == nil && !g.decided {
 		g.BeforeHeader(http.StatusOK) // the status that the server would send
 	}

@@ -41,6 +41,7 @@ func (s *Set) Try(field string, source resource.Step) error {
 	defer s.release(c)
 
 	st, err := s.newStep(c, field, source)
+	// The step's flags guard and public must suit its policy.
 	if err == nil && source.Guard && !st.traits.Admits {
 		return resource.Invalid(
 			field+".guard", "", "cannot be true: with these options, %s admits anonymous clients", source.Policy,
@@ -65,6 +66,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 
 	if source.Module != "" {
 		st.traits = source.Traits()
+		// A step that may reject requests also runs if one item of a list claim satisfies its condition.
 		st.when = st.when.AnyItem()
 		return st, nil
 	}
@@ -81,7 +83,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 		return s.newHandler(spec, source.Options)
 	})
 	st.handler = p.handler
-	st.traits = p.traits.Declared(source.Guard)
+	st.traits = p.traits.Declared(source.Guard) // a step with guard: true counts as a guard
 	if !st.traits.NeverRejects {
 		st.when = st.when.AnyItem()
 	}
@@ -133,6 +135,7 @@ func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 		return &part{err: err}
 	}
 
+	// A rehearsal must have no side effects, so only policies that declare it safe really run.
 	if s.rehearsal && declared.Rehearsal != policy.Run {
 		_, caches := handler.(policy.Cacher)
 		handler = standIn{name: spec.Name, mode: declared.Rehearsal, options: string(options), caches: caches}
@@ -158,10 +161,11 @@ type standIn struct {
 	name    string
 	mode    policy.Rehearsal
 	options string
-	caches  bool // a changed cache makes requests undecided
+	caches  bool // the policy is a cache, whose options are not recorded as an effect
 }
 
-// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+// ServeHTTP implements [caddyhttp.MiddlewareHandler]. It skips the policy if that is allowed, and records its options
+// so that the rehearsal notices a change. Otherwise it ends the request, whose outcome is then unknown.
 func (s standIn) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	if s.mode == policy.Skip {
 		if run := rehearsal.Of(r.Context()); run != nil && !s.caches {

@@ -20,7 +20,9 @@ func (s *Set) TryCondition(when string) error {
 	return err
 }
 
-// Holds evaluates the condition of a route. It sets no placeholder, because the route may be a candidate's.
+// Holds evaluates the condition of a route for one reading: a way in which an upstream may interpret the request.
+// repeats is the result of [condition.Condition.Repeats], by which the caller knows whether repeated values allow
+// further readings. It sets no placeholder, because the route may be a candidate's.
 func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading) (holds bool, repeats int, err error) {
 	c := s.acquire(when)
 	defer s.release(c)

@@ -28,10 +28,12 @@ func (st *step) runsForAnyReading(chain *request.Chain, r *http.Request) (runs b
 			return chain.Params.ParamIn(chain.Match.Routing, u.Path, name)
 		})
 	}
+	// The request itself has several readings, as with a repeated header.
 	if st.when.Varies(r) && holdsFor(r.URL) {
 		return true, nil, nil
 	}
 
+	// Try the other readings of the path.
 	ambiguity = chain.Match.Routing.CheckSkipped(st.index, r.URL, holdsFor)
 	if ambiguity != nil && st.traits.Guard == policy.UnknownGuard {
 		return false, nil, ambiguity
@@ -40,7 +42,7 @@ func (st *step) runsForAnyReading(chain *request.Chain, r *http.Request) (runs b
 }
 
 // countsAsGuard reports whether a step that runs counts as a guard. It does not if its condition is false for a reading
-// of the path or for one of the repeated values, because the upstream may use that one.
+// of the path, or for one value of a repeated header or parameter, because the upstream may use that one.
 func (st *step) countsAsGuard(chain *request.Chain, r *http.Request) bool {
 	if !st.traits.Admits || st.when == nil {
 		return st.traits.Admits
@@ -75,9 +77,9 @@ func (st *step) conditionHolds(r *http.Request) (bool, error) {
 	case !errors.Is(err, condition.ErrUnset):
 		return false, fmt.Errorf("use: when: %w", err)
 	case st.traits.Guard == policy.KnownGuard || st.traits.InRejectingPhase:
-		return true, nil
+		return true, nil // run a step that may reject
 	case st.traits.Guard == policy.NoGuard && st.traits.HasPhase:
-		return false, nil
+		return false, nil // skip a step that never does
 	}
 	return false, caddyhttp.Error(http.StatusBadRequest, fmt.Errorf("use: when: %w", err))
 }

@@ -24,13 +24,13 @@ type run struct {
 	last          caddyhttp.Handler
 	links         []link
 	inlineLinks   [3]link     // holds the links of up to two steps, which saves an allocation
-	clientHeaders http.Header // the client's values of the ambiguous headers
+	clientHeaders http.Header // the headers as the client sent them; see saveClientRequest
 
 	// reservedHeaders are the headers of strictGuards that carry credentials, and so are removed after the last step.
 	reservedHeaders []string
 
 	route              admission.Route
-	ambiguousPreflight bool  // the request is an ambiguous preflight
+	ambiguousPreflight bool  // it is served without Verify, and must not reach the upstream
 	detours            uint8 // how often a hook has replaced its service
 }
 
@@ -38,7 +38,7 @@ type run struct {
 type link struct {
 	*run
 	resumeAt     int16 // the position in steps at which to continue
-	stepIndex    int16 // the index of the step in the source chain
+	stepIndex    int16 // the index of the step in the source chain; -1 for the start
 	followsGuard bool  // the step is a guard, so a request that gets here has been accepted
 }
 
@@ -46,8 +46,9 @@ type link struct {
 func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
 	state := request.StateOf(r)
 	chain := m.Chain()
+	// Until the steps begin, an error must not be taken for a request that the guards have accepted.
 	state.Script.Admission.GuardsUnknown()
-	if chain == nil {
+	if chain == nil { // without steps of its own, only an ambiguous path brings a request here
 		return s.Verify(m, w, r, last)
 	}
 
@@ -98,6 +99,8 @@ func (run *run) saveClientRequest(state *request.State, r *http.Request) {
 		return
 	}
 
+	// The policy llm needs to tell what the client has sent from what steps have set. After a change of service, the
+	// first copy stays.
 	extra := state.Extra()
 	if run.detours == 0 || extra.Sent == nil {
 		extra.Sent = r.Header.Clone()
@@ -113,6 +116,7 @@ func (run *run) saveClientRequest(state *request.State, r *http.Request) {
 // noteOutcome records why a request has ended with err, which may be nil, and which step writes the error response. It
 // returns err.
 func (run *run) noteOutcome(state *request.State, r *http.Request, err error) error {
+	// state.Policy names the step at which the request has stopped.
 	if err != nil && state.Policy != "" && state.Reason == "" {
 		state.Reason = request.Reason(err)
 	}
@@ -142,7 +146,8 @@ func (c *compiled) errorWriter(r *http.Request) *step {
 func (c *compiled) Formatted(r *http.Request) bool { return c.errorWriter(r) != nil }
 
 // prepareRequest prepares a request for the first step: it sets the placeholders of the route, and removes the identity
-// headers that the client has sent. It returns the result of [gateway.Match.DropReservedHeaders].
+// and reserved headers that the client has sent. It returns the reserved headers that must stay until the last step,
+// because they carry credentials.
 func (s *Set) prepareRequest(c *compiled, chain *request.Chain, state *request.State, r *http.Request) (reserved []string) {
 	state.Chain = chain
 	state.Index = 0
@@ -157,7 +162,8 @@ func (s *Set) prepareRequest(c *compiled, chain *request.Chain, state *request.S
 	return chain.Match.DropReservedHeaders(r.Header, c.credentials.Headers)
 }
 
-// ServeHTTP runs the next step that applies, by the rules of package [admission].
+// ServeHTTP runs the next step that applies, or finishes the chain. Package [admission] decides whether a step may run
+// before a guard has accepted the request.
 func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r) // not kept in the run: a cache continues with a copy of the request
 	progress := &state.Script.Admission
@@ -166,6 +172,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		progress.Accept()
 	}
 
+	// The first Common steps are the same for every service, so the request can still move to the chain of another.
 	if int(l.stepIndex) < l.chain.Source.Common && l.hookChoseOtherService(state) {
 		return l.continueInChosenChain(int(l.stepIndex), w, r)
 	}
@@ -176,6 +183,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		applies, ambiguity, err := st.runsForAnyReading(&l.chain, r)
 
 		reliesOnStep := applies && progress.Denied(l.route) && next.followsGuard // passing this step would admit the request
+		// The step runs only as a precaution, so passing it must not count as being accepted.
 		if reliesOnStep && (ambiguity != nil || !st.countsAsGuard(&l.chain, r)) {
 			next.followsGuard = false
 		}
@@ -203,9 +211,11 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	return l.finishChain(w, r, state)
 }
 
-// runStep runs the step that precedes l. ambiguity is the result of [step.runsForAnyReading].
+// runStep runs the step that precedes l, with l as its next handler. ambiguity is the result of
+// [step.runsForAnyReading].
 func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *request.State, ambiguity error) error {
 	if st.handler == nil { // the step is a module
+		// denied is the error to which the module's response is subject while no guard has accepted the request.
 		var denied error
 		if !l.followsGuard && !st.admission.Public {
 			denied = l.chain.Match.Denied(&state.Trace)
@@ -230,7 +240,8 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 		return err
 	}
 
-	// This step has rejected the request.
+	// This step has rejected the request. If it is a rate limit, later limits may need a longer wait. Asking them
+	// changes the current step, which is then restored.
 	if state.Limited {
 		l.extendRetryAfter(w.Header(), r)
 		state.Enter(&l.chain, st.index)
@@ -238,7 +249,7 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 	return preferAmbiguityError(err, ambiguity)
 }
 
-// serve runs a policy.
+// serve runs a policy. For one that may respond with content, it preserves the response headers that modules have set.
 func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.State, next caddyhttp.Handler) error {
 	if !st.traits.Caches && !st.traits.MayReachUpstream {
 		return st.handler.ServeHTTP(w, r, next)
@@ -260,6 +271,7 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 	}
 
 	state.Script.Admission.LeaveChain()
+	// A header that still has the client's value was not set by a step.
 	for _, name := range append(slices.Clip(l.ambiguousHeaders), l.reservedHeaders...) {
 		if slices.Equal(r.Header[name], l.clientHeaders[name]) {
 			delete(r.Header, name)
@@ -273,6 +285,8 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 		state.MarkPersonal() // a cache among the steps does not know the user that Verify saw
 	}
 
+	// Steps may have left work for the moment before proxying. It is skipped for a request that will be rejected
+	// anyway.
 	extra := state.PeekExtra()
 	if extra == nil || state.Script.Admission.Denied(l.route) || l.chain.Match.Routing.Rejection != nil {
 		return l.last.ServeHTTP(w, r)

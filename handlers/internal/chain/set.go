@@ -2,10 +2,18 @@
 // traits.
 //
 // A [Set] (set.go) holds the compiled chains. compile.go builds one from the shared handlers and conditions in
-// parts.go, and admission.go, cachesafe.go, examine.go and setheaders.go analyze its steps. serve.go runs a request
-// through a chain: select.go decides which steps apply, gate.go enforces strictGuards, detour.go switches to the chain
-// of another service, and verify.go handles ambiguous paths. route.go evaluates the conditions of routes. explain.go
-// and lint.go describe steps without running them.
+// parts.go, and these files analyze its steps:
+//   - admission.go: which steps could respond before the guards have accepted a request
+//   - cachesafe.go and examine.go: when a cache is bypassed, and what it must know about earlier steps
+//   - setheaders.go: which headers steps have set, for the policy llm
+//
+// serve.go runs a request through a chain, with the help of:
+//   - select.go: which steps apply, by their `when`
+//   - gate.go: withholding early responses under strictGuards
+//   - detour.go: switching to the steps of the service that fetchUpstream has chosen
+//   - verify.go: the guards of other routes, for a path that an upstream may interpret differently
+//
+// route.go evaluates the conditions of routes. explain.go and lint.go describe steps without running them.
 package chain
 
 import (
@@ -77,6 +85,8 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 
 	s.keepRound++
 	for _, chain := range chains {
+		// The chain of a service that hooks may choose is compiled only when a request needs it, but is kept from then
+		// on.
 		if !chain.OnDemand || s.chains[chain.Key] != nil {
 			s.findOrCompile(chain).lastKeepRound = s.keepRound
 		}

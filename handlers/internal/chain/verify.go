@@ -40,6 +40,7 @@ func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, ne
 		}
 	}
 
+	// nil stands for an identity header that no step has set, which the client must not supply.
 	for name, values := range identity {
 		r.Header[name] = values
 		if values == nil {
@@ -60,11 +61,13 @@ func (s *Set) verifyForRoute(
 	if c.err != nil {
 		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
+	// An ambiguous header carries a credential on its way in, and the identity afterward.
 	if c.ambiguousHeaders != nil { // the route's own steps may need the credential in such a header
 		return false, m.Routing.Ambiguity.Err
 	}
 
-	// Without cancellation, the copy reads the placeholders of r at once, instead of when r has ended.
+	// The steps run on a copy of the request. Without cancellation, the copy reads the placeholders of r at once,
+	// instead of when r has ended.
 	detached := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), w)
 	request.StateOf(detached).Names = other.Names
 	chain := &request.Chain{

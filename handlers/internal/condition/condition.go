@@ -32,8 +32,8 @@ var ErrUnset = errors.New("a placeholder is not set")
 type Condition struct {
 	program    cel.Program
 	reads      fields
-	queryNames []string // the query parameters that placeholders read; a matcher checks its own
-	liveInput  string
+	queryNames []string   // the query parameters that placeholders read; a matcher checks its own
+	liveInput  string     // see LiveInput
 	anyItem    *Condition // nil if it reads no claim
 }
 
@@ -59,7 +59,8 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 	return c, err
 }
 
-// compile compiles an expression, for which anyItem selects the variant of [Condition.AnyItem].
+// compile parses, checks and compiles an expression. With anyItem, comparisons also hold for single items of list
+// claims; see [Condition.AnyItem].
 func (cc *Compiler) compile(source string, anyItem bool) (*Condition, error) {
 	parsed, err := when.Parse(source)
 	if err != nil {
@@ -107,8 +108,10 @@ func forbiddenPlaceholder(name string) error {
 	)
 }
 
-// checkAndAdaptNode rejects a node that could read more than the request, and selects how its placeholders are read.
+// checkAndAdaptNode rejects a node of the syntax tree that could read more than the request. It records what the node
+// reads, and makes its placeholders yield the type with which they are compared.
 func (c *Condition) checkAndAdaptNode(expr ast.Expr) error {
+	// A string must not contain a placeholder, nor the call that the parser has replaced one with.
 	if text, ok := expr.AsLiteral().(types.String); ok &&
 		(hasBrace(string(text)) || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
 		return when.ErrBrace
@@ -135,6 +138,7 @@ func (c *Condition) checkAndAdaptNode(expr ast.Expr) error {
 		c.liveInput = cmp.Or(c.liveInput, matchers[name].liveInput)
 	case !slices.Contains(operators, name):
 		return fmt.Errorf("%s cannot be used here", strings.Trim(name, "_@"))
+		// The remaining cases are operators. The other operands show which type a placeholder should have.
 	case name == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
 		setPlaceholderReader(listFunc, args[1])
 	case strings.ContainsAny(name, "<>") && !hasLiteral(args, types.StringType):
@@ -193,6 +197,7 @@ func (c *Condition) Match(r *http.Request) (bool, error) {
 		r.Method = http.MethodGet
 	}
 
+	// A malformed parameter that the condition reads is an error. Only the error is of interest here.
 	if c.queryNames != nil {
 		if _, err := dropMalformedPairs(r.URL.RawQuery, c.queryNames); err != nil {
 			return false, err

@@ -48,6 +48,7 @@ func NewCompiler(ctx caddy.Context) *Compiler {
 
 // newEnvironment declares the request variable, the functions that read placeholders, and the matchers.
 func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
+	// Each function takes the request and one more argument.
 	declare := func(name string, arg, result *cel.Type, call func(input, ref.Val) ref.Val) cel.EnvOption {
 		return cel.Function(
 			name, cel.Overload(name, []*cel.Type{requestType(), arg}, result),
@@ -138,6 +139,7 @@ func (cc *Compiler) precompileMatcher(node interpreter.Interpretable) (interpret
 	if !ok || matchers[call.Function()].build == nil {
 		return node, nil
 	}
+	// Argument 0 is the request, and argument 1 has those of the matcher.
 	args, ok := call.Args()[1].(interpreter.InterpretableConst)
 	if !ok {
 		return node, nil
@@ -160,6 +162,7 @@ func (in input) placeholder(key string) any {
 	}
 
 	value, _ := in.r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Get(key)
+	// A claim that has no text form, such as an object, must not look unset.
 	if name, ofUser := strings.CutPrefix(key, "http.auth.user."); ofUser && value == "" {
 		return request.StateOf(in.r).Script.Identity.Claims.Opaque(name)
 	}

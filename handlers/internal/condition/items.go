@@ -59,10 +59,10 @@ func (w *itemRewriter) rewrite(e ast.Expr, negated bool) {
 	case celops.LogicalAnd, celops.LogicalOr:
 		w.rewrite(call.Args()[0], negated)
 		w.rewrite(call.Args()[1], negated)
-	case celops.Conditional:
+	case celops.Conditional: // only the two results are rewritten, not the test
 		w.rewrite(call.Args()[1], negated)
 		w.rewrite(call.Args()[2], negated)
-	case celops.NotEquals:
+	case celops.NotEquals: // !(a != b) is a match, like a == b
 		if negated {
 			equals := w.NewCall(w.nextID(), celops.Equals, call.Args()...)
 			w.extendToItems(equals)
