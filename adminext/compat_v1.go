@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// v1Collection holds the original DGate's endpoints at /api/v1/<kind>.
-var v1Collection = methods{
+// v1KindMethods holds the original DGate's endpoints at /api/v1/<kind>.
+var v1KindMethods = methods{
 	http.MethodGet:    {run: listV1, need: permRead},
 	http.MethodPut:    {run: putV1, need: permWrite},
 	http.MethodDelete: {run: deleteBodyV1, need: permWrite},

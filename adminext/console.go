@@ -11,7 +11,7 @@ import (
 func serveRoot(c *call) (*reply, error) {
 	if !console.Wanted(c.r) {
 		c.w.Header().Add("Vary", "Accept")
-		if err := c.openStore(); err != nil {
+		if err := c.openStoreAndCatchUp(); err != nil {
 			return nil, err
 		}
 		return banner(c)

@@ -121,7 +121,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	// A request with an unverified bearer token learns of a routing error only after the token has been checked.
 	e, err := c.findEndpoint()
 	if creds, _ := siteCredentialsOf(c.r); err != nil && creds.bearer == "" {
-		h.loadIndex(c)
+		h.setIndexFromApp(c)
 		return nil, err
 	}
 	routeErr := err
@@ -149,7 +149,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		c.w.Header().Set("X-DGate-Unattended", "true") // so that clients can detect an older server
 	}
 
-	if err := c.readLintOptions(); err != nil {
+	if err := c.applyLintOptions(); err != nil {
 		return nil, err
 	}
 	if e.secretAction != "" {
@@ -159,26 +159,26 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	}
 
 	if !e.needsNoStore {
-		if err := c.openStore(); err != nil {
+		if err := c.openStoreAndCatchUp(); err != nil {
 			return nil, err
 		}
-		if err := c.requireData(e); err != nil {
+		if err := c.requireClusterData(e); err != nil {
 			return nil, err
 		}
 	}
 	return e.run(c)
 }
 
-// loadIndex sets c.index for an error response that is sent before the app has been looked up.
-func (h *Handler) loadIndex(c *call) {
+// setIndexFromApp sets c.index for an error response that is sent before the app has been looked up.
+func (h *Handler) setIndexFromApp(c *call) {
 	if app, err := h.lookupApp(); err == nil {
 		c.index = app.Index()
 	}
 }
 
-// openStore opens the store and sets c.db. It then waits until this node's state is as recent as the "consistency" and
-// "index" query parameters require.
-func (c *call) openStore() error {
+// openStoreAndCatchUp opens the store and sets c.db. It then waits until this node's state is as recent as the
+// "consistency" and "index" query parameters require.
+func (c *call) openStoreAndCatchUp() error {
 	ctx, cancel := context.WithTimeout(c.r.Context(), maxWait)
 	defer cancel()
 
@@ -222,7 +222,7 @@ func (c *call) openStore() error {
 		if err != nil {
 			return err
 		}
-		if err := c.awaitTable(ctx, index); err != nil {
+		if err := c.awaitRoutingTable(ctx, index); err != nil {
 			return err
 		}
 	}
@@ -231,13 +231,13 @@ func (c *call) openStore() error {
 	return nil
 }
 
-// awaitTable waits until the routing table and the certificates reflect index, which this node has already applied. The
-// table skips entries that change nothing, so the wait is for the latest change and not for index itself. A resource
-// that fails to compile is not an error here, because clients could then not repair it.
-func (c *call) awaitTable(ctx context.Context, index uint64) error {
-	code := c.writer().Code
+// awaitRoutingTable waits until the routing table and the certificates reflect index, which this node has already
+// applied. The table skips entries that change nothing, so the wait is for the latest change and not for index itself.
+// A resource that fails to compile is not an error here, because clients could then not repair it.
+func (c *call) awaitRoutingTable(ctx context.Context, index uint64) error {
+	compiler := c.writer().Code
 	latest := c.db.Changelog().LatestIndex
-	if code == nil || latest == 0 {
+	if compiler == nil || latest == 0 {
 		return nil
 	}
 
@@ -246,7 +246,7 @@ func (c *call) awaitTable(ctx context.Context, index uint64) error {
 		return err // the entry only named a new or recovered cluster, so the table skips it too
 	}
 
-	if code.Live(ctx, latest) != nil && ctx.Err() != nil {
+	if compiler.Live(ctx, latest) != nil && ctx.Err() != nil {
 		return resource.Errorf(resource.IndexTimeout, "this node has index %d, but does not serve it yet", index)
 	}
 	return nil
@@ -286,7 +286,7 @@ func (c *call) findEndpoint() (endpoint, error) {
 		return endpoint{}, pageNotFound()
 	}
 
-	found, err := c.methodsOf(segments)
+	found, err := c.resolvePath(segments)
 	if err != nil {
 		return endpoint{}, err
 	}
@@ -298,13 +298,13 @@ func (c *call) findEndpoint() (endpoint, error) {
 	if e, ok := found[method]; ok {
 		return e, nil
 	}
-	return endpoint{}, &methodError{allow: found.allow()}
+	return endpoint{}, &methodError{allow: found.allowHeader()}
 }
 
-// methodsOf returns the endpoints for a path, given as its segments after /dgate. If the path has a resource kind or
-// parameters, methodsOf stores them in c.kind and c.key.
-func (c *call) methodsOf(segments []string) (methods, error) {
-	for _, p := range nodePaths {
+// resolvePath returns the endpoints for a path, given as its segments after /dgate. If the path has a resource kind or
+// parameters, resolvePath stores them in c.kind and c.key.
+func (c *call) resolvePath(segments []string) (methods, error) {
+	for _, p := range fixedPaths {
 		if pathEquals(segments, p.path...) {
 			return p.methods, nil
 		}
@@ -314,7 +314,7 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	case pathEquals(segments, "schema", "resources"):
 		return methods{http.MethodGet: {run: resourceSchema, needsNoStore: true, need: permRead}}, nil
 	case pathEquals(segments, "schema", "openapi"):
-		// Listing this path in nodePaths would cause an initialization cycle.
+		// Listing this path in fixedPaths would cause an initialization cycle.
 		return methods{http.MethodGet: {run: openAPI, needsNoStore: true, need: permRead}}, nil
 	case len(segments) >= 3 && pathEquals(segments[:3], "api", "v1", "instances"):
 		c.pathParams = segments[3:]
@@ -361,30 +361,30 @@ func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 		return consumerUsageMethods, nil
 	}
 
-	inCollection := kind.Scope == resource.InCollection
+	isDocument := kind.Scope == resource.InCollection
 	switch len(c.pathParams) {
 	case 0:
-		if inCollection {
-			return v1Documents, nil
+		if isDocument {
+			return v1DocumentListMethods, nil
 		}
-		return v1Collection, nil
+		return v1KindMethods, nil
 	case len(kind.KeyFields()):
 		return itemMethods, nil
 	case 1:
-		if inCollection {
-			return v1Document, nil
+		if isDocument {
+			return v1DocumentMethods, nil
 		}
 		return v1ItemMethods(kind), nil
 	case 2:
-		if inCollection {
-			return documentListing, nil
+		if isDocument {
+			return documentListingMethods, nil
 		}
 	}
 	return nil, pageNotFound()
 }
 
-// allow returns the value of the Allow header.
-func (m methods) allow() string {
+// allowHeader returns the value of the Allow header.
+func (m methods) allowHeader() string {
 	var names []string
 	for name := range m {
 		names = append(names, name)

@@ -21,7 +21,7 @@ const (
 
 // readBody reads the request body, up to the kind's size limit.
 func readBody(w http.ResponseWriter, r *http.Request, kind *resource.Kind) ([]byte, error) {
-	return readBodyUpTo(kind.MaxBody, sourceLimits[kind.Name], w, r)
+	return readBodyUpTo(kind.MaxBody, tooLargeHints[kind.Name], w, r)
 }
 
 // readBodyUpTo reads a request body of at most limit bytes. If the body is larger, it returns an error whose message
@@ -54,9 +54,9 @@ func readBodyUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Reque
 	return data, nil
 }
 
-// sourceLimits holds hints for the "body too large" error, by kind. Base64 makes the body larger than its content, so
+// tooLargeHints holds hints for the "body too large" error, by kind. Base64 makes the body larger than its content, so
 // the hint states the limit on the content.
-var sourceLimits = map[string]string{
+var tooLargeHints = map[string]string{
 	"module": fmt.Sprintf("; module source is limited to %d MiB", resource.MaxModuleSize>>20),
 }
 
@@ -77,10 +77,10 @@ func (r *deadlineReader) Read(b []byte) (int, error) {
 
 // nextDeadline returns the deadline for a read that starts now.
 func (r *deadlineReader) nextDeadline(now time.Time) time.Time {
-	pause := now.Add(uploadPause)
-	total := r.start.Add(uploadGrace + time.Duration(r.bytesRead)*time.Second/uploadRate)
-	if total.Before(pause) {
-		return total
+	byPause := now.Add(uploadPause)
+	byRate := r.start.Add(uploadGrace + time.Duration(r.bytesRead)*time.Second/uploadRate)
+	if byRate.Before(byPause) {
+		return byRate
 	}
-	return pause
+	return byPause
 }

@@ -22,15 +22,15 @@ type Need struct {
 // Needs returns the permission required by each of the [Endpoints].
 func Needs() map[string]Need {
 	all := map[string]Need{}
-	for name, e := range endpoints() {
+	for name, e := range allEndpoints() {
 		all[name] = requirements[e.need]
 	}
 	return all
 }
 
-// endpoints returns all endpoints by method and path. It routes every path that may exist, with placeholders for its
+// allEndpoints returns all endpoints by method and path. It routes every path that may exist, with placeholders for its
 // parameters.
-func endpoints() map[string]endpoint {
+func allEndpoints() map[string]endpoint {
 	paths := [][]string{
 		{"cluster", "members", "{id}"},
 		{"api", "v1", "instances"},
@@ -41,7 +41,7 @@ func endpoints() map[string]endpoint {
 		{"schema", "openapi"},
 	}
 
-	for _, p := range nodePaths {
+	for _, p := range fixedPaths {
 		paths = append(paths, p.path)
 	}
 	for name := range maps.Keys(raftAdminCommands) {
@@ -63,7 +63,7 @@ func endpoints() map[string]endpoint {
 
 	all := map[string]endpoint{}
 	for _, path := range paths {
-		found, err := new(call).methodsOf(path)
+		found, err := new(call).resolvePath(path)
 		if err != nil {
 			continue // the path does not exist for this kind
 		}

@@ -5,11 +5,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// requireData rejects reads on a node that has not yet received its cluster's data. Such a node would return an empty
-// list, export or backup, which the client could mistake for a valid result.
-func (c *call) requireData(e endpoint) error {
+// requireClusterData rejects reads on a node that has not yet received its cluster's data. Such a node would return an
+// empty list, export or backup, which the client could mistake for a valid result.
+func (c *call) requireClusterData(e endpoint) error {
 	app, ok := c.app.(dgateapp.Clustered)
-	if !ok || !c.readsData(e) {
+	if !ok || !c.readsLocalData(e) {
 		return nil
 	}
 
@@ -19,9 +19,10 @@ func (c *call) requireData(e endpoint) error {
 	return nil
 }
 
-// readsData reports whether the endpoint responds from this node's copy of the data. It is false for writes, because
-// they go through the leader. It is also false for the status endpoints, which must work while the node is joining.
-func (c *call) readsData(e endpoint) bool {
+// readsLocalData reports whether the endpoint responds from this node's copy of the data. It is false for writes,
+// because they go through the leader. It is also false for the status endpoints, which must work while the node is
+// joining.
+func (c *call) readsLocalData(e endpoint) bool {
 	segments, _ := splitPath(c.r.URL)
 	if len(segments) == 0 {
 		return false

@@ -21,8 +21,8 @@ type etagList struct {
 	wildcard bool
 	// versions holds the tags that parse as resource versions.
 	versions []uint64
-	// strong is false if one of the tags is weak.
-	strong bool
+	// allStrong is false if one of the tags is weak.
+	allStrong bool
 }
 
 // matches reports whether a resource version matches one of the tags. Version 0 stands for a missing resource and never
@@ -34,7 +34,7 @@ func (t etagList) matches(version uint64) bool {
 // parseETagList parses the header with the given name. It skips well-formed tags that are not resource versions.
 func parseETagList(h http.Header, name string) (etagList, error) {
 	text := strings.TrimSpace(strings.Join(h.Values(name), ","))
-	t := etagList{present: len(h.Values(name)) > 0, strong: true}
+	t := etagList{present: len(h.Values(name)) > 0, allStrong: true}
 	if text == "*" {
 		t.wildcard = true
 		return t, nil
@@ -48,7 +48,7 @@ func parseETagList(h http.Header, name string) (etagList, error) {
 
 		if rest, weak := strings.CutPrefix(text, "W/"); weak {
 			text = rest
-			t.strong = false
+			t.allStrong = false
 		}
 		tag, rest, ok := cutQuoted(text)
 		if !ok {
@@ -58,7 +58,7 @@ func parseETagList(h http.Header, name string) (etagList, error) {
 		}
 
 		text = rest
-		if version, ok := versionOf(tag); ok {
+		if version, ok := parseETagVersion(tag); ok {
 			t.versions = append(t.versions, version)
 		}
 	}
@@ -79,8 +79,8 @@ func cutQuoted(text string) (tag, rest string, ok bool) {
 // compressionSuffixes are the suffixes that servers and proxies append to an ETag when they compress.
 var compressionSuffixes = []string{"-gzip", "-zstd", "-br"}
 
-// versionOf parses an unquoted entity tag as a resource version, ignoring any compression suffix.
-func versionOf(tag string) (uint64, bool) {
+// parseETagVersion parses an unquoted entity tag as a resource version, ignoring any compression suffix.
+func parseETagVersion(tag string) (uint64, bool) {
 	for _, suffix := range compressionSuffixes {
 		tag = strings.TrimSuffix(tag, suffix)
 	}
@@ -90,7 +90,7 @@ func versionOf(tag string) (uint64, bool) {
 }
 
 // preconditions are a request's If-Match and If-None-Match headers.
-type preconditions struct{ match, noneMatch etagList }
+type preconditions struct{ ifMatch, ifNoneMatch etagList }
 
 func parsePreconditions(h http.Header) (preconditions, error) {
 	match, err := parseETagList(h, "If-Match")
@@ -106,7 +106,7 @@ func parsePreconditions(h http.Header) (preconditions, error) {
 		return preconditions{}, resource.Errorf(
 			resource.BadRequest, "If-Match and If-None-Match cannot be used together",
 		)
-	case match.present && !match.strong:
+	case match.present && !match.allStrong:
 		// A weak tag does not guarantee identical bytes, so it cannot guard a write.
 		return preconditions{}, resource.Errorf(resource.PreconditionFailed, `If-Match needs strong ETags, without W/`)
 	}
@@ -116,33 +116,33 @@ func parsePreconditions(h http.Header) (preconditions, error) {
 // checkRead evaluates the preconditions of a GET against the resource's version. If unchanged is true, the caller must
 // respond with 304.
 func (p preconditions) checkRead(version uint64) (unchanged bool, err error) {
-	if p.match.present && !p.match.matches(version) {
+	if p.ifMatch.present && !p.ifMatch.matches(version) {
 		return false, resource.Errorf(resource.PreconditionFailed, "the resource is not at that version")
 	}
-	return p.noneMatch.present && p.noneMatch.matches(version), nil
+	return p.ifNoneMatch.present && p.ifNoneMatch.matches(version), nil
 }
 
 // writeCondition converts the preconditions of a write request to a [state.Condition], which the store checks when it
 // applies the change. Some preconditions, such as a list of ETags, have no equivalent Condition. They are checked here
 // against the current version, and the returned Condition requires that version.
-func (p preconditions) writeCondition(current func() (uint64, error)) (state.Condition, error) {
+func (p preconditions) writeCondition(currentVersion func() (uint64, error)) (state.Condition, error) {
 	failed := resource.Errorf(resource.PreconditionFailed, "the resource is not at a version that the request allows")
 	switch {
-	case p.match.present && p.match.wildcard:
+	case p.ifMatch.present && p.ifMatch.wildcard:
 		return state.Condition{Mode: state.Present}, nil
-	case p.match.present && len(p.match.versions) == 1:
-		return state.Condition{Mode: state.AtVersion, Version: p.match.versions[0]}, nil
-	case p.noneMatch.present && p.noneMatch.wildcard:
+	case p.ifMatch.present && len(p.ifMatch.versions) == 1:
+		return state.Condition{Mode: state.AtVersion, Version: p.ifMatch.versions[0]}, nil
+	case p.ifNoneMatch.present && p.ifNoneMatch.wildcard:
 		return state.Condition{Mode: state.Absent}, nil
-	case !p.match.present && !p.noneMatch.present:
+	case !p.ifMatch.present && !p.ifNoneMatch.present:
 		return state.Condition{}, nil
 	}
 
-	version, err := current()
+	version, err := currentVersion()
 	switch {
 	case err != nil:
 		return state.Condition{}, err
-	case p.match.present && !p.match.matches(version), p.noneMatch.present && p.noneMatch.matches(version):
+	case p.ifMatch.present && !p.ifMatch.matches(version), p.ifNoneMatch.present && p.ifNoneMatch.matches(version):
 		return state.Condition{}, failed
 	}
 	return state.IfVersion(version), nil

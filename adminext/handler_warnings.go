@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// readLintOptions parses the query parameters strict and ignore, which say what to do about warnings. In strict mode,
+// applyLintOptions parses the query parameters strict and ignore, which say what to do about warnings. In strict mode,
 // the X-DGate-Strict response headers list the modes that this server has, so that clients can detect an older one.
-func (c *call) readLintOptions() error {
+func (c *call) applyLintOptions() error {
 	query := c.r.URL.Query()
 	strictness, err := lint.ParseStrictness(query.Get("strict"))
 	if err != nil {
@@ -43,8 +43,8 @@ func (c *call) reportedFindings(all lint.Findings) (findings lint.Findings, mess
 	findings = c.lintOptions.Shown(all)
 	isCLI := strings.HasPrefix(c.r.UserAgent(), "DGate CLI ")
 	for _, f := range findings {
-		newForFiles := f.Rule == lint.RevivedCredential && c.origin().Deploys()
-		isNew := f.Rule.IsNew() || newForFiles
+		isNewInDeployments := f.Rule == lint.RevivedCredential && c.origin().Deploys()
+		isNew := f.Rule.IsNew() || isNewInDeployments
 		if !isCLI || !isNew {
 			messages = append(messages, f.Message)
 		}

@@ -70,7 +70,7 @@ type moduleTestRequest struct {
 // caller's code, it requires the same permission as storing a module.
 func testModule(c *call) (*reply, error) {
 	kind := resource.MustKind("module")
-	data, err := readBodyUpTo(kind.MaxBody+maxExplainBody, sourceLimits[kind.Name], c.w, c.r)
+	data, err := readBodyUpTo(kind.MaxBody+maxExplainBody, tooLargeHints[kind.Name], c.w, c.r)
 	if err != nil {
 		return nil, err
 	}

@@ -89,7 +89,7 @@ func resourceSchema(*call) (*reply, error) {
 // openAPI responds with the OpenAPI description of the admin API. It fails if openapi_operations.go does not describe
 // every endpoint.
 func openAPI(c *call) (*reply, error) {
-	d := describer{schemas.NewSet("#/components/schemas/")}
+	d := schemaDescriber{schemas.NewSet("#/components/schemas/")}
 	if err := d.DefineSteps(); err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func openAPI(c *call) (*reply, error) {
 		d.addKind(operations, kind)
 	}
 
-	for name, e := range endpoints() {
+	for name, e := range allEndpoints() {
 		method, path, _ := strings.Cut(name, " /"+pathPrefix)
 		// The endpoints function labels the first path parameter {namespace}. In /api/v1/<kind>/{namespace}, however,
 		// the only parameter is really the last field of the key, such as the name (see keyV1), so rename it.
@@ -129,7 +129,7 @@ func openAPI(c *call) (*reply, error) {
 		"components": object{
 			"schemas": d.Named,
 			"responses": object{
-				"Error": object{"description": "Error", "content": inJSON(d.Output(errorBody{}))},
+				"Error": object{"description": "Error", "content": jsonContent(d.Output(errorBody{}))},
 			},
 			"headers": object{
 				"Index": object{"description": "The index that the response reflects.", "schema": d.Output(0)},

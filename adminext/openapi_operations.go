@@ -15,33 +15,35 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// describer builds OpenAPI operations from the Go types of request and response bodies.
-type describer struct{ *schemas.Set }
+// schemaDescriber builds OpenAPI operations from the Go types of request and response bodies.
+type schemaDescriber struct{ *schemas.Set }
 
-func inJSON(schema object) object { return object{"application/json": object{"schema": schema}} }
+func jsonContent(schema object) object { return object{"application/json": object{"schema": schema}} }
 
-func requiredBody(schema object) object { return object{"required": true, "content": inJSON(schema)} }
+func requiredBody(schema object) object {
+	return object{"required": true, "content": jsonContent(schema)}
+}
 
 // request returns the Request Body Object for the type of v. The body is optional unless it has required fields.
-func (d describer) request(v any, required ...string) object {
-	return object{"required": required != nil, "content": inJSON(d.Input(v, nil, required...))}
+func (d schemaDescriber) request(v any, required ...string) object {
+	return object{"required": required != nil, "content": jsonContent(d.Input(v, nil, required...))}
 }
 
 // envelope returns the content of a response whose [objectBody] holds a value with the schema data.
-func (d describer) envelope(data object) object {
-	return inJSON(d.Struct(objectBody{}, object{"data": data}))
+func (d schemaDescriber) envelope(data object) object {
+	return jsonContent(d.Struct(objectBody{}, object{"data": data}))
 }
 
 // list returns the content of a response whose [listBody] holds values with the schema item.
-func (d describer) list(item object) object {
-	return inJSON(d.Struct(listBody[any]{}, object{"data": schemas.Array(item)}))
+func (d schemaDescriber) list(item object) object {
+	return jsonContent(d.Struct(listBody[any]{}, object{"data": schemas.Array(item)}))
 }
 
 // ok returns the OpenAPI responses of an endpoint that passes a value of data's type to [okReply].
-func (d describer) ok(data any) responses { return responses{200: d.envelope(d.Output(data))} }
+func (d schemaDescriber) ok(data any) responses { return responses{200: d.envelope(d.Output(data))} }
 
 // batch returns the JSON Schema of a request body that lists several changes, as for POST /dgate/api/v1/apply.
-func (d describer) batch() object {
+func (d schemaDescriber) batch() object {
 	var variants []object
 	for _, kind := range resource.All {
 		members := object{
@@ -61,7 +63,7 @@ func (d describer) batch() object {
 }
 
 // nodeOperations describes the endpoints that are not specific to a resource kind. The map is keyed by method and path.
-func (d describer) nodeOperations() map[string]operation {
+func (d schemaDescriber) nodeOperations() map[string]operation {
 	const canary = "canary canaryBy step minRequests maxErrors max4xx maxLatency conclusive expect await rules " +
 		"strict ignore"
 	const period = "namespace since until "
@@ -71,9 +73,9 @@ func (d describer) nodeOperations() map[string]operation {
 	status := d.ok(Status{})
 	report := d.ok(candidate.Report{})
 	probe := responses{
-		200: inJSON(d.Output(health{})), 503: inJSON(schemas.AnyOf(d.Output(health{}), d.Output(errorBody{}))),
+		200: jsonContent(d.Output(health{})), 503: jsonContent(schemas.AnyOf(d.Output(health{}), d.Output(errorBody{}))),
 	}
-	anyObject := inJSON(schemas.AnyObject())
+	anyObject := jsonContent(schemas.AnyObject())
 	binary := object{"application/octet-stream": object{}}
 	backup := object{"required": true, "content": binary}
 	quotas := responses{200: d.envelope(schemas.Array(schemas.AnyOf(d.Output(Quota{}), d.Output(modelRow{}))))}
@@ -114,7 +116,7 @@ func (d describer) nodeOperations() map[string]operation {
 			"Get the count and hash of all changes",
 			"",
 			nil,
-			responses{200: inJSON(d.Output(changelogBody{}))},
+			responses{200: jsonContent(d.Output(changelogBody{}))},
 		},
 
 		"POST /api/v1/apply":   {"apply", "Commit several changes atomically", "dryRun strict ignore", batch, applied},
@@ -337,7 +339,7 @@ func (d describer) nodeOperations() map[string]operation {
 const legacySuffix = ", as in the original DGate"
 
 // addKind adds the OpenAPI operations for a resource kind to all, keyed by method and path.
-func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
+func (d schemaDescriber) addKind(all map[string]operation, kind *resource.Kind) {
 	const readParams = " If-Match If-None-Match"
 	const writeParams = " If-Match If-None-Match strict ignore"
 
@@ -353,7 +355,7 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	one := d.envelope(d.Stored(kind))
 	list := d.list(d.Stored(kind))
 	deleted := responses{quirkOf(kind.Name).deletedStatus: nil}
-	key := inJSON(object{
+	key := jsonContent(object{
 		"type":                 "object",
 		"additionalProperties": true,
 		"description":          "The resource's " + strings.Join(fields, ", ") + ".",
@@ -402,7 +404,7 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	// Documents have more endpoints, and some of the entries above differ for them.
 	data := requiredBody(object{"description": "The document's data."})
 	items := schemas.Array(d.Stored(kind))
-	page := inJSON(d.Struct(documentsBody{}, object{"data": items, "documents": items}))
+	page := jsonContent(d.Struct(documentsBody{}, object{"data": items, "documents": items}))
 	all["GET "+base+"/{namespace}/{collection}"] = operation{
 		"listDocuments", "List documents in id order", "limit offset after", nil, responses{200: list},
 	}

@@ -11,24 +11,24 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// v1Documents holds the original DGate's document endpoints without an ID in the path. They take the collection from
-// the query, or the document from the body.
-var v1Documents = methods{
+// v1DocumentListMethods holds the original DGate's document endpoints without an ID in the path. They take the
+// collection from the query, or the document from the body.
+var v1DocumentListMethods = methods{
 	http.MethodGet:    {run: listDocumentsV1, need: permRead},
 	http.MethodPut:    {run: putDocumentV1, need: permWrite},
 	http.MethodDelete: {run: deleteDocumentsV1, need: permWrite},
 }
 
-// v1Document holds the original DGate's endpoints for one document, whose ID is in the path.
-var v1Document = methods{
+// v1DocumentMethods holds the original DGate's endpoints for one document, whose ID is in the path.
+var v1DocumentMethods = methods{
 	http.MethodGet:    {run: getDocumentV1, need: permRead},
 	http.MethodPut:    {run: putDataV1, need: permWrite},
 	http.MethodDelete: {run: deleteDocumentV1, need: permWrite},
 }
 
-// documentListing holds the endpoint that lists a collection at /document/<namespace>/<collection>. Unlike the v1
-// listing, it also serves private collections.
-var documentListing = methods{
+// documentListingMethods holds the endpoint that lists a collection at /document/<namespace>/<collection>. Unlike the
+// v1 listing, it also serves private collections.
+var documentListingMethods = methods{
 	http.MethodGet: {run: listDocuments, need: permRead},
 }
 
@@ -233,7 +233,7 @@ func (c *call) removeAll(key resource.Key) error {
 	switch {
 	case err != nil:
 		return err
-	case pre.match.present, pre.noneMatch.present:
+	case pre.ifMatch.present, pre.ifNoneMatch.present:
 		return resource.Errorf(resource.BadRequest, "If-Match and If-None-Match apply only to a single document")
 	}
 

@@ -17,9 +17,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// nodePaths lists the endpoints that have a fixed path and are not specific to a resource kind. Each path is given as
+// fixedPaths lists the endpoints that have a fixed path and are not specific to a resource kind. Each path is given as
 // its segments after /dgate.
-var nodePaths = []struct {
+var fixedPaths = []struct {
 	path    []string
 	methods methods
 }{
@@ -157,7 +157,7 @@ func readyz(c *call) (*reply, error) {
 	if c.isDraining() {
 		return shuttingDownReply(), nil
 	}
-	if err := c.openStore(); err != nil {
+	if err := c.openStoreAndCatchUp(); err != nil {
 		return c.notReady(err), nil
 	}
 
