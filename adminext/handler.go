@@ -77,7 +77,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // indexForHeader returns the value of the X-DGate-Index header, which clients pass back as ?index= to read their own
 // writes. The value normally uses the numbering of resource versions and the history, which differs from the Raft log
 // index after a restore. Nodes of earlier releases can only wait for a log index, so the log index is returned until
-// all nodes are upgraded.
+// all nodes are upgraded, which the cluster's feature level tells.
 func (c *call) indexForHeader() uint64 {
 	index := cmp.Or(c.writtenIndex, c.index)
 	if c.db == nil || c.db.VersionOf(index) == index || c.db.UsedLevel() < state.LevelRollouts {
@@ -118,7 +118,8 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		return nil, errorWithStatus(http.StatusForbidden, resource.Unauthorized, "cross-origin writes are not allowed")
 	}
 
-	// A request with an unverified bearer token learns of a routing error only after the token has been checked.
+	// A request with an unverified bearer token learns of a routing error only after the token has been checked. Any
+	// other request learns of it at once.
 	e, err := c.findEndpoint()
 	if creds, _ := siteCredentialsOf(c.r); err != nil && creds.bearer == "" {
 		h.setIndexFromApp(c)
@@ -139,11 +140,13 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		return nil, err
 	}
 
+	// The context carries the author for the history, and the function that authorizes each change.
 	c.r = c.r.WithContext(change.WithAuthorizer(state.WithOrigin(c.r.Context(), c.origin()), c.authorizeChange))
 	// This is a header because older servers warn about an unknown query parameter, and so fail in strict mode.
 	if c.r.Header.Get("X-DGate-Show-Values") == "true" {
 		c.r = c.r.WithContext(change.WithDetails(c.r.Context()))
 	}
+	// An unattended change is one that a program makes with nobody to read its warnings.
 	if c.r.Header.Get("X-DGate-Unattended") == "true" {
 		c.r = c.r.WithContext(change.Unattended(c.r.Context()))
 		c.w.Header().Set("X-DGate-Unattended", "true") // so that clients can detect an older server
@@ -241,11 +244,13 @@ func (c *call) awaitRoutingTable(ctx context.Context, index uint64) error {
 		return nil
 	}
 
+	// Read the changelog's last entry, to see whether the table has anything to compile for it.
 	changes, missed, err := c.db.Subscribe(latest - 1).Poll()
 	if err != nil || (!missed && len(changes) == 0) {
 		return err // the entry only named a new or recovered cluster, so the table skips it too
 	}
 
+	// Live waits until the change is served. Of its errors, only a timeout counts.
 	if compiler.Live(ctx, latest) != nil && ctx.Err() != nil {
 		return resource.Errorf(resource.IndexTimeout, "this node has index %d, but does not serve it yet", index)
 	}
@@ -302,7 +307,7 @@ func (c *call) findEndpoint() (endpoint, error) {
 }
 
 // resolvePath returns the endpoints for a path, given as its segments after /dgate. If the path has a resource kind or
-// parameters, resolvePath stores them in c.kind and c.key.
+// parameters, resolvePath stores them in c.kind and c.pathParams.
 func (c *call) resolvePath(segments []string) (methods, error) {
 	for _, p := range fixedPaths {
 		if pathEquals(segments, p.path...) {
@@ -315,6 +320,7 @@ func (c *call) resolvePath(segments []string) (methods, error) {
 		return methods{http.MethodGet: {run: resourceSchema, needsNoStore: true, need: permRead}}, nil
 	case pathEquals(segments, "schema", "openapi"):
 		// Listing this path in fixedPaths would cause an initialization cycle.
+
 		return methods{http.MethodGet: {run: openAPI, needsNoStore: true, need: permRead}}, nil
 	case len(segments) >= 3 && pathEquals(segments[:3], "api", "v1", "instances"):
 		c.pathParams = segments[3:]
@@ -348,7 +354,7 @@ func (c *call) resolvePath(segments []string) (methods, error) {
 	return found.restrictedFor(kind.Name), err
 }
 
-// methodsOfKind returns the resource endpoints for the path in c.key.
+// methodsOfKind returns the resource endpoints for the path in c.pathParams.
 func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 	// Segments after the key fields name a subresource, such as the health of a service.
 	subresource := c.pathParams[min(len(c.pathParams), len(kind.KeyFields())):]
@@ -363,19 +369,19 @@ func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 
 	isDocument := kind.Scope == resource.InCollection
 	switch len(c.pathParams) {
-	case 0:
+	case 0: // /api/v1/<kind>
 		if isDocument {
 			return v1DocumentListMethods, nil
 		}
 		return v1KindMethods, nil
-	case len(kind.KeyFields()):
+	case len(kind.KeyFields()): // the whole key is in the path
 		return itemMethods, nil
-	case 1:
+	case 1: // only the name or id is in the path
 		if isDocument {
 			return v1DocumentMethods, nil
 		}
 		return v1ItemMethods(kind), nil
-	case 2:
+	case 2: // the namespace and the collection of documents
 		if isDocument {
 			return documentListingMethods, nil
 		}

@@ -66,7 +66,7 @@ func errorReply(err error) (rep *reply, internal bool) {
 	if coded, ok := errors.AsType[*resource.Error](err); ok {
 		body.Cause = coded.Cause
 	}
-	if body.Status == 0 {
+	if body.Status == 0 { // the code is not in statusByCode
 		body.Status = http.StatusInternalServerError
 		body.Code = resource.Internal
 	}

@@ -40,6 +40,7 @@ func parseETagList(h http.Header, name string) (etagList, error) {
 		return t, nil
 	}
 
+	// Each iteration cuts one tag from the start of text. Without the header, there is nothing to parse.
 	for t.present {
 		text = strings.TrimLeft(text, " \t,")
 		if text == "" {

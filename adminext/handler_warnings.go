@@ -11,8 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// applyLintOptions parses the query parameters strict and ignore, which say what to do about warnings. In strict mode,
-// the X-DGate-Strict response headers list the modes that this server has, so that clients can detect an older one.
+// applyLintOptions parses the query parameters strict and ignore, which say what to do about warnings, into
+// c.lintOptions and the request's context. In strict mode, the X-DGate-Strict response headers list the modes that this
+// server has, so that clients can detect an older one.
 func (c *call) applyLintOptions() error {
 	query := c.r.URL.Query()
 	strictness, err := lint.ParseStrictness(query.Get("strict"))
@@ -35,7 +36,8 @@ func (c *call) applyLintOptions() error {
 	return nil
 }
 
-// reportedFindings returns the findings that the request does not ignore, and the messages for the field warnings.
+// reportedFindings returns the findings that the request does not ignore, and their messages for the JSON field
+// "warnings".
 //
 // Before 0.5.0, dgate-cli --strict fails on each of those messages. So for dgate-cli, the messages leave out the rules
 // that are newer than 0.4.0. Later versions of dgate-cli read the findings instead.

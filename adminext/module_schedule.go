@@ -45,6 +45,7 @@ type runRequest struct {
 	Module    string `json:"module"`
 }
 
+// runScheduled runs the "scheduled" hook of the module that the request names, now and on this node.
 func runScheduled(c *call) (*reply, error) {
 	request := runRequest{Namespace: c.app.DefaultNamespace()}
 	if err := c.decodeSmallBody(&request); err != nil {

@@ -102,8 +102,8 @@ func openAPI(c *call) (*reply, error) {
 
 	for name, e := range allEndpoints() {
 		method, path, _ := strings.Cut(name, " /"+pathPrefix)
-		// The endpoints function labels the first path parameter {namespace}. In /api/v1/<kind>/{namespace}, however,
-		// the only parameter is really the last field of the key, such as the name (see keyV1), so rename it.
+		// allEndpoints labels the first path parameter {namespace}. In /api/v1/<kind>/{namespace}, however, the only
+		// parameter is really the last field of the key, such as the name (see keyV1), so rename it.
 		if list, ok := strings.CutSuffix(path, "/{namespace}"); ok {
 			fields := resource.MustKind(strings.TrimPrefix(list, "/api/v1/")).KeyFields()
 			path = list + "/{" + fields[len(fields)-1] + "}"
@@ -131,6 +131,7 @@ func openAPI(c *call) (*reply, error) {
 			"responses": object{
 				"Error": object{"description": "Error", "content": jsonContent(d.Output(errorBody{}))},
 			},
+			// d.Output returns the schema of its argument's type, here that of an integer.
 			"headers": object{
 				"Index": object{"description": "The index that the response reflects.", "schema": d.Output(0)},
 			},
@@ -191,7 +192,7 @@ func (op operation) describe(method, path string, e endpoint) object {
 
 	switch need := requirements[e.need]; {
 	case need.Role == "":
-		result["security"] = []object{}
+		result["security"] = []object{} // an empty list means that no credentials are needed
 	case e.admitsKeysRole:
 		result["description"] = fmt.Sprintf("A token needs the role %s or keys.", need.Role)
 	case need.Everywhere:
