@@ -102,8 +102,8 @@ func newConsoleMethod(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		return vm.Func(name, 0, func(call goja.FunctionCall) goja.Value {
 			c := vm.Value(consoleKey{}, func(vm *VM) any { return &console{vm: vm} }).(*console)
-			if c.call != vm.call {
-				*c = console{vm: vm, call: vm.call}
+			if c.call != vm.callNumber {
+				*c = console{vm: vm, call: vm.callNumber}
 			}
 			consoleMethods[name](c, call.Arguments)
 			return goja.Undefined()

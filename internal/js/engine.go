@@ -96,7 +96,7 @@ type Engine struct {
 
 	vms     atomic.Int64 // number of live VMs
 	vmMax   atomic.Int64 // limit on vms: four times the largest Limits.VMs of any pool
-	lentVMs atomic.Int64 // sum of routeShare.lent over all pools: VMs that callers hold or are about to get
+	lentVMs atomic.Int64 // sum of routeLoans.lent over all pools: VMs that callers hold or are about to get
 
 	budgets     sync.Map            // maps a capacity and a body limit to their *budget
 	bodyPermits *semaphore.Weighted // permits to process a large body, one per processor

@@ -40,7 +40,7 @@ func (h *jsonHost) SetExempt(exempt bool) (was bool) {
 	if was != exempt && h.slot.isInScript() {
 		h.slot.leaveScript()
 		h.slot.exempt = exempt
-		h.slot.resume()
+		h.slot.resumeScript()
 	}
 	return was
 }

@@ -32,14 +32,14 @@ const (
 )
 
 // cpuLimit returns the current CPU limit, including the allowance for bodies and streams.
-func (s *slot) cpuLimit() time.Duration {
+func (s *watchSlot) cpuLimit() time.Duration {
 	extra := s.bufferedBytes.Load()/bytesPerCPU + min(s.chunks.Load(), maxChunks)/chunksPerCPU
 	extra += min(s.lazyFieldsRead.Load(), maxFields) / fieldsPerCPU
 	return max(s.cpu, s.cpu*time.Duration(1+extra)) // max guards against overflow
 }
 
 // heapLimit returns the limit on heap growth, including the allowance for large bodies.
-func (s *slot) heapLimit() uint64 {
+func (s *watchSlot) heapLimit() uint64 {
 	size := uint64(s.bufferedBytes.Load())
 	if size <= smallBody {
 		return s.heap
@@ -57,7 +57,7 @@ func (s *slot) heapLimit() uint64 {
 
 // arrayLimit returns the maximum number of elements that one call of a built-in may process. The limit grows with the
 // buffered bodies, because JSON can encode an array element in two bytes.
-func (s *slot) arrayLimit() int64 { return max(maxArray, s.bufferedBytes.Load()/2) }
+func (s *watchSlot) arrayLimit() int64 { return max(maxArray, s.bufferedBytes.Load()/2) }
 
 // spareHeap returns the heap size below which the process has memory to spare. This is half of Go's memory limit, which
 // Caddy derives from the container or the machine. It returns 0 if no memory limit is set.
@@ -69,7 +69,7 @@ func spareHeap() uint64 {
 }
 
 // raiseLimitsForBody raises the CPU and heap limits for a call that has buffered size bytes of bodies.
-func (s *slot) raiseLimitsForBody(size int64) {
+func (s *watchSlot) raiseLimitsForBody(size int64) {
 	if size >= bytesPerCPU && size > s.bufferedBytes.Load() {
 		s.bufferedBytes.Store(size)
 	}

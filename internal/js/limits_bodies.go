@@ -37,10 +37,10 @@ var (
 // full reservation, which covers Limits.Body. A call with a full reservation never waits again, so calls cannot
 // deadlock with partly read bodies.
 type budget struct {
-	capacity int64
-	full     int64 // size of a full reservation
-	bytes    *semaphore.Weighted
-	partial  atomic.Int64 // sum of the partial reservations
+	capacity        int64
+	fullReservation int64 // size of a full reservation
+	bytes           *semaphore.Weighted
+	partial         atomic.Int64 // sum of the partial reservations
 }
 
 // budgetFor returns the budget that all VMs with the same heap and body limits share.
@@ -52,7 +52,7 @@ func (e *Engine) budgetFor(lim Limits) *budget {
 
 	b, ok := e.budgets.Load(key)
 	if !ok {
-		created := &budget{capacity: capacity, full: full, bytes: semaphore.NewWeighted(capacity)}
+		created := &budget{capacity: capacity, fullReservation: full, bytes: semaphore.NewWeighted(capacity)}
 		b, _ = e.budgets.LoadOrStore(key, created)
 	}
 	return b.(*budget)
@@ -69,17 +69,17 @@ func (b *budget) addPartial(n int64) bool {
 
 // Bodies accounts for the bodies that one call buffers. Its methods may be called from any goroutine.
 type Bodies struct {
-	budget  *budget
-	ctx     context.Context // context of the call
-	fail    context.CancelCauseFunc
-	maxWait time.Duration
+	budget   *budget
+	ctx      context.Context // context of the call
+	failCall context.CancelCauseFunc
+	maxWait  time.Duration
 
 	size  atomic.Int64 // total bytes buffered so far
-	grown atomic.Bool  // whether a large body has grown since VM.admitBodies last ran
+	grown atomic.Bool  // whether a large body has grown since VM.prepareToProcessBodies last ran
 
-	lock     *semaphore.Weighted // guards the fields below; stays held while Add waits for the budget
-	reserved int64
-	isFull   bool
+	lock               *semaphore.Weighted // guards the fields below; stays held while Add waits for the budget
+	reserved           int64
+	hasFullReservation bool
 }
 
 // Bodies returns the tracker for the bodies that the running call buffers.
@@ -87,11 +87,11 @@ func (vm *VM) Bodies() *Bodies {
 	if vm.bodies == nil {
 		ctx := vm.Context()
 		b := &Bodies{
-			budget:  vm.engine.budgetFor(vm.limits),
-			lock:    semaphore.NewWeighted(1),
-			ctx:     ctx,
-			fail:    vm.cancel,
-			maxWait: min(maxQueueWait, vm.limits.Timeout/3),
+			budget:   vm.engine.budgetFor(vm.limits),
+			lock:     semaphore.NewWeighted(1),
+			ctx:      ctx,
+			failCall: vm.cancel,
+			maxWait:  min(maxQueueWait, vm.limits.Timeout/3),
 		}
 		if !vm.active {
 			return b // outside a call, ctx is canceled, so b reserves nothing
@@ -144,7 +144,7 @@ func (r *bufferedReader) Read(p []byte) (int, error) {
 // Add reserves n more bytes until the call ends. It waits if the budget is exhausted. If the wait times out, the call
 // fails with a [Busy] error, which the script cannot catch.
 func (b *Bodies) Add(n int) {
-	size := min(b.size.Add(int64(n)), max(b.budget.full, smallBody))
+	size := min(b.size.Add(int64(n)), max(b.budget.fullReservation, smallBody))
 	if size <= smallBody {
 		return
 	}
@@ -169,67 +169,68 @@ func (b *Bodies) Add(n int) {
 	}
 
 	// No partial reservation is available, so wait for a full one.
-	if b.acquire(b.budget.bytes, b.budget.full-b.reserved, errNoMemory) {
+	if b.acquireOrFailCall(b.budget.bytes, b.budget.fullReservation-b.reserved, errNoMemory) {
 		b.budget.partial.Add(-b.reserved)
-		b.reserved = b.budget.full
-		b.isFull = true
+		b.reserved = b.budget.fullReservation
+		b.hasFullReservation = true
 	}
 }
 
-// acquire waits for n units of s, and fails the call with cause if that takes too long.
-func (b *Bodies) acquire(s *semaphore.Weighted, n int64, cause error) bool {
+// acquireOrFailCall waits for n units of s, and fails the call with cause if that takes too long.
+func (b *Bodies) acquireOrFailCall(s *semaphore.Weighted, n int64, cause error) bool {
 	if s.TryAcquire(n) {
 		return true
 	}
-	timer := time.AfterFunc(b.maxWait, func() { b.fail(cause) })
+	timer := time.AfterFunc(b.maxWait, func() { b.failCall(cause) })
 	defer timer.Stop()
 	return s.Acquire(b.ctx, n) == nil
 }
 
-// trim returns unused memory to the budget if b has reserved the whole of Limits.Body (b.isFull) but buffered less. It
-// does nothing if the smaller reservation would raise budget.partial above half of the budget.
-func (b *Bodies) trim() {
+// returnUnusedReservation returns unused memory to the budget if b has reserved the whole of Limits.Body
+// (b.hasFullReservation) but buffered less. It does nothing if the smaller reservation would raise budget.partial above
+// half of the budget.
+func (b *Bodies) returnUnusedReservation() {
 	if !b.lock.TryAcquire(1) { // Add is reserving memory for another body of this call
 		return
 	}
 	defer b.lock.Release(1)
-	if size := min(b.size.Load(), b.reserved); b.isFull && b.budget.addPartial(size) {
+	if size := min(b.size.Load(), b.reserved); b.hasFullReservation && b.budget.addPartial(size) {
 		b.budget.bytes.Release(b.reserved - size)
 		b.reserved = size
-		b.isFull = false
+		b.hasFullReservation = false
 	}
 }
 
 // release returns the reserved bytes to the budget. The call's context must already be canceled.
 func (b *Bodies) release() {
 	_ = b.lock.Acquire(context.Background(), 1) // cannot fail; the lock stays held so that Add reserves no more
-	if !b.isFull {
+	if !b.hasFullReservation {
 		b.budget.partial.Add(-b.reserved)
 	}
 	b.budget.bytes.Release(b.reserved)
 }
 
-// admitBodies raises the call's CPU and heap limits in proportion to its buffered bodies. It is called just before a
-// script receives the result of asynchronous or blocking Go code, between vm.slot.enter and vm.slot.leave.
+// prepareToProcessBodies raises the call's CPU and heap limits in proportion to its buffered bodies. It is called just
+// before a script receives the result of asynchronous or blocking Go code, between vm.slot.enter and vm.slot.leave.
 //
-// If a large body has grown, admitBodies also waits for a permit from Engine.bodyPermits. There is one permit per
-// processor. Parsed bodies are many times larger than their text, so more concurrency would only use more memory. If
-// the call's context is done after the wait, admitBodies interrupts the script and returns false.
-func (vm *VM) admitBodies() bool {
+// If a large body has grown, prepareToProcessBodies also waits for a permit from Engine.bodyPermits. There is one
+// permit per processor. Parsed bodies are many times larger than their text, so more concurrency would only use more
+// memory. If the call's context is done after the wait, prepareToProcessBodies interrupts the script and returns false.
+func (vm *VM) prepareToProcessBodies() bool {
 	b := vm.bodies
 	if b == nil {
 		return true
 	}
 
-	vm.slot.raiseLimitsForBody(min(b.size.Load(), b.budget.full))
+	vm.slot.raiseLimitsForBody(min(b.size.Load(), b.budget.fullReservation))
 	if !b.grown.Swap(false) {
 		return true
 	}
 
 	vm.slot.leaveScript()
-	b.trim()
+	b.returnUnusedReservation()
 	vm.slot.growth.chargeBodies(uint64(b.size.Load()))
-	if vm.permitTimer == nil && b.ctx.Err() == nil && b.acquire(vm.engine.bodyPermits, 1, errNoPermit) {
+	if vm.permitTimer == nil && b.ctx.Err() == nil && b.acquireOrFailCall(vm.engine.bodyPermits, 1, errNoPermit) {
 		permits := vm.engine.bodyPermits
 		vm.permitTimer = time.AfterFunc(maxPermitTime, func() { permits.Release(1) })
 	}

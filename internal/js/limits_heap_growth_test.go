@@ -22,7 +22,7 @@ func newCrowded(calls int) *crowded {
 		w := newWatched(time.Hour)
 		w.watchdog, w.heap = c.dog, DefaultHeap
 		w.begin(nil) //nolint:staticcheck // a slot may have no context
-		c.dog.slots, c.calls = append(c.dog.slots, &w.slot), append(c.calls, w)
+		c.dog.slots, c.calls = append(c.dog.slots, &w.watchSlot), append(c.calls, w)
 	}
 	return c
 }

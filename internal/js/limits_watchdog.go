@@ -30,7 +30,7 @@ type watchdog struct {
 	parallel                  atomic.Int64 // number of running scripts, capped at the number of processors
 
 	mu        sync.Mutex
-	slots     []*slot
+	slots     []*watchSlot
 	timer     *time.Timer
 	idle      time.Duration // time since a script was last seen
 	last      clocks        // clock readings at the last tick
@@ -40,14 +40,14 @@ type watchdog struct {
 
 func newWatchdog() *watchdog { return &watchdog{spareHeap: spareHeap()} }
 
-func (w *watchdog) add(s *slot) {
+func (w *watchdog) add(s *watchSlot) {
 	s.watchdog = w
 	w.mu.Lock()
 	w.slots = append(w.slots, s)
 	w.mu.Unlock()
 }
 
-func (w *watchdog) remove(s *slot) {
+func (w *watchdog) remove(s *watchSlot) {
 	w.mu.Lock()
 	if i := slices.Index(w.slots, s); i >= 0 {
 		last := len(w.slots) - 1

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// slot is the watchdog's state for one VM. CPU time is limited per stretch, which is a period in which a script runs
-// without waiting.
+// watchSlot is the watchdog's state for one VM. CPU time is limited per stretch, which is a period in which a script
+// runs without waiting.
 //
 // The stretch field synchronizes the VM's goroutine with the watchdog:
 //
@@ -16,9 +16,9 @@ import (
 //   - n > 0 means that stretch number n is running.
 //   - -n means that the watchdog is inspecting stretch n and may access the other fields.
 //
-// If [slot.leave] finds a negative value, it waits on mu for the inspection to end. The VM's goroutine then owns the
-// fields again, and a late interrupt cannot affect the next call.
-type slot struct {
+// If [slot.leaveScript] finds a negative value, it waits on mu for the inspection to end. The VM's goroutine then owns
+// the fields again, and a late interrupt cannot affect the next call.
+type watchSlot struct {
 	stretch     atomic.Int64
 	watchdog    *watchdog
 	interruptVM func(Kind) // interrupts the VM
@@ -35,12 +35,12 @@ type slot struct {
 	exempt        bool            // whether Go work that is exempt from the CPU limit is running
 	timing        callTiming
 
-	bufferedBytes  atomic.Int64 // bytes of bodies that the call has read; see limits_allowance.go
-	chunks         atomic.Int64 // number of stream chunks processed in this stretch
-	lazyFieldsRead atomic.Int64 // number of times that the call has read a field of a record
-	streamed       int          // bytes that the streams of the call have received
-	growth         growth
-	measured       bool // whether enter read the heap size at the start of the current stretch
+	bufferedBytes   atomic.Int64 // bytes of bodies that the call has read; see limits_allowance.go
+	chunks          atomic.Int64 // number of stream chunks processed in this stretch
+	lazyFieldsRead  atomic.Int64 // number of times that the call has read a field of a record
+	streamed        int          // bytes that the streams of the call have received
+	growth          heapGrowth
+	heapReadAtEntry bool // whether enter read the heap size at the start of the current stretch
 }
 
 // callTiming holds the times that the watchdog has recorded for a call. It is zero until one of the watchdog's periodic
@@ -52,7 +52,7 @@ type callTiming struct {
 }
 
 // begin resets the slot for a new call.
-func (s *slot) begin(ctx context.Context) {
+func (s *watchSlot) begin(ctx context.Context) {
 	s.watchdog.wake()
 	s.ctx = ctx
 	s.timing = callTiming{}
@@ -66,7 +66,7 @@ func (s *slot) begin(ctx context.Context) {
 // before the watchdog's next tick, which would miss their allocations. So if the heap has grown past the call's
 // baseline, enter reads the heap size, and [slot.checkHeap] reads it again at the end of the stretch to charge the
 // difference.
-func (s *slot) enterScript() {
+func (s *watchSlot) enterScript() {
 	s.stretchNumber++
 	// After an interrupt, VM.interruptError needs s.chunks to report the limit.
 	if s.chunks.Load() != 0 && s.interruptKind == 0 {
@@ -74,17 +74,17 @@ func (s *slot) enterScript() {
 	}
 
 	s.watchdog.wake()
-	s.measured = s.watchdog.heapObjectBytes.Load() > s.growth.base
-	if s.measured {
+	s.heapReadAtEntry = s.watchdog.heapObjectBytes.Load() > s.growth.base
+	if s.heapReadAtEntry {
 		s.growth.observe(readHeapSize(), 0)
 	}
-	s.resume()
+	s.resumeScript()
 }
 
-// checkHeap interrupts the script if it has used too much memory. It is called after [slot.leave], when the script is
-// about to wait.
-func (s *slot) checkHeap() (fired Kind) {
-	if !s.measured {
+// checkHeap interrupts the script if it has used too much memory. It is called after [slot.leaveScript], when the
+// script is about to wait.
+func (s *watchSlot) checkHeap() (interruptKind Kind) {
+	if !s.heapReadAtEntry {
 		return 0
 	}
 
@@ -97,19 +97,19 @@ func (s *slot) checkHeap() (fired Kind) {
 }
 
 // resetCPUTime resets the CPU time charged to the running script, as if the script had waited.
-func (s *slot) resetCPUTime() {
+func (s *watchSlot) resetCPUTime() {
 	s.leaveScript()
 	s.enterScript()
 }
 
-// resume marks the script as running again, without resetting its CPU time.
-func (s *slot) resume() {
+// resumeScript marks the script as running again, without resetting its CPU time.
+func (s *watchSlot) resumeScript() {
 	s.stretch.Store(s.stretchNumber)
 	s.watchdog.wake()
 }
 
 // leaveScript marks the script as not running. It returns the reason that the script was interrupted, or 0.
-func (s *slot) leaveScript() (fired Kind) {
+func (s *watchSlot) leaveScript() (interruptKind Kind) {
 	if s.stretch.Swap(0) >= 0 {
 		// s.interruptKind can be read without s.mu. The watchdog writes it only in slot.inspect, while s.stretch is
 		// negative, and the old value was not negative.
@@ -122,10 +122,10 @@ func (s *slot) leaveScript() (fired Kind) {
 }
 
 // isInScript reports whether a script is running.
-func (s *slot) isInScript() bool { return s.stretch.Load() != 0 }
+func (s *watchSlot) isInScript() bool { return s.stretch.Load() != 0 }
 
 // cpuUsed returns the CPU time charged to the script since the last [slot.enter], or 0 if no script is running.
-func (s *slot) cpuUsed() (spent time.Duration) {
+func (s *watchSlot) cpuUsed() (spent time.Duration) {
 	if !s.isInScript() {
 		return 0
 	}
@@ -134,27 +134,27 @@ func (s *slot) cpuUsed() (spent time.Duration) {
 	if s.timing.stretch == s.stretchNumber {
 		spent = s.timing.spent
 	}
-	s.resume()
+	s.resumeScript()
 	return spent
 }
 
 // interrupt interrupts the script from its own goroutine. It reports false if the script was already interrupted.
-func (s *slot) interrupt(kind Kind) bool {
-	fired := s.leaveScript()
-	if fired == 0 {
+func (s *watchSlot) interrupt(kind Kind) bool {
+	earlierInterrupt := s.leaveScript()
+	if earlierInterrupt == 0 {
 		s.interruptKind = kind
 		s.interruptVM(kind)
 	}
-	s.resume()
-	return fired == 0
+	s.resumeScript()
+	return earlierInterrupt == 0
 }
 
 // runExempt calls fn without charging CPU time. All other limits still apply.
-func (s *slot) runExempt(fn func()) {
-	setExempt := func(working bool) {
+func (s *watchSlot) runExempt(fn func()) {
+	setExempt := func(exempt bool) {
 		s.leaveScript()
-		s.exempt = working
-		s.resume()
+		s.exempt = exempt
+		s.resumeScript()
 	}
 	setExempt(true)
 	defer setExempt(false)
@@ -165,7 +165,7 @@ func (s *slot) runExempt(fn func()) {
 // that the watchdog read from s.stretch; it changes whenever the script waits. cpuUsed is the script's estimated CPU
 // time since the previous tick, and is charged only if stretch was the same at that tick. The heap's growth since then
 // is divided by suspects, the number of goroutines that may have caused it.
-func (s *slot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize, suspects int) {
+func (s *watchSlot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize, suspects int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stretch.CompareAndSwap(stretch, -stretch) {
@@ -177,7 +177,7 @@ func (s *slot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize, susp
 		timing.firstSeen = s.watchdog.last.wall
 	}
 
-	if timing.stretch != stretch && !s.measured {
+	if timing.stretch != stretch && !s.heapReadAtEntry {
 		suspects = 0 // do not charge the script: the heap may have grown before it started or resumed
 	}
 	if s.interruptKind == 0 { // after an interrupt, the VM reads s.growth for the error message
@@ -203,7 +203,7 @@ func (s *slot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize, susp
 }
 
 // checkLimits returns the limit that the script has exceeded, or 0.
-func (s *slot) checkLimits() Kind {
+func (s *watchSlot) checkLimits() Kind {
 	switch {
 	case s.timing.spent > s.cpuLimit():
 		return CPU

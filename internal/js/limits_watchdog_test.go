@@ -19,16 +19,16 @@ var alone = moment{passed: tick, cpu: tick, wanted: 1}
 
 // watched is a slot whose watchdog only ticks when it is told to.
 type watched struct {
-	slot
+	watchSlot
 	size heapSize
 	kind Kind // what it was interrupted for
 }
 
 func newWatched(cpu time.Duration) *watched {
-	w := &watched{slot: slot{watchdog: newWatchdog(), cpu: cpu, timeout: time.Hour, heap: 1 << 40}}
+	w := &watched{watchSlot: watchSlot{watchdog: newWatchdog(), cpu: cpu, timeout: time.Hour, heap: 1 << 40}}
 	w.interruptVM = func(k Kind) { w.kind = k }
 	w.watchdog.running.Store(true)
-	w.watchdog.slots = []*slot{&w.slot}
+	w.watchdog.slots = []*watchSlot{&w.watchSlot}
 	return w
 }
 
@@ -88,7 +88,7 @@ func TestStretches(t *testing.T) {
 	const limit = 50 * ms
 	pause := map[string]func(*watched){
 		"none":           func(*watched) {},
-		"a short break":  func(w *watched) { w.leaveScript(); w.resume() },
+		"a short break":  func(w *watched) { w.leaveScript(); w.resumeScript() },
 		"waits":          func(w *watched) { w.leaveScript(); w.enterScript() },
 		"work in Go":     func(w *watched) { w.runExempt(func() { w.tick(alone) }) },
 		"only Go's work": nil,

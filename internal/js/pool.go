@@ -36,15 +36,15 @@ type Pool struct {
 	maxCreating int
 	warned      sync.Map // the warnings that have been logged
 
-	mu       sync.Mutex
-	idle     []*VM                  // VMs that are not borrowed, least recently used first
-	count    int                    // number of VMs, both idle and borrowed
-	creating int                    // VMs whose top level is running
-	waiting  waitQueue              // callers that wait for a returned VM or for their turn to create one
-	shares   map[string]*routeShare // borrowed VMs, counted by route
-	trimmer  *time.Timer
-	listed   bool // whether the pool is in Engine.pools
-	closed   bool
+	mu           sync.Mutex
+	idle         []*VM                  // VMs that are not borrowed, least recently used first
+	count        int                    // number of VMs, both idle and borrowed
+	creating     int                    // VMs whose top level is running
+	waiting      waitQueue              // callers that wait for a returned VM or for their turn to create one
+	loansByRoute map[string]*routeLoans // borrowed VMs, counted by route
+	trimmer      *time.Timer
+	listed       bool // whether the pool is in Engine.pools
+	closed       bool
 }
 
 // NewPool returns a pool of VMs that run p under lim. Console output goes to log, or is discarded if log is nil.
@@ -76,11 +76,11 @@ func (p *Pool) Get(ctx context.Context) (*VM, error) { return p.GetFor(ctx, "") 
 func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	p.mu.Lock()
 	// First wait until the route may borrow another VM.
-	share := p.shareOf(route)
-	if len(share.waiting) > 0 || !p.lend(share) {
-		if _, err := p.await(ctx, &share.waiting, poolWait); err != nil {
+	loans := p.loansOf(route)
+	if len(loans.waiting) > 0 || !p.tryAddLoan(loans) {
+		if _, err := p.await(ctx, &loans.waiting, poolWait); err != nil {
 			if err.Kind == Busy {
-				err.Message = fmt.Sprintf("all %d VMs of the route were busy for %s (limit vms)", share.lent, poolWait)
+				err.Message = fmt.Sprintf("all %d VMs of the route were busy for %s (limit vms)", loans.lent, poolWait)
 			}
 			p.mu.Unlock()
 			return nil, p.reportFailure(err)
@@ -99,7 +99,7 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	default:
 		var err *Error
 		if vm, err = p.await(ctx, &p.waiting, maxQueueWait); err != nil {
-			p.takeBack(share)
+			p.endLoan(loans)
 			p.mu.Unlock()
 			return nil, p.reportFailure(err)
 		}
@@ -107,11 +107,11 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	p.mu.Unlock()
 
 	if vm == nil {
-		return p.create(ctx, share)
+		return p.create(ctx, loans)
 	}
 
-	vm.share = share
-	if !checkReuseConditions(ctx, vm) || !runOverdueTimers(ctx, vm) {
+	vm.loans = loans
+	if !retireUnlessConditionsHold(ctx, vm) || !runOverdueTimers(ctx, vm) {
 		p.Put(vm)
 		return p.GetFor(ctx, route)
 	}
@@ -124,11 +124,12 @@ func ReuseWhile(vm *VM, holds func(context.Context) bool) {
 	vm.reuseConditions = append(vm.reuseConditions, holds)
 }
 
-// checkReuseConditions reports whether the conditions of [ReuseWhile] hold, and otherwise marks vm to be discarded.
-func checkReuseConditions(ctx context.Context, vm *VM) bool {
+// retireUnlessConditionsHold reports whether the conditions of [ReuseWhile] hold, and otherwise marks vm to be
+// discarded.
+func retireUnlessConditionsHold(ctx context.Context, vm *VM) bool {
 	for _, holds := range vm.reuseConditions {
 		if !holds(ctx) {
-			vm.retired = true
+			vm.mustNotReuse = true
 			return false
 		}
 	}
@@ -137,24 +138,24 @@ func checkReuseConditions(ctx context.Context, vm *VM) bool {
 
 // create creates a VM, and then lets the next waiting caller create one. The caller must already be counted in
 // p.creating.
-func (p *Pool) create(ctx context.Context, s *routeShare) (*VM, error) {
-	p.engine.reserve(p)
+func (p *Pool) create(ctx context.Context, loans *routeLoans) (*VM, error) {
+	p.engine.makeRoomForVM(p)
 	vm, err := p.engine.newVM(ctx, p.prog, p.limits, p.log)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.waiting.grant(nil) {
+	if !p.waiting.handToOldest(nil) {
 		p.creating--
 	}
 
 	if err != nil {
 		p.engine.vms.Add(-1)
-		p.takeBack(s)
+		p.endLoan(loans)
 		return nil, err
 	}
 
 	p.count++
-	vm.share = s
+	vm.loans = loans
 	vm.onLost = p.Lost
 	vm.warned = &p.warned
 	return vm, nil
@@ -163,10 +164,10 @@ func (p *Pool) create(ctx context.Context, s *routeShare) (*VM, error) {
 // waitQueue holds waiting callers, oldest first.
 type waitQueue []chan *VM
 
-// grant sends vm to the caller that has waited longest, and reports whether any caller was waiting. In Pool.waiting, a
-// nil vm tells the caller to create its own VM. In routeShare.waiting, vm is always nil and means that the route may
-// now borrow another VM.
-func (q *waitQueue) grant(vm *VM) bool {
+// handToOldest sends vm to the caller that has waited longest, and reports whether any caller was waiting. In
+// Pool.waiting, a nil vm tells the caller to create its own VM. In routeLoans.waiting, vm is always nil and means that
+// the route may now borrow another VM.
+func (q *waitQueue) handToOldest(vm *VM) bool {
 	if len(*q) == 0 {
 		return false
 	}
@@ -225,7 +226,7 @@ func (p *Pool) Put(vm *VM) {
 		vm.warning = ""
 	}
 
-	s := vm.share
+	loans := vm.loans
 	mustDiscard := !vm.reusable() || vm.uses >= poolUses
 	if mustDiscard {
 		p.engine.discard(vm)
@@ -237,25 +238,25 @@ func (p *Pool) Put(vm *VM) {
 	case mustDiscard:
 		p.count--
 		p.engine.vms.Add(-1)
-	case p.waiting.grant(vm): // a waiting caller has taken the VM
+	case p.waiting.handToOldest(vm): // a waiting caller has taken the VM
 	case p.closed:
 		p.idle = append(p.idle, vm)
-		p.drop(1)
+		p.discardOldestIdle(1)
 	default:
 		vm.idleSince = time.Now()
 		p.idle = append(p.idle, vm)
 		if p.trimmer == nil {
-			p.trimmer = time.AfterFunc(poolIdle, p.trim)
+			p.trimmer = time.AfterFunc(poolIdle, p.discardLongIdle)
 		}
 	}
-	p.takeBack(s)
+	p.endLoan(loans)
 }
 
 // discard releases a VM that will not run again. If the script was interrupted for any reason, discard may also force a
 // garbage collection. A script that allocates in a loop can leave garbage of several times the size of the live heap.
 func (e *Engine) discard(vm *VM) {
 	e.watchdog.remove(&vm.slot)
-	if vm.slot.interruptKind != 0 || vm.runaways > 0 {
+	if vm.slot.interruptKind != 0 || vm.runawayCalls > 0 {
 		vm.releaseMemory()
 		if e.garbage.collect(vm.limits.Heap / 4) {
 			e.watchdog.refreshHeap()
@@ -270,8 +271,8 @@ func (vm *VM) releaseMemory() {
 	vm.loop.timers = timers{}
 }
 
-// trim discards the VMs that have been idle for poolIdle.
-func (p *Pool) trim() {
+// discardLongIdle discards the VMs that have been idle for poolIdle.
+func (p *Pool) discardLongIdle() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -280,9 +281,9 @@ func (p *Pool) trim() {
 	for n < len(p.idle) && !p.idle[n].idleSince.After(cutoff) {
 		n++
 	}
-	p.drop(n)
+	p.discardOldestIdle(n)
 
-	maps.DeleteFunc(p.shares, func(_ string, s *routeShare) bool { return s.lent == 0 })
+	maps.DeleteFunc(p.loansByRoute, func(_ string, s *routeLoans) bool { return s.lent == 0 })
 	if len(p.idle) == 0 {
 		p.trimmer = nil
 		return
@@ -290,8 +291,8 @@ func (p *Pool) trim() {
 	p.trimmer.Reset(max(time.Until(p.idle[0].idleSince.Add(poolIdle)), time.Second))
 }
 
-// drop discards the n least recently used idle VMs. p.mu must be held.
-func (p *Pool) drop(n int) {
+// discardOldestIdle discards the n least recently used idle VMs. p.mu must be held.
+func (p *Pool) discardOldestIdle(n int) {
 	for _, vm := range p.idle[:n] {
 		p.engine.watchdog.remove(&vm.slot)
 		p.engine.vms.Add(-1)
@@ -306,7 +307,7 @@ func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
-	p.drop(len(p.idle))
+	p.discardOldestIdle(len(p.idle))
 	if p.trimmer != nil {
 		p.trimmer.Stop()
 		p.trimmer = nil

@@ -2,30 +2,30 @@ package js
 
 import "slices"
 
-// routeShare counts the VMs that one route has borrowed from a pool. Routes with the same modules use the same pool.
+// routeLoans counts the VMs that one route has borrowed from a pool. Routes with the same modules use the same pool.
 // Counting per route prevents a route with a hanging upstream from taking all the VMs.
-type routeShare struct {
+type routeLoans struct {
 	lent    int
 	waiting waitQueue
 }
 
-// shareOf returns the share of a route. p.mu must be held.
-func (p *Pool) shareOf(route string) *routeShare {
-	s := p.shares[route]
+// loansOf returns the share of a route. p.mu must be held.
+func (p *Pool) loansOf(route string) *routeLoans {
+	s := p.loansByRoute[route]
 	if s == nil {
-		if p.shares == nil {
-			p.shares = map[string]*routeShare{}
+		if p.loansByRoute == nil {
+			p.loansByRoute = map[string]*routeLoans{}
 		}
-		s = new(routeShare)
-		p.shares[route] = s
+		s = new(routeLoans)
+		p.loansByRoute[route] = s
 	}
 	return s
 }
 
-// lend reserves a VM for a route, and reports whether the limits allowed it. A route always gets its first VM. After
-// that, its VM count must be below both Limits.VMs and the engine's remaining capacity. The second condition keeps some
-// VMs available even when several routes are overloaded. p.mu must be held.
-func (p *Pool) lend(s *routeShare) bool {
+// tryAddLoan reserves a VM for a route, and reports whether the limits allowed it. A route always gets its first VM.
+// After that, its VM count must be below both Limits.VMs and the engine's remaining capacity. The second condition
+// keeps some VMs available even when several routes are overloaded. p.mu must be held.
+func (p *Pool) tryAddLoan(s *routeLoans) bool {
 	remaining := p.engine.vmMax.Load() - p.engine.lentVMs.Load()
 	if s.lent > 0 && (s.lent >= p.limits.VMs || int64(s.lent) >= remaining) {
 		return false
@@ -36,19 +36,19 @@ func (p *Pool) lend(s *routeShare) bool {
 	return true
 }
 
-// takeBack undoes one call of lend for the route s, and wakes as many of its waiting callers as the limits now allow.
+// endLoan undoes one call of lend for the route s, and wakes as many of its waiting callers as the limits now allow.
 // p.mu must be held.
-func (p *Pool) takeBack(s *routeShare) {
+func (p *Pool) endLoan(s *routeLoans) {
 	s.lent--
 	p.engine.lentVMs.Add(-1)
-	for len(s.waiting) > 0 && p.lend(s) {
-		s.waiting.grant(nil)
+	for len(s.waiting) > 0 && p.tryAddLoan(s) {
+		s.waiting.handToOldest(nil)
 	}
 }
 
-// reserve counts a VM that p is about to create. If that exceeds the engine's limit, it discards idle VMs from any
-// pool.
-func (e *Engine) reserve(p *Pool) {
+// makeRoomForVM counts a VM that p is about to create. If that exceeds the engine's limit, it discards idle VMs from
+// any pool.
+func (e *Engine) makeRoomForVM(p *Pool) {
 	p.mu.Lock()
 	e.poolsMu.Lock()
 	if !p.listed && !p.closed {
@@ -68,7 +68,7 @@ func (e *Engine) reserve(p *Pool) {
 			return
 		}
 		other.mu.Lock()
-		other.drop(min(len(other.idle), int(excess)))
+		other.discardOldestIdle(min(len(other.idle), int(excess)))
 		other.mu.Unlock()
 	}
 }

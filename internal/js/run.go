@@ -29,7 +29,7 @@ type Run struct {
 // The hook's this value is the default export if the hook is a member of it, and undefined otherwise. A missing hook
 // fails with kind NotFunction.
 func (vm *VM) Start(ctx context.Context, hook int, scope any, args ...goja.Value) *Run {
-	r := vm.begin(ctx, vm.engine.hooks[hook].name, scope)
+	r := vm.beginCall(ctx, vm.engine.hooks[hook].name, scope)
 	if vm.hooks[hook] == nil {
 		return r.fail(vm.missingHookError(hook))
 	}
@@ -46,7 +46,7 @@ func (vm *VM) Start(ctx context.Context, hook int, scope any, args ...goja.Value
 // StartWith is like [VM.Start], but gets the hook's arguments from the function args. That function runs on this
 // goroutine after the call has begun, so it can use [VM.Scope] and [VM.Context].
 func (vm *VM) StartWith(ctx context.Context, hook int, scope any, args func() []goja.Value) *Run {
-	r := vm.begin(ctx, vm.engine.hooks[hook].name, scope)
+	r := vm.beginCall(ctx, vm.engine.hooks[hook].name, scope)
 	fn := vm.hooks[hook]
 	if fn == nil {
 		return r.fail(vm.missingHookError(hook))
@@ -59,8 +59,8 @@ func (vm *VM) missingHookError(hook int) *Error {
 	return &Error{Kind: NotFunction, Message: vm.engine.hooks[hook].name + " is not exported"}
 }
 
-// begin marks the VM as active and initializes its per-call state. It runs no JavaScript.
-func (vm *VM) begin(ctx context.Context, hook string, scope any) *Run {
+// beginCall marks the VM as active and initializes its per-call state. It runs no JavaScript.
+func (vm *VM) beginCall(ctx context.Context, hook string, scope any) *Run {
 	if vm.active {
 		panic("js: Start before the End of the previous call")
 	}
@@ -68,7 +68,7 @@ func (vm *VM) begin(ctx context.Context, hook string, scope any) *Run {
 	vm.ctx = ctx
 	vm.scope = scope
 	vm.active = true
-	vm.call++
+	vm.callNumber++
 	vm.slot.begin(ctx)
 	vm.run = Run{vm: vm, hook: hook}
 	return &vm.run
@@ -86,7 +86,7 @@ func (r *Run) start(fn goja.Callable, args []goja.Value) *Run {
 
 	vm.slot.enterScript()
 	r.callHook(fn, args)
-	r.leave()
+	r.leaveScript()
 	return r
 }
 
@@ -94,8 +94,8 @@ func (r *Run) start(fn goja.Callable, args []goja.Value) *Run {
 // that the watchdog enforces the limits.
 func (r *Run) callHook(fn goja.Callable, args []goja.Value) {
 	defer r.recoverPanic()
-	if r.vm.unset != nil {
-		r.vm.warnUnset()
+	if r.vm.unsetVariables != nil {
+		r.vm.warnAboutSecretsInEnv()
 	}
 
 	v, err := fn(goja.Undefined(), args...)
@@ -133,17 +133,17 @@ func (vm *VM) invoke(fn goja.Callable, args []goja.Value) (v goja.Value, err err
 	return fn(goja.Undefined(), args...)
 }
 
-// leave tells the watchdog that the script has stopped running. It fails the run if an interrupt arrived after the last
-// JavaScript had returned.
-func (r *Run) leave() {
+// leaveScript tells the watchdog that the script has stopped running. It fails the run if an interrupt arrived after
+// the last JavaScript had returned.
+func (r *Run) leaveScript() {
 	vm := r.vm
-	fired := vm.slot.leaveScript()
-	if fired == 0 && !r.done { // a finished call needs no heap check: its memory is about to be freed
-		fired = vm.slot.checkHeap()
+	interruptKind := vm.slot.leaveScript()
+	if interruptKind == 0 && !r.done { // a finished call needs no heap check: its memory is about to be freed
+		interruptKind = vm.slot.checkHeap()
 	}
 
-	if fired != 0 && !vm.unusable {
-		r.fail(vm.interruptError(fired, nil))
+	if interruptKind != 0 && !vm.unusable {
+		r.fail(vm.interruptError(interruptKind, nil))
 	}
 	vm.releasePermit()
 }
@@ -197,7 +197,7 @@ func (r *Run) runLoop() {
 		}
 
 		if !vm.loop.hasOutstandingWork() && !r.done {
-			vm.retired = true
+			vm.mustNotReuse = true
 			r.fail(&Error{Kind: NeverSettles, Message: "waits for a promise that can never settle"})
 		}
 		return
@@ -227,12 +227,12 @@ func (r *Run) Resume() bool {
 	if r.waited {
 		vm.slot.enterScript()
 	} else {
-		vm.slot.resume()
+		vm.slot.resumeScript()
 	}
 	r.waited = false
 
 	r.continueLoop()
-	r.leave()
+	r.leaveScript()
 	return r.done
 }
 
@@ -264,20 +264,20 @@ func (r *Run) End() {
 		return
 	}
 
-	if r.unfinishedErr != nil && r.err == nil && vm.loop.busy() {
+	if r.unfinishedErr != nil && r.err == nil && vm.loop.hasUnfinishedWork() {
 		*r.unfinishedErr = r.fail(&Error{Kind: Unfinished, Message: failUnfinished}).err
 	}
 	if r.err != nil && !r.err.usedStub {
 		vm.engine.countFailure(r.hook, r.err.Kind)
 	}
 
-	r.handleLeftovers()
+	r.handleUnfinishedWork()
 	vm.active = false
 	vm.scope = nil
 	vm.token = nil
 
 	for _, e := range r.Unhandled() {
-		vm.reportLost(e)
+		vm.reportUnawaitedWork(e)
 		vm.log.Error("unhandled promise rejection",
 			zap.String("hook", r.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))
 	}

@@ -41,12 +41,12 @@ func Cancelable[T any](
 	}
 
 	caller := vm.captureCaller()
-	settle, waive := vm.pendingWaivable()
+	settle, abandon := vm.addAbandonableOperation()
 	ctx := vm.Context()
 	log := vm.log
 
 	go func() {
-		v, err := runRecovering(ctx, log, work)
+		v, err := runWorkRecovering(ctx, log, work)
 		settle(func() {
 			if err != nil {
 				obj := vm.Error(err)
@@ -71,15 +71,15 @@ func Cancelable[T any](
 	}()
 
 	return p, func(reason goja.Value) {
-		if waive() && reason != nil {
+		if abandon() && reason != nil {
 			reject(reason)
 		}
 	}
 }
 
-// runRecovering calls work and converts a panic to an error. It logs the stack, because the script gets only the
+// runWorkRecovering calls work and converts a panic to an error. It logs the stack, because the script gets only the
 // message.
-func runRecovering[T any](
+func runWorkRecovering[T any](
 	ctx context.Context, log *zap.Logger, work func(context.Context) (T, error),
 ) (v T, err error) {
 	defer func() {
@@ -129,9 +129,9 @@ func (vm *VM) Blocking(fn func()) {
 		if vm.slot.watchdog.ticks.Load()-ticksBefore > 1 {
 			vm.slot.enterScript() // fn blocked for more than one watchdog tick, so reset the script's CPU time
 		} else {
-			vm.slot.resume()
+			vm.slot.resumeScript()
 		}
-		vm.admitBodies()
+		vm.prepareToProcessBodies()
 	}()
 	fn()
 }

@@ -101,7 +101,7 @@ func (t *asyncTracker) Grab() any {
 	var value goja.Value
 	if c := t.asyncContext; c != nil {
 		if c.marking {
-			return &callToken{call: t.call, context: c.queued, marker: true}
+			return &callToken{call: t.callNumber, context: c.queued, marker: true}
 		}
 		value = c.current
 	}
@@ -112,8 +112,8 @@ func (t *asyncTracker) Grab() any {
 		return &callToken{}
 	}
 
-	if t.token == nil || t.token.call != t.call || t.token.context != value {
-		t.token = &callToken{call: t.call, context: value}
+	if t.token == nil || t.token.call != t.callNumber || t.token.context != value {
+		t.token = &callToken{call: t.callNumber, context: value}
 	}
 	return t.token
 }
@@ -122,7 +122,7 @@ func (t *asyncTracker) Grab() any {
 // Otherwise it restores the async context value that the token recorded.
 func (t *asyncTracker) Resumed(token any) {
 	origin, ok := token.(*callToken)
-	t.inEarlierCall = ok && origin.call != t.call
+	t.inEarlierCall = ok && origin.call != t.callNumber
 	if ok && !t.inEarlierCall {
 		t.reactions--
 	}

@@ -20,7 +20,7 @@ func (r *Run) Do(fn func() error) error {
 	}
 
 	errBefore := r.err
-	r.leave() // may detect that fn exceeded a limit
+	r.leaveScript() // may detect that fn exceeded a limit
 	if r.err != errBefore {
 		err = r.err
 	}

@@ -54,20 +54,20 @@ type betweenCalls struct{ vm *VM }
 // Shared returns nil and marks the VM to be discarded. It is called when a timer asks for the current request while
 // there is none. The script then gets an error, which it might cache in a module variable and return to later requests.
 func (b betweenCalls) Shared() any {
-	b.vm.retired = true
+	b.vm.mustNotReuse = true
 	return nil
 }
 
 // Retire makes the pool discard the VM after its current use. Call it if module variables may have cached a failure
 // that would not occur on a new VM.
-func Retire(vm *VM) { vm.retired = true }
+func Retire(vm *VM) { vm.mustNotReuse = true }
 
 // Leftovers returns the number of calls on vm that ended with pending timers or promise callbacks. Such code may run
 // during a later call.
 func Leftovers(vm *VM) int { return vm.leftovers }
 
 // Unawaited reports whether the running call has a pending operation or an unhandled rejection.
-func Unawaited(vm *VM) bool { return vm.loop.busy() || len(vm.rejected) > 0 }
+func Unawaited(vm *VM) bool { return vm.loop.hasUnfinishedWork() || len(vm.rejected) > 0 }
 
 // Unread is a body that becomes unreadable when the running call ends, unless it is buffered first. A script may keep
 // such a body in a module variable for later calls.
@@ -92,11 +92,11 @@ func (vm *VM) bufferUnread() {
 	room := min(maxUnread, vm.limits.Body)
 	deadline := time.Now().Add(unreadWait)
 	for _, b := range vm.unread {
-		if !vm.retired && b.Open() {
+		if !vm.mustNotReuse && b.Open() {
 			n, err := b.Buffer(room, deadline)
 			room -= n
 			if err != nil {
-				vm.retired = true
+				vm.mustNotReuse = true
 				vm.warning = warnUnread
 			}
 		}
@@ -111,7 +111,7 @@ func (r *Run) recoverFromOldTimer() {
 	vm := r.vm
 	timers := &vm.loop.timers
 	earlierTimerFailed := vm.inEarlierCall && timers.keptHasRun && r.err != nil
-	if !earlierTimerFailed || vm.runaways == maxRunaways {
+	if !earlierTimerFailed || vm.runawayCalls == maxRunaways {
 		return
 	}
 	if !slices.Contains([]Kind{CPU, Stack, Heap, Busy}, r.err.Kind) || vm.Context().Err() != nil {
@@ -129,42 +129,42 @@ func (r *Run) recoverFromOldTimer() {
 	vm.unusable = false
 	vm.inEarlierCall = false
 
-	vm.retired = true
+	vm.mustNotReuse = true
 	vm.warning = warnTimerIO
 	r.err = nil
 	r.done = false
 
-	vm.runaways++
-	if vm.runaways == maxRunaways {
+	vm.runawayCalls++
+	if vm.runawayCalls == maxRunaways {
 		timers.kept = nil
 	}
 	vm.slot.enterScript()
 }
 
-// reportLost calls [Pool.Lost], unless the call has failed, which its caller reports.
-func (vm *VM) reportLost(cause *Error) {
+// reportUnawaitedWork calls [Pool.Lost], unless the call has failed, which its caller reports.
+func (vm *VM) reportUnawaitedWork(cause *Error) {
 	if vm.onLost != nil && vm.run.err == nil {
 		vm.onLost(cause)
 	}
 }
 
-// handleLeftovers handles the unfinished work of a call that is ending: it keeps timers for later calls, or marks the
-// VM to be discarded.
-func (r *Run) handleLeftovers() {
+// handleUnfinishedWork handles the unfinished work of a call that is ending: it keeps timers for later calls, or marks
+// the VM to be discarded.
+func (r *Run) handleUnfinishedWork() {
 	vm := r.vm
 	l := &vm.loop
 	timers := &vm.loop.timers
 	switch {
-	case vm.share == nil:
+	case vm.loans == nil:
 		// No route has borrowed the VM yet, so this call ran the top-level code. Keep the VM, because that code would
 		// leave the same unfinished work on a replacement.
 	case vm.unusable, !r.done, vm.callCtx != nil && vm.callCtx.Err() != nil:
-		vm.retired = true
-	case l.busy():
-		vm.retired = true
+		vm.mustNotReuse = true
+	case l.hasUnfinishedWork():
+		vm.mustNotReuse = true
 		if r.err == nil {
 			vm.warning = warnCanceled
-			vm.reportLost(nil)
+			vm.reportUnawaitedWork(nil)
 		}
 	}
 
@@ -179,7 +179,7 @@ func (r *Run) handleLeftovers() {
 	if len(timers.list) == 0 {
 		return
 	}
-	if _, keep := vm.scope.(SharedScope); !keep || vm.retired {
+	if _, keep := vm.scope.(SharedScope); !keep || vm.mustNotReuse {
 		return
 	}
 
@@ -201,7 +201,7 @@ func (r *Run) handleLeftovers() {
 	}
 
 	if timers.kept.exceedsLimits(vm.limits.Body) {
-		vm.retired = true
+		vm.mustNotReuse = true
 		vm.warning = warnTimers
 	}
 }
@@ -227,7 +227,7 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 		return true
 	}
 
-	r := vm.begin(context.WithoutCancel(ctx), "", betweenCalls{vm})
+	r := vm.beginCall(context.WithoutCancel(ctx), "", betweenCalls{vm})
 	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) {
 		for now := time.Now(); len(timers.kept) > 0 && !timers.kept[0].due.After(now) && vm.reusable(); {
 			timers.fire(vm, &timers.kept)
@@ -235,7 +235,7 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 		return goja.Undefined(), nil
 	}, nil)
 
-	failed := !vm.reusable() || vm.loop.busy()
+	failed := !vm.reusable() || vm.loop.hasUnfinishedWork()
 	r.End()
 	if failed {
 		vm.warning = warnTimerIO
@@ -244,6 +244,6 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 }
 
 // reusable reports whether vm is neither dead nor retired.
-func (vm *VM) reusable() bool { return !vm.unusable && !vm.retired }
+func (vm *VM) reusable() bool { return !vm.unusable && !vm.mustNotReuse }
 
 var _ SharedScope = betweenCalls{}

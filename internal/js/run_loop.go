@@ -68,15 +68,15 @@ func (vm *VM) Pending() (settle func(fn func())) {
 // Subscribe is like [VM.Pending], but for an event that may never occur. The VM can be reused even if the call ends
 // before the event.
 func Subscribe(vm *VM) (settle func(fn func())) {
-	settle, waive := vm.pendingWaivable()
+	settle, waive := vm.addAbandonableOperation()
 	waive()
 	return settle
 }
 
-// pendingWaivable is like [VM.Pending], but also returns a waive function. After waive is called, the pool may reuse
-// the VM even if the call ends before the operation does. waive returns false if the operation has already completed or
-// been waived, or if the call has ended.
-func (vm *VM) pendingWaivable() (settle func(fn func()), waive func() bool) {
+// addAbandonableOperation is like [VM.Pending], but also returns a waive function. After waive is called, the pool may
+// reuse the VM even if the call ends before the operation does. waive returns false if the operation has already
+// completed or been waived, or if the call has ended.
+func (vm *VM) addAbandonableOperation() (settle func(fn func()), waive func() bool) {
 	l := &vm.loop
 	pending := vm.Pending()
 	epoch := l.epoch
@@ -101,15 +101,16 @@ func (vm *VM) pendingWaivable() (settle func(fn func()), waive func() bool) {
 	}
 }
 
-// busy reports whether an asynchronous operation is pending, other than canceled ones and those from [Subscribe].
-func (l *loop) busy() bool { return l.pending > l.waived }
+// hasUnfinishedWork reports whether an asynchronous operation is pending, other than canceled ones and those from
+// [Subscribe].
+func (l *loop) hasUnfinishedWork() bool { return l.pending > l.waived }
 
 // nextTimers returns the queue that holds the next timer to run: timers.list for the current call, or timers.kept for
 // earlier calls. timers.kept is skipped while the current call has an asynchronous operation pending. At other times
 // its timers must run, because the call may be awaiting a promise that one of them resolves.
 func (l *loop) nextTimers() *timerQueue {
 	t := &l.timers
-	if len(t.kept) == 0 || l.busy() {
+	if len(t.kept) == 0 || l.hasUnfinishedWork() {
 		return &t.list
 	}
 	if keptIsFirst := len(t.list) == 0 || !t.kept[0].due.After(t.list[0].due); keptIsFirst {
@@ -248,6 +249,6 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 
 	vm.slot.enterScript()
 	r.continueLoop()
-	r.leave()
+	r.leaveScript()
 	return r.Wait()
 }

@@ -92,7 +92,7 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 	if err != nil {
 		vm.handleUncaught(err, "uncaught exception in a timer")
 		if entry.fromEarlierCall {
-			vm.retired = true
+			vm.mustNotReuse = true
 			vm.warning = warnTimerIO
 		}
 	}
@@ -138,13 +138,13 @@ func (vm *VM) handleUncaught(err error, msg string) {
 		vm.run.fail(e)
 		return
 	}
-	vm.reportLost(e)
+	vm.reportUnawaitedWork(e)
 	vm.log.Error(msg, zap.String("hook", vm.run.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))
 }
 
 // runCompletion runs the callback of finished Go work. An exception in it fails the running call.
 func (vm *VM) runCompletion(fn func()) {
-	if !vm.admitBodies() {
+	if !vm.prepareToProcessBodies() {
 		vm.run.fail(vm.contextError(vm.callCtx))
 		return
 	}

@@ -79,30 +79,30 @@ type VM struct {
 	onLost func(*Error) // see [Pool.Lost]
 	warned *sync.Map    // Pool.warned; nil outside a pool
 
-	slot       slot
+	slot       watchSlot
 	loop       loop
 	run        Run
 	memberMask uint32 // bit i is set if hook i was found under a name from Options.Members
 
 	ctx           context.Context // the context passed to Start
 	scope         any
-	call          uint64 // sequence number of the latest call
+	callNumber    uint64 // sequence number of the latest call
 	active        bool   // a call has begun and not ended
 	inEarlierCall bool   // whether a timer or promise callback of an earlier call is running
 	token         *callToken
 
-	reactions int      // promise reactions of this call that have not run
-	leftovers int      // calls that ended with pending timers or promise callbacks
-	runaways  int      // timers of earlier calls that exceeded a limit; see Run.recoverFromOldTimer
-	unread    []Unread // bodies to buffer when the call ends; see TrackUnread
+	reactions    int      // promise reactions of this call that have not run
+	leftovers    int      // calls that ended with pending timers or promise callbacks
+	runawayCalls int      // timers of earlier calls that exceeded a limit; see Run.recoverFromOldTimer
+	unread       []Unread // bodies to buffer when the call ends; see TrackUnread
 
 	callCtx     context.Context // ctx with Limits.Timeout applied; nil until VM.Context creates it
 	cancel      context.CancelCauseFunc
 	deadline    *time.Timer // cancels callCtx when the call times out
 	streaming   bool        // whether the script has sent part of a response since its CPU limit restarted
 	bodies      *Bodies     // nil until the call buffers a body that may be large
-	permitTimer *time.Timer // expires the permit to process a large body (see admitBodies); may be nil
-	share       *routeShare // VM count of the route that has borrowed this VM
+	permitTimer *time.Timer // expires the permit to process a large body (see prepareToProcessBodies); may be nil
+	loans       *routeLoans // VM count of the route that has borrowed this VM
 
 	// These belong to the limits on built-ins.
 	nativeDepth        int         // nesting depth of the built-ins that limitRecursion wraps
@@ -115,14 +115,14 @@ type VM struct {
 	abandonedWork bool              // the top-level code ended with timers or operations pending
 
 	// The pool decides by these whether to keep the VM.
-	uses      int // number of calls that have ended
-	idleSince time.Time
-	unusable  bool   // interrupted, overflowed or panicked: must not run again
-	retired   bool   // a call left work unfinished, so the pool must discard the VM
-	warning   string // a warning about unfinished work, which the pool logs
+	uses         int // number of calls that have ended
+	idleSince    time.Time
+	unusable     bool   // interrupted, overflowed or panicked: must not run again
+	mustNotReuse bool   // a call left work unfinished, so the pool must discard the VM
+	warning      string // a warning about unfinished work, which the pool logs
 
 	reuseConditions []func(context.Context) bool // see ReuseWhile
-	unset           []unsetVariable              // nil once warnUnset has run
+	unsetVariables  []unsetVariable              // nil once warnAboutSecretsInEnv has run
 }
 
 // scriptMemory groups the VM fields that refer to the goja runtime. These fields keep all of the script's memory alive.
@@ -211,7 +211,7 @@ func (vm *VM) Call() uint64 {
 	if !vm.active || vm.inEarlierCall {
 		return 0
 	}
-	return vm.call
+	return vm.callNumber
 }
 
 // Context returns the context of the running call. It is canceled when the call ends or times out, or the caller's
@@ -254,7 +254,7 @@ func (vm *VM) Progress(yielded bool) {
 	if yielded {
 		vm.slot.enterScript()
 	} else {
-		vm.slot.resume()
+		vm.slot.resumeScript()
 	}
 }
 

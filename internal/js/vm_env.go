@@ -40,7 +40,7 @@ type unsetRecorder struct {
 }
 
 // loading reports whether the top level is running, which is a VM's first call.
-func (vm *VM) loading() bool { return vm.call == 1 && vm.active }
+func (vm *VM) loading() bool { return vm.callNumber == 1 && vm.active }
 
 // recordUnset records the names that are not found in env, until the top level ends.
 func (vm *VM) recordUnset(env *goja.Object) {
@@ -57,7 +57,7 @@ func (vm *VM) stopRecording() {
 	}
 	vm.recorder = nil
 	if vm.prog.inTrialRun {
-		vm.prog.unsetVariables = vm.unset
+		vm.prog.unsetVariables = vm.unsetVariables
 	}
 }
 
@@ -65,10 +65,10 @@ func (vm *VM) stopRecording() {
 func (r *unsetRecorder) Get(name string) goja.Value {
 	vm := r.vm
 	known := func(u unsetVariable) bool { return u.name == name }
-	if vm.loading() && len(vm.unset) < maxUnset && !slices.ContainsFunc(vm.unset, known) {
+	if vm.loading() && len(vm.unsetVariables) < maxUnset && !slices.ContainsFunc(vm.unsetVariables, known) {
 		u := unsetVariable{name: name}
 		vm.setErrorPosition(&u.at, vm.rt.CaptureCallStack(maxFrames, nil))
-		vm.unset = append(vm.unset, u)
+		vm.unsetVariables = append(vm.unsetVariables, u)
 	}
 	return nil
 }
@@ -78,14 +78,14 @@ func (r *unsetRecorder) Set(string, goja.Value) bool { return false }
 func (r *unsetRecorder) Delete(string) bool          { return true }
 func (r *unsetRecorder) Keys() []string              { return nil }
 
-// secretWarningKey is the key of a warning of warnUnset in Pool.warned.
+// secretWarningKey is the key of a warning of warnAboutSecretsInEnv in Pool.warned.
 type secretWarningKey string
 
-// warnUnset logs the secrets among the names that the top level has not found, once per pool. It runs in the first call
-// after the top level, which has a scope to look them up in.
-func (vm *VM) warnUnset() {
-	unset := vm.unset
-	vm.unset = nil
+// warnAboutSecretsInEnv logs the secrets among the names that the top level has not found, once per pool. It runs in
+// the first call after the top level, which has a scope to look them up in.
+func (vm *VM) warnAboutSecretsInEnv() {
+	unset := vm.unsetVariables
+	vm.unsetVariables = nil
 	if vm.engine.hasSecret == nil || vm.warned == nil {
 		return
 	}

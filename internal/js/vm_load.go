@@ -43,7 +43,7 @@ const warnAbandonedWork = "top-level code sets a timer or starts asynchronous wo
 
 // load prepares the runtime and runs the program.
 func (vm *VM) load(ctx context.Context) error {
-	r := vm.begin(ctx, "", nil)
+	r := vm.beginCall(ctx, "", nil)
 	defer r.End()
 	defer vm.stopRecording()
 
