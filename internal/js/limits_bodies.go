@@ -144,6 +144,7 @@ func (r *bufferedReader) Read(p []byte) (int, error) {
 // Add reserves n more bytes until the call ends. It waits if the budget is exhausted. If the wait times out, the call
 // fails with a [Busy] error, which the script cannot catch.
 func (b *Bodies) Add(n int) {
+	// One call never reserves more than a full reservation.
 	size := min(b.size.Add(int64(n)), max(b.budget.fullReservation, smallBody))
 	if size <= smallBody {
 		return
@@ -151,7 +152,7 @@ func (b *Bodies) Add(n int) {
 	b.grown.Store(true)
 
 	if b.lock.Acquire(b.ctx, 1) != nil {
-		return
+		return // the call has ended
 	}
 	defer b.lock.Release(1)
 
@@ -186,9 +187,8 @@ func (b *Bodies) acquireOrFailCall(s *semaphore.Weighted, n int64, cause error) 
 	return s.Acquire(b.ctx, n) == nil
 }
 
-// returnUnusedReservation returns unused memory to the budget if b has reserved the whole of Limits.Body
-// (b.hasFullReservation) but buffered less. It does nothing if the smaller reservation would raise budget.partial above
-// half of the budget.
+// returnUnusedReservation returns memory to the budget if b has reserved the whole of Limits.Body but buffered less. It
+// does nothing if the smaller reservation would raise budget.partial above half of the budget.
 func (b *Bodies) returnUnusedReservation() {
 	if !b.lock.TryAcquire(1) { // Add is reserving memory for another body of this call
 		return
@@ -230,6 +230,7 @@ func (vm *VM) prepareToProcessBodies() bool {
 	vm.slot.leaveScript()
 	b.returnUnusedReservation()
 	vm.slot.growth.chargeBodies(uint64(b.size.Load()))
+	// The call holds a permit while vm.permitTimer is set.
 	if vm.permitTimer == nil && b.ctx.Err() == nil && b.acquireOrFailCall(vm.engine.bodyPermits, 1, errNoPermit) {
 		permits := vm.engine.bodyPermits
 		vm.permitTimer = time.AfterFunc(maxPermitTime, func() { permits.Release(1) })

@@ -67,6 +67,7 @@ func (w *watchdog) estimateScriptCPU(now clocks, scripts int) time.Duration {
 		w.sliceLeft -= onProcessor
 	}
 
+	// cpuFraction is how much of the elapsed time the busy processors really spent on this process.
 	cpuFraction := float64(cpu) / float64(elapsed) / float64(min(runnable, now.processors))
 	return min(time.Duration(min(cpuFraction, 1)*float64(onProcessor)), timeSlice)
 }

@@ -36,7 +36,7 @@ func (g *heapGrowth) observe(heap heapSize, suspects int) {
 // resetCharge resets the heap growth charged to the call, so that only growth after the given reading counts against
 // its limit. The total growth (g.peak - g.base), from which [growth.checkLimit] detects memory pressure, is kept.
 func (g *heapGrowth) resetCharge(heap heapSize) {
-	g.observe(heap, 0)
+	g.observe(heap, 0) // 0: charge nothing to the call
 	g.charged = 0
 	g.largestStep = 0
 }

@@ -141,7 +141,7 @@ func (w *watchdog) inspectScripts(now clocks, heap heapSize) bool {
 	// last tick. Other running goroutines are not counted, because they may belong to the garbage collector.
 	suspects := max(running, now.runnable-now.processors+1)
 	for _, s := range w.slots {
-		if stretch := s.stretch.Load(); stretch > 0 {
+		if stretch := s.stretch.Load(); stretch > 0 { // a script is running
 			s.inspect(stretch, cpuUsed, heap, suspects)
 		}
 	}

@@ -37,7 +37,7 @@ type watchSlot struct {
 
 	bufferedBytes   atomic.Int64 // bytes of bodies that the call has read; see limits_allowance.go
 	chunks          atomic.Int64 // number of stream chunks processed in this stretch
-	lazyFieldsRead  atomic.Int64 // number of times that the call has read a field of a record
+	lazyFieldsRead  atomic.Int64 // reads of fields of lazily parsed JSON
 	streamed        int          // bytes that the streams of the call have received
 	growth          heapGrowth
 	heapReadAtEntry bool // whether enter read the heap size at the start of the current stretch
@@ -76,7 +76,7 @@ func (s *watchSlot) enterScript() {
 	s.watchdog.wake()
 	s.heapReadAtEntry = s.watchdog.heapObjectBytes.Load() > s.growth.base
 	if s.heapReadAtEntry {
-		s.growth.observe(readHeapSize(), 0)
+		s.growth.observe(readHeapSize(), 0) // 0: growth before the stretch is not charged
 	}
 	s.resumeScript()
 }

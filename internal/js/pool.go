@@ -112,6 +112,7 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 
 	vm.loans = loans
 	if !retireUnlessConditionsHold(ctx, vm) || !runOverdueTimers(ctx, vm) {
+		// Either check has marked the VM as not reusable, so Put discards it. Try again with another.
 		p.Put(vm)
 		return p.GetFor(ctx, route)
 	}
@@ -119,7 +120,8 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 }
 
 // ReuseWhile makes the pool discard vm, instead of lending it again, once holds returns false. Use it for a value that
-// module variables may keep, but that must not be used after it has changed. holds gets the borrower's context.
+// module variables may keep, but that must not be used after it has changed, such as a secret. holds gets the
+// borrower's context.
 func ReuseWhile(vm *VM, holds func(context.Context) bool) {
 	vm.reuseConditions = append(vm.reuseConditions, holds)
 }
@@ -144,7 +146,7 @@ func (p *Pool) create(ctx context.Context, loans *routeLoans) (*VM, error) {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.waiting.handToOldest(nil) {
+	if !p.waiting.handToOldest(nil) { // nil passes on the turn to create a VM
 		p.creating--
 	}
 

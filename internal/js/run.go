@@ -187,6 +187,7 @@ func (r *Run) runLoop() {
 			return
 		}
 
+		// A stream has made progress, which counts like a wait.
 		if vm.streaming {
 			vm.streaming = false
 			vm.slot.resetCPUTime()
@@ -264,6 +265,7 @@ func (r *Run) End() {
 		return
 	}
 
+	// With RequireFinished, work that is still pending turns a success into a failure.
 	if r.unfinishedErr != nil && r.err == nil && vm.loop.hasUnfinishedWork() {
 		*r.unfinishedErr = r.fail(&Error{Kind: Unfinished, Message: failUnfinished}).err
 	}
@@ -290,6 +292,7 @@ func (r *Run) End() {
 		vm.bodies.release()
 	}
 
+	// Clear the per-call state for the next call.
 	vm.callCtx = nil
 	vm.cancel = nil
 	vm.deadline = nil

@@ -54,6 +54,8 @@ func Cancelable[T any](
 				reject(obj)
 				return
 			}
+			// If convert throws, the promise is rejected with the exception, which is given the position of the
+			// script's call.
 
 			var out goja.Value
 			if ex := vm.rt.Try(func() { out = convert(vm, v) }); ex != nil {
@@ -119,7 +121,7 @@ func (vm *VM) Blocking(fn func()) {
 		return
 	}
 
-	if vm.slot.leaveScript() == 0 {
+	if vm.slot.leaveScript() == 0 { // not interrupted
 		vm.slot.checkHeap()
 	}
 	vm.releasePermit()
