@@ -61,24 +61,24 @@ func (a *attempt) createsSecret(c Change) bool {
 // secretWarnings warns about policies whose secret is missing or unusable after the changes. That is not an error,
 // because the right secret can be created later, as when files have everything but the secrets.
 func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
-	after := make(map[resource.Key]resource.Object, len(a.changes))
+	changed := make(map[resource.Key]resource.Object, len(a.changes))
 	var users []resource.PolicyHolder
 	for _, c := range a.changes {
-		after[c.Target()] = c.Object
+		changed[c.Target()] = c.Object
 		warnings = append(warnings, lint.Guessable(c.Object)...)
 		if user, ok := c.Object.(resource.PolicyHolder); ok && user.Validate() == nil {
 			users = append(users, user)
 		}
 	}
 
-	others, err := storedSecretUsers(a.db, after)
+	others, err := storedSecretUsers(a.db, changed)
 	if err != nil {
 		return nil, err
 	}
 
 	for _, user := range append(users, others...) {
 		for _, use := range resource.SecretUses(user) {
-			findings, err := a.secretProblems(use, after)
+			findings, err := a.secretUseWarnings(use, changed)
 			if err != nil {
 				return nil, err
 			}
@@ -88,13 +88,13 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 	return warnings, nil
 }
 
-// secretProblems returns a warning if a policy or a service cannot work with its secret. after has the changed
+// secretUseWarnings returns a warning if a policy or a service cannot work with its secret. after has the changed
 // resources.
-func (a *attempt) secretProblems(
-	use resource.SecretUse, after map[resource.Key]resource.Object,
+func (a *attempt) secretUseWarnings(
+	use resource.SecretUse, changed map[resource.Key]resource.Object,
 ) (findings lint.Findings, _ error) {
 	name := use.Secret.Name
-	value, exists, err := a.secretAfter(use.Secret, after)
+	value, exists, err := a.secretValueAfterChanges(use.Secret, changed)
 	switch {
 	case err != nil:
 		return nil, err
@@ -116,11 +116,11 @@ func (a *attempt) secretProblems(
 	return findings, nil
 }
 
-// secretAfter returns the value that a secret has after the changes, or "" if that cannot be read here.
-func (a *attempt) secretAfter(
-	key resource.Key, after map[resource.Key]resource.Object,
+// secretValueAfterChanges returns the value that a secret has after the changes, or "" if that cannot be read here.
+func (a *attempt) secretValueAfterChanges(
+	key resource.Key, changed map[resource.Key]resource.Object,
 ) (value string, exists bool, err error) {
-	obj, isChanged := after[key]
+	obj, isChanged := changed[key]
 	if isChanged && obj == nil {
 		return "", false, nil
 	}
@@ -138,29 +138,29 @@ func (a *attempt) secretAfter(
 
 // storedSecretUsers returns the stored resources that need a secret in after, but are not in after themselves.
 func storedSecretUsers(
-	db *state.DB, after map[resource.Key]resource.Object,
+	db *state.DB, changed map[resource.Key]resource.Object,
 ) (users []resource.PolicyHolder, err error) {
-	secrets := map[string]map[string]bool{} // names by namespace
-	for key := range after {
+	secretNamesByNamespace := map[string]map[string]bool{} // names by namespace
+	for key := range changed {
 		if key.Kind != "secret" {
 			continue
 		}
-		if secrets[key.Namespace] == nil {
-			secrets[key.Namespace] = map[string]bool{}
+		if secretNamesByNamespace[key.Namespace] == nil {
+			secretNamesByNamespace[key.Namespace] = map[string]bool{}
 		}
-		secrets[key.Namespace][key.Name] = true
+		secretNamesByNamespace[key.Namespace][key.Name] = true
 	}
-	if len(secrets) == 0 {
+	if len(secretNamesByNamespace) == 0 {
 		return nil, nil
 	}
 
 	err = db.View(func(r *state.Reader) error {
-		for _, namespace := range slices.Sorted(maps.Keys(secrets)) {
-			for rec, err := range possibleSecretUsers(r, namespace, secrets[namespace]) {
+		for _, namespace := range slices.Sorted(maps.Keys(secretNamesByNamespace)) {
+			for rec, err := range possibleSecretUsers(r, namespace, secretNamesByNamespace[namespace]) {
 				if err != nil {
 					return err
 				}
-				if _, isChanged := after[rec.Key]; isChanged {
+				if _, isChanged := changed[rec.Key]; isChanged {
 					continue
 				}
 
@@ -171,7 +171,7 @@ func storedSecretUsers(
 
 				user, ok := obj.(resource.PolicyHolder)
 				usesChangedSecret := func(use resource.SecretUse) bool {
-					_, isChanged := after[use.Secret]
+					_, isChanged := changed[use.Secret]
 					return isChanged
 				}
 				if ok && slices.ContainsFunc(resource.SecretUses(user), usesChangedSecret) {

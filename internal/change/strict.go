@@ -38,8 +38,8 @@ func CheckStrict(ctx context.Context, warnings lint.Findings) error {
 	)
 }
 
-// recordStrict stores the strictness options of ctx in a candidate, so that its later stages use them too.
-func recordStrict(ctx context.Context, c *candidate.Record) {
+// recordStrictness stores the strictness options of ctx in a candidate, so that its later stages use them too.
+func recordStrictness(ctx context.Context, c *candidate.Record) {
 	options := strictOptions(ctx)
 	c.Strict = options.Strictness != lint.Lenient
 	c.StrictAll = options.Strictness == lint.StrictAll

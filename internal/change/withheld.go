@@ -43,8 +43,8 @@ func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state
 	return l.records, nil
 }
 
-// withholdStored adds the missing records for stored canaries that a node below feature level 14 has started.
-func (a *attempt) withholdStored(ctx context.Context) error {
+// withholdOlderCanaries adds the missing records for stored canaries that a node below feature level 14 has started.
+func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 	candidates, _ := StoredCandidates(a.db) // an unreadable one must not keep the node from starting
 	for _, c := range candidates {
 		ops, err := Operations(c.Record)
@@ -96,22 +96,22 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 		return err
 	}
 
-	var public, secret string
+	var publicDigest, secretDigest string
 	if change.Object != nil {
-		public, secret, err = editionDigests(change.Object)
+		publicDigest, secretDigest, err = editionDigests(change.Object)
 	} else {
-		public, err = l.removalDigest(change.Key)
+		publicDigest, err = l.removalDigest(change.Key)
 	}
-	if err != nil || public == "" {
+	if err != nil || publicDigest == "" {
 		return err
 	}
 
-	if i, readable := l.findEdition(key, &list, public, secret); readable {
+	if i, found := l.findEdition(key, &list, publicDigest, secretDigest); found {
 		list.Editions = slices.Delete(list.Editions, i, i+1)
 	}
 	if c != nil {
-		e := edition{Digest: public, Canary: c.ID}
-		if e.Secrets, err = l.sealDigest(ctx, key, secret); err != nil {
+		e := edition{Digest: publicDigest, Canary: c.ID}
+		if e.Secrets, err = l.sealDigest(ctx, key, secretDigest); err != nil {
 			return err
 		}
 		// Drop the oldest editions to make room.
@@ -180,7 +180,7 @@ func readWithheld(db *state.DB) (map[resource.Key]*listing, error) {
 // if an aborted canary changed a module and a route, editing only the route applies neither: the module may be at
 // fault.
 func (l *loader) markWithheld(ctx context.Context) error {
-	if err := l.withholdStored(ctx); err != nil {
+	if err := l.withholdOlderCanaries(ctx); err != nil {
 		return err
 	}
 	lists, err := readWithheld(l.db)
@@ -199,14 +199,14 @@ func (l *loader) markWithheld(ctx context.Context) error {
 			continue
 		}
 
-		public := it.digest
-		secret := it.secretDigest
-		switch at, found := l.findEdition(key, list, public, secret); {
+		publicDigest := it.digest
+		secretDigest := it.secretDigest
+		switch editionIndex, found := l.findEdition(key, list, publicDigest, secretDigest); {
 		case found && it.matchesStored: // a command has applied it since
 			err = l.setWithheld(ctx, Change{Object: it.Object}, nil)
 		case found:
-			asInCanary[list.Editions[at].Canary] = append(asInCanary[list.Editions[at].Canary], it)
-		case !it.matchesStored && l.isNewEdition(it, public, secret):
+			asInCanary[list.Editions[editionIndex].Canary] = append(asInCanary[list.Editions[editionIndex].Canary], it)
+		case !it.matchesStored && l.isNewEdition(it, publicDigest, secretDigest):
 			for _, e := range list.Editions {
 				edited[e.Canary] = append(edited[e.Canary], it)
 			}

@@ -188,11 +188,11 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 // Key builds the key of a resource from the fields that identify it. A missing namespace defaults to the given one.
 func Key(kind *resource.Kind, fields map[string]string, namespace string) (resource.Key, error) {
 	var values []string
-	known := 0
+	knownFieldCount := 0
 	for _, name := range kind.KeyFields() {
 		value, given := fields[name]
 		if given {
-			known++
+			knownFieldCount++
 		}
 		if value == "" && name == "namespace" {
 			value = namespace
@@ -200,7 +200,7 @@ func Key(kind *resource.Kind, fields map[string]string, namespace string) (resou
 		values = append(values, value)
 	}
 
-	if known < len(fields) {
+	if knownFieldCount < len(fields) {
 		return resource.Key{}, resource.Invalid("", "", "must only have %s", strings.Join(kind.KeyFields(), ", "))
 	}
 
@@ -252,8 +252,8 @@ func Locate(err error, changes []change.Change) error {
 	located := make([]*resource.FieldError, len(fields))
 	for i, f := range fields {
 		nested := *f
-		if op, ok := indexOf[f.Of]; ok || len(changes) == 1 {
-			nested.Field = fmt.Sprintf("operations[%d].put.%s", op, f.Field)
+		if opIndex, ok := indexOf[f.Of]; ok || len(changes) == 1 {
+			nested.Field = fmt.Sprintf("operations[%d].put.%s", opIndex, f.Field)
 		}
 		located[i] = &nested
 	}
