@@ -21,6 +21,7 @@ func checkSecretUnused(db *state.DB, secret resource.Key) error {
 		return err
 	}
 
+	// The nil value stands for the deletion of the secret.
 	users, err := storedSecretUsers(db, map[resource.Key]resource.Object{secret: nil})
 	if err != nil {
 		return err
@@ -39,7 +40,7 @@ func checkSecretUnused(db *state.DB, secret resource.Key) error {
 	user := users[0].Key()
 	neededBy := "a policy"
 	for _, use := range resource.SecretUses(users[0]) {
-		if use.Secret == secret && use.Problem != nil {
+		if use.Secret == secret && use.Problem != nil { // only the fields of a service have their own check
 			neededBy = use.Field
 		}
 	}
@@ -61,7 +62,7 @@ func (a *attempt) createsSecret(c Change) bool {
 // secretWarnings warns about policies whose secret is missing or unusable after the changes. That is not an error,
 // because the right secret can be created later, as when files have everything but the secrets.
 func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
-	changed := make(map[resource.Key]resource.Object, len(a.changes))
+	changed := make(map[resource.Key]resource.Object, len(a.changes)) // nil for a deletion
 	var users []resource.PolicyHolder
 	for _, c := range a.changes {
 		changed[c.Target()] = c.Object
@@ -82,14 +83,15 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 			if err != nil {
 				return nil, err
 			}
+			// Place the warnings under the field that uses the secret, and attribute them to its resource.
 			warnings = append(warnings, findings.Under(use.Field, use.Field+": ").Of(user.Key())...)
 		}
 	}
 	return warnings, nil
 }
 
-// secretUseWarnings returns a warning if a policy or a service cannot work with its secret. after has the changed
-// resources.
+// secretUseWarnings returns a warning if a policy or a service cannot work with its secret. changed has the changed
+// resources, with nil for a deletion.
 func (a *attempt) secretUseWarnings(
 	use resource.SecretUse, changed map[resource.Key]resource.Object,
 ) (findings lint.Findings, _ error) {
@@ -102,11 +104,11 @@ func (a *attempt) secretUseWarnings(
 		findings.Add(lint.MissingSecret, "", "secret %s does not exist; requests get 503 until it is created", name)
 	case value == "":
 		// The value cannot be read here, so it cannot be checked.
-	case use.Problem != nil:
+	case use.Problem != nil: // the use has its own check of the value
 		if problem := use.Problem(value); problem != "" {
 			findings.Add(lint.UnusableSecret, "", "the secret %s %s", name, problem)
 		}
-	case a.writer.Needs != nil:
+	case a.writer.Needs != nil: // the policy says what the value lacks
 		if needs := a.writer.Needs(use.Step, value); needs != "" {
 			findings.Add(
 				lint.UnusableSecret, "", "the secret %s must have %s; requests get 503 until it does", name, needs,
@@ -136,11 +138,11 @@ func (a *attempt) secretValueAfterChanges(
 	return value, isChanged || stored.object != nil, err
 }
 
-// storedSecretUsers returns the stored resources that need a secret in after, but are not in after themselves.
+// storedSecretUsers returns the stored resources that need a secret in changed, but are not in changed themselves.
 func storedSecretUsers(
 	db *state.DB, changed map[resource.Key]resource.Object,
 ) (users []resource.PolicyHolder, err error) {
-	secretNamesByNamespace := map[string]map[string]bool{} // names by namespace
+	secretNamesByNamespace := map[string]map[string]bool{}
 	for key := range changed {
 		if key.Kind != "secret" {
 			continue
@@ -213,8 +215,8 @@ func possibleSecretUsers(r *state.Reader, namespace string, secrets map[string]b
 }
 
 // secretNameFilter returns a function that reports whether the steps in a resource's stored JSON may name one of the
-// secrets. There can be 100,000 resources, so it does not decode them. It searches for strings that begin with a rare
-// character, which is faster.
+// secrets. There can be 100,000 resources, so it searches the text instead of decoding it. The search strings omit
+// their leading quote, because a search is faster if its first character is rare.
 func secretNameFilter(secrets map[string]bool) func(stored []byte) bool {
 	stepsStart := []byte(`use":[`)
 	escape := []byte(`\u`) // an escape can hide any letter of a name
@@ -226,7 +228,7 @@ func secretNameFilter(secrets map[string]bool) func(stored []byte) bool {
 		}
 		return false
 	}
-	if len(secrets) == 1 {
+	if len(secrets) == 1 { // a single name needs no splitting
 		name := []byte(`:"` + slices.Collect(maps.Keys(secrets))[0] + `"`)
 		namesSecret = func(use []byte) bool { return bytes.Contains(use, name) }
 	}

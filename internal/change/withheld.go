@@ -13,7 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// maxWithheld is how many editions of a resource are remembered from canaries that were not promoted.
+// maxWithheld is how many editions of a resource are remembered from canaries that were not promoted. An edition is one
+// content of a resource, identified by its digests, and a listing holds the editions of one resource; see [loader].
 const maxWithheld = 20
 
 // withheldKey returns the key of the listing with a resource's editions from canaries that were not promoted.
@@ -33,7 +34,7 @@ func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state
 
 	l := &loader{attempt: a}
 	for i, change := range a.changes {
-		if a.ops[i].Only {
+		if a.ops[i].Only { // a mere precondition
 			continue
 		}
 		if err := l.setWithheld(ctx, change, c); err != nil {
@@ -43,7 +44,8 @@ func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state
 	return l.records, nil
 }
 
-// withholdOlderCanaries adds the missing records for stored canaries that a node below feature level 14 has started.
+// withholdOlderCanaries commits the missing records for stored canaries. A node of an older release, below feature
+// level 14, starts a canary without recording its changes as withheld.
 func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 	candidates, _ := StoredCandidates(a.db) // an unreadable one must not keep the node from starting
 	for _, c := range candidates {
@@ -202,7 +204,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		publicDigest := it.digest
 		secretDigest := it.secretDigest
 		switch editionIndex, found := l.findEdition(key, list, publicDigest, secretDigest); {
-		case found && it.matchesStored: // a command has applied it since
+		case found && it.matchesStored: // a command has applied it since, so release it (nil)
 			err = l.setWithheld(ctx, Change{Object: it.Object}, nil)
 		case found:
 			asInCanary[list.Editions[editionIndex].Canary] = append(asInCanary[list.Editions[editionIndex].Canary], it)
@@ -225,7 +227,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 
 	if len(withheld) > 0 {
 		for _, it := range withheld {
-			it.withholds = true
+			it.withholds = true // this marks the item's whole project
 		}
 		l.applyWarnings = append(l.applyWarnings, lint.FileEditSkipped.New(
 			"skipping %s: the change is that of a canary that is running or was aborted; "+
@@ -233,6 +235,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		))
 	}
 
+	// A canary counts as corrected if the files have new edits of its resources, and none as the canary had it.
 	return l.markWithheldRemovals(lists, func(id string) bool { return asInCanary[id] == nil && edited[id] != nil })
 }
 

@@ -115,7 +115,7 @@ func decodeStrict(data []byte, into any) error {
 	switch {
 	case errors.As(err, &resourceErr):
 		return resourceErr
-	case errors.As(err, &typeErr) && typeErr.Field == "":
+	case errors.As(err, &typeErr) && typeErr.Field == "": // the body itself has the wrong type
 		return resource.Errorf(resource.BadRequest, "error unmarshalling body: a JSON object is expected")
 	case errors.As(err, &typeErr):
 		return resource.Invalid(typeErr.Field, "", "must not be a %s", typeErr.Value)
@@ -146,7 +146,7 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 
 	kind, ok := resource.ByName(op.Kind)
 	switch {
-	case !ok || kind.Name != op.Kind:
+	case !ok || kind.Name != op.Kind: // only the kind's own name is accepted
 		return c, resource.Invalid(
 			"kind", op.Kind, "is not a kind of resource%s",
 			resource.Hint(op.Kind, "the kinds are", resource.KindNames()),
@@ -252,6 +252,7 @@ func Locate(err error, changes []change.Change) error {
 	located := make([]*resource.FieldError, len(fields))
 	for i, f := range fields {
 		nested := *f
+		// f.Of is the resource that the error is about. With a single change it may be unset, and the index is 0.
 		if opIndex, ok := indexOf[f.Of]; ok || len(changes) == 1 {
 			nested.Field = fmt.Sprintf("operations[%d].put.%s", opIndex, f.Field)
 		}
