@@ -26,7 +26,7 @@ type Reading struct {
 
 // MatchAs evaluates the condition for a reading of r. The request is not changed.
 func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
-	actual := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
+	actualReplacer := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	overlay := caddy.NewEmptyReplacer() // also takes the captures of regular expressions
 	changed := r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, overlay))
 	changed.URL = reading.URL
@@ -34,20 +34,20 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 
 	var picks map[field]int
 	if reading.Nth > 0 {
-		picks = c.reads.combination(r, reading.Nth)
+		picks = c.reads.nthCombination(r, reading.Nth)
 		changed.URL, changed.Header = c.reads.selectValues(reading.URL, r.Header, picks, reading.Nth)
 	}
 
 	// Placeholders for the URL and the headers must describe the reading. The others keep their actual values.
 	if len(c.reads.Placeholders) > 0 {
-		forReading := actual
+		readingReplacer := actualReplacer
 		originalPath := ""
 		if changed.URL != r.URL {
-			forReading = caddy.NewEmptyReplacer()
+			readingReplacer = caddy.NewEmptyReplacer()
 			caddyhttp.PrepareRequest(
-				&http.Request{URL: changed.URL, Host: r.Host, Header: changed.Header}, forReading, nil, nil,
+				&http.Request{URL: changed.URL, Host: r.Host, Header: changed.Header}, readingReplacer, nil, nil,
 			)
-			originalPath, _ = actual.GetString("http.request.orig_uri.path")
+			originalPath, _ = actualReplacer.GetString("http.request.orig_uri.path")
 		}
 
 		overlay.Map(func(key string) (any, bool) {
@@ -64,9 +64,9 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 			readsURL := strings.HasPrefix(key, uriKey) ||
 				(strings.HasPrefix(key, "http.request.orig_uri") && originalPath == r.URL.Path)
 			if readsURL || strings.HasPrefix(key, policyinfo.HeaderPrefix) {
-				return forReading.Get(key)
+				return readingReplacer.Get(key)
 			}
-			return actual.Get(key)
+			return actualReplacer.Get(key)
 		})
 	}
 	return c.Match(changed)

@@ -72,9 +72,9 @@ func (c *Condition) Repeats(r *http.Request) int {
 	return ways
 }
 
-// combination returns which value of each field, counting from 1, the nth combination uses. If nth is beyond the last
-// combination, it returns the last.
-func (f *fields) combination(r *http.Request, nth int) map[field]int {
+// nthCombination returns which value of each field, counting from 1, the nth combination uses. If nth is beyond the
+// last combination, it returns the last.
+func (f *fields) nthCombination(r *http.Request, nth int) map[field]int {
 	picks := map[field]int{}
 
 	// nth-1 is a mixed-radix number with one digit for each field.

@@ -25,7 +25,7 @@ type Filter interface {
 // portFilter is a [Filter] that reports whether its decision for a port can depend on the IP address, as [fetch.Client]
 // does. Other filters are assumed to need the address for every port.
 type portFilter interface {
-	NeedsAddress(port uint16, scripted bool) bool
+	NeedsAddress(port uint16, chosenByScript bool) bool
 }
 
 // offlineFilter is a [Filter] that can replace the network with one in memory, as [fetch.Client] does. Other filters
@@ -36,25 +36,25 @@ type offlineFilter interface {
 
 // Protect makes a transport check every connection with the filter before it sends a request. scripted says whether a
 // script has chosen the upstream.
-func Protect(t *http.Transport, filter Filter, scripted bool) {
+func Protect(t *http.Transport, filter Filter, chosenByScript bool) {
 	if o, ok := filter.(offlineFilter); ok && o.Network() != nil {
 		fetch.Connect(t, o.Network())
 		return
 	}
 
-	t.DialContext = filterDial(t.DialContext, filter, scripted)
+	t.DialContext = filterDial(t.DialContext, filter, chosenByScript)
 	if t.DialTLSContext != nil {
-		t.DialTLSContext = filterDial(t.DialTLSContext, filter, scripted)
+		t.DialTLSContext = filterDial(t.DialTLSContext, filter, chosenByScript)
 	}
-	t.Proxy = filterProxy(t.Proxy, filter, scripted)
+	t.Proxy = filterProxy(t.Proxy, filter, chosenByScript)
 }
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
 // filterDial checks the remote address of each established connection, so DNS cannot bypass the filter.
-func filterDial(dial dialFunc, filter Filter, scripted bool) dialFunc {
+func filterDial(dial dialFunc, filter Filter, chosenByScript bool) dialFunc {
 	check := filter.Forbidden
-	if scripted {
+	if chosenByScript {
 		check = filter.Allowed
 	}
 
@@ -78,7 +78,7 @@ type proxyFunc = func(*http.Request) (*url.URL, error)
 
 // filterProxy uses a forward proxy, such as HTTP_PROXY, only if the filter does not need the target's IP address. Other
 // requests are dialled directly.
-func filterProxy(proxy proxyFunc, filter Filter, scripted bool) proxyFunc {
+func filterProxy(proxy proxyFunc, filter Filter, chosenByScript bool) proxyFunc {
 	ports, knowsPorts := filter.(portFilter)
 	return func(r *http.Request) (*url.URL, error) {
 		proxyURL, err := proxy(r)
@@ -86,7 +86,7 @@ func filterProxy(proxy proxyFunc, filter Filter, scripted bool) proxyFunc {
 			return nil, err
 		}
 
-		if needsAddress := !knowsPorts || ports.NeedsAddress(portOf(r.URL), scripted); needsAddress {
+		if needsAddress := !knowsPorts || ports.NeedsAddress(portOf(r.URL), chosenByScript); needsAddress {
 			return nil, err
 		}
 

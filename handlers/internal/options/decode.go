@@ -69,7 +69,7 @@ func checkRequired(field string, data json.RawMessage, handler any) error {
 
 // SiteWarnings returns the warnings for a handler that Caddy has decoded.
 func SiteWarnings(handler any) lint.Findings {
-	d := decoder{site: true}
+	d := decoder{forSite: true}
 	if data, err := json.Marshal(handler); err == nil {
 		_, _ = d.decodeObject("", data, reflect.TypeOf(handler).Elem()) // Provision reports invalid options
 	}
@@ -79,8 +79,8 @@ func SiteWarnings(handler any) lint.Findings {
 // decoder walks JSON options alongside their Go type. It converts scalars where necessary, and collects [Notes].
 type decoder struct {
 	Notes
-	root string // the field that contains the options
-	site bool   // the options are those of a site's handler, not of a step
+	root    string // the field that contains the options
+	forSite bool   // the options are those of a site's handler, not of a step
 }
 
 func (d *decoder) warn(rule lint.Rule, field, format string, args ...any) {
@@ -212,7 +212,7 @@ func checkUnits(field string, handler any) error {
 		}
 		if n := v.FieldByIndex(f.Index).Int(); n > 0 && time.Duration(n) < time.Millisecond {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-			return resource.Invalid(field+"."+name, "", needsUnit, n)
+			return resource.Invalid(field+"."+name, "", needsUnitFormat, n)
 		}
 	}
 	return nil

@@ -22,7 +22,7 @@ const (
 
 var durationType = reflect.TypeFor[caddy.Duration]()
 
-const needsUnit = `needs a unit: write "%vs" if that is meant`
+const needsUnitFormat = `needs a unit: write "%vs" if that is meant`
 
 // scalarText returns the contents of a JSON string, or any other value as it is written.
 func scalarText(data json.RawMessage) string {
@@ -64,9 +64,9 @@ func (d *decoder) warnIfSuspicious(field string, data json.RawMessage, t reflect
 	text := scalarText(data)
 	n, _ := strconv.ParseInt(text, 10, 64)
 	switch duration := time.Duration(n); {
-	case string(data) == "null" && !d.site:
+	case string(data) == "null" && !d.forSite:
 		d.warn(lint.EmptyOption, field, "empty: give it a value, or remove it")
-	case d.site && t == durationType && (duration == time.Millisecond || duration%(50*time.Millisecond) == 0):
+	case d.forSite && t == durationType && (duration == time.Millisecond || duration%(50*time.Millisecond) == 0):
 		// The Caddyfile adapter writes nanoseconds, also for a duration such as 500ms.
 	case t == durationType && duration%time.Second != 0:
 		d.warn(
