@@ -44,6 +44,7 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 		originalPath := ""
 		if changed.URL != r.URL {
 			readingReplacer = caddy.NewEmptyReplacer()
+			// PrepareRequest is called only to fill the replacer, so it needs no response writer or server.
 			caddyhttp.PrepareRequest(
 				&http.Request{URL: changed.URL, Host: r.Host, Header: changed.Header}, readingReplacer, nil, nil,
 			)

@@ -156,7 +156,7 @@ func Size[T ~int64](d *caddyfile.Dispenser, to *T) func() error {
 			return d.ArgErr()
 		}
 
-		bytes, err := ParseSize(text, 1)
+		bytes, err := ParseSize(text, 1) // any number may lack a unit
 		if err != nil {
 			return d.WrapErr(err)
 		}
