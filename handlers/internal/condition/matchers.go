@@ -81,13 +81,14 @@ func (a arguments) regexp(maxArgs int) *caddyhttp.MatchRegexp {
 	return re
 }
 
-// newMatcher builds a matcher from the list of its arguments.
+// newMatcher checks the arguments that a condition passes to the named matcher, and builds and provisions it.
 func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
 	spec := matchers[name]
 	list := args.(traits.Lister)
 
 	var a arguments
 	valid := false
+	// A matcher takes either one map or several strings.
 	if spec.max == 0 && list.Size() == types.IntOne {
 		var err error
 		a.fields, err = caddyhttp.CELValueToMapStrList(list.Get(types.IntZero))
@@ -100,7 +101,8 @@ func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
 		return nil, fmt.Errorf("%s takes arguments such as %[1]s(%s)", name, spec.example)
 	}
 
-	// An argument may come from the client, and the matcher would expand {env.SECRET}. It expands nothing in a pattern.
+	// An argument may come from the client, and the matcher would expand {env.SECRET} in it. Regular expressions are
+	// not expanded, so they may have repeat counts such as {2,3}.
 	text := fmt.Sprint(a.list, a.fields)
 	takesPattern := strings.HasSuffix(name, "_regexp")
 	if hasBrace(text) || (strings.Contains(text, "{") && !takesPattern) {

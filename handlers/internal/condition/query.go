@@ -27,10 +27,11 @@ func (malformedQueryError) Is(target error) bool { return target == ErrUnset }
 // dropMalformedPairs returns a raw query without its malformed pairs. It fails if an upstream may read such a pair as
 // one of the named parameters, for example because it also splits at semicolons.
 func dropMalformedPairs(raw string, names []string) (string, error) {
+	// The whole query cannot be parsed, so any of the names will do for the error.
 	if strings.Count(raw, "&") >= maxQueryPairs-1 {
 		return "", malformedQueryError{names[0]}
 	}
-	if !strings.ContainsAny(raw, ";%") {
+	if !strings.ContainsAny(raw, ";%") { // no pair can be malformed
 		return raw, nil
 	}
 

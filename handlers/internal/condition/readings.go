@@ -32,6 +32,7 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 	changed.URL = reading.URL
 	changed.Method = cmp.Or(reading.Method, r.Method)
 
+	// picks says which value of each repeated parameter, header or cookie this reading uses, counting from 1.
 	var picks map[field]int
 	if reading.Nth > 0 {
 		picks = c.reads.nthCombination(r, reading.Nth)
@@ -86,12 +87,12 @@ func (c *Condition) Varies(r *http.Request) bool {
 // about which value counts.
 func (c *Condition) MatchAny(r *http.Request, u *url.URL, param func(name string) string) bool {
 	methods := []string{r.Method, strings.ToUpper(r.Method), http.MethodGet}
-	if methods[1] != http.MethodHead {
+	if methods[1] != http.MethodHead { // only HEAD is also read as GET
 		methods = methods[:2]
 	}
 
 	repeats := c.Repeats(r)
-	if repeats > router.MaxRepeats {
+	if repeats > router.MaxRepeats { // too many to try, so assume that it holds
 		return true
 	}
 
@@ -110,7 +111,7 @@ func (c *Condition) MatchAny(r *http.Request, u *url.URL, param func(name string
 func (c *Condition) MatchEveryValue(r *http.Request, param func(name string) string) bool {
 	repeats := c.Repeats(r)
 	method := strings.ToUpper(r.Method)
-	if repeats > router.MaxRepeats {
+	if repeats > router.MaxRepeats { // too many to try, so assume that it fails for one
 		return false
 	}
 

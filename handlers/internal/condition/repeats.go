@@ -30,7 +30,8 @@ func (f *fields) readsEncodedURI() bool {
 // uriKey, it is the whole URI.
 type field struct{ prefix, name string }
 
-// countReadings calls report with the number of readings of each field that the condition reads.
+// countReadings calls report for each field that the condition reads, with the number of different values that
+// upstreams may see in it.
 func (f *fields) countReadings(r *http.Request, report func(field, int)) {
 	for _, name := range f.QueryParams {
 		count, respelled := countParam(r.URL.RawQuery, name)
@@ -58,7 +59,9 @@ func (f *fields) countReadings(r *http.Request, report func(field, int)) {
 func (c *Condition) Repeats(r *http.Request) int {
 	ways := 1
 	c.reads.countReadings(r, func(_ field, count int) { ways = min(ways*count, router.MaxRepeats+1) })
-	// The fields are unknown, so use an upper bound for the number of values that any field can have.
+
+	// The condition computes the names of fields, so use an upper bound for the number of values that any field can
+	// have.
 	if c.reads.ComputedNames {
 		ways = max(ways, strings.Count(r.URL.RawQuery, "&")+1)
 		for _, values := range r.Header {
@@ -112,6 +115,7 @@ func cookieReadings(r *http.Request, name string) (values []string) {
 		}
 	}
 
+	// The value that Go reads, which may be none, is a reading too.
 	goValue := ""
 	if cookie, err := r.Cookie(name); err == nil {
 		goValue = cookie.Value
@@ -136,7 +140,7 @@ func countParam(query, name string) (count int, respelled bool) {
 }
 
 // selectParam returns a query in which a parameter has only its nth value, under exactly that name. If nth is beyond
-// the last value, it has the last, or none if the name is respelled.
+// the last value, the query has the last one, or none if the client has spelled the name differently.
 func selectParam(query, name string, nth int) string {
 	var pairs []string
 	selected := ""
@@ -152,6 +156,7 @@ func selectParam(query, name string, nth int) string {
 		}
 	}
 
+	// nth has been counted down, and is 0 if that value exists.
 	if count > 0 && (nth == 0 || !respelled) {
 		pairs = append(pairs, selected)
 	}
@@ -192,7 +197,7 @@ func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nt
 	for _, name := range f.QueryParams {
 		selected.RawQuery = selectParam(selected.RawQuery, name, picks[field{policyinfo.QueryPrefix, name}])
 	}
-	if picks[field{prefix: uriKey}] > 1 {
+	if picks[field{prefix: uriKey}] > 1 { // the second reading of the URI is the decoded one
 		selected.RawPath = decodeUnreserved(selected.RawPath)
 		selected.RawQuery = decodeUnreserved(selected.RawQuery)
 	}

@@ -34,8 +34,8 @@ type offlineFilter interface {
 	Network() fetch.Network
 }
 
-// Protect makes a transport check every connection with the filter before it sends a request. scripted says whether a
-// script has chosen the upstream.
+// Protect makes a transport check every connection with the filter before it sends a request. The filter is stricter
+// for an upstream that a script has chosen.
 func Protect(t *http.Transport, filter Filter, chosenByScript bool) {
 	if o, ok := filter.(offlineFilter); ok && o.Network() != nil {
 		fetch.Connect(t, o.Network())
@@ -53,6 +53,7 @@ type dialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 
 // filterDial checks the remote address of each established connection, so DNS cannot bypass the filter.
 func filterDial(dial dialFunc, filter Filter, chosenByScript bool) dialFunc {
+	// Both methods return an error for an address that they reject.
 	check := filter.Forbidden
 	if chosenByScript {
 		check = filter.Allowed
@@ -87,7 +88,7 @@ func filterProxy(proxy proxyFunc, filter Filter, chosenByScript bool) proxyFunc 
 		}
 
 		if needsAddress := !knowsPorts || ports.NeedsAddress(portOf(r.URL), chosenByScript); needsAddress {
-			return nil, err
+			return nil, err // err is nil: no proxy
 		}
 
 		if r.URL.Scheme == "http" && (proxyURL.Scheme == "http" || proxyURL.Scheme == "https") {

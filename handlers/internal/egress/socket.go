@@ -33,6 +33,7 @@ func UseSocket(t *http.Transport, filter Filter, path string) {
 		if err != nil {
 			return nil, err
 		}
+		// Check the address at which the socket really listens as well, which may differ from path.
 		if err := sockets.ForbiddenSocket(conn.RemoteAddr().String()); err != nil {
 			conn.Close() //nolint:errcheck // nothing was sent
 			return nil, reverseproxy.NewDialError(err)

@@ -18,7 +18,8 @@ import (
 
 // Notes are what decoding found out about valid options.
 type Notes struct {
-	// Converted is true if a value has a form that nodes below state.LevelAccess reject.
+	// Converted is true if a value had to be converted to its option's type, such as "5" to 5. Older nodes, below the
+	// feature level state.LevelAccess, reject such values.
 	Converted bool
 	// Warnings name values that probably do not mean what was intended.
 	Warnings lint.Findings
@@ -88,12 +89,14 @@ func (d *decoder) warn(rule lint.Rule, field, format string, args ...any) {
 	d.Warnings.Add(rule, option, "reads %s as %s", option, fmt.Sprintf(format, args...))
 }
 
-// decodeValue returns data in a form that encoding/json can decode into t.
+// decodeValue returns data in a form that encoding/json can decode into t, converting scalars if necessary. field is
+// the value's path, for errors and warnings.
 func (d *decoder) decodeValue(field string, data json.RawMessage, t reflect.Type) (json.RawMessage, error) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 
+	// A type with its own UnmarshalJSON is not walked, except a string list, whose items may need conversion.
 	decodesItself := reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) &&
 		t.String() != stringListType
 	takesObject := t.Kind() == reflect.Struct || t.Kind() == reflect.Map
@@ -174,7 +177,8 @@ func memberType(t reflect.Type, name string) reflect.Type {
 	return nil
 }
 
-// decodeStrict decodes JSON without conversions, and rewords the errors of encoding/json.
+// decodeStrict decodes JSON without conversions. It rewords the errors of encoding/json, such as an unknown field or a
+// wrong type, as errors about an option.
 func decodeStrict(field string, data json.RawMessage, to any) error {
 	err := resource.StrictJSON(data, to)
 	if err == nil {
@@ -192,7 +196,7 @@ func decodeStrict(field string, data json.RawMessage, to any) error {
 	}
 
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		if t := reflect.TypeOf(to).Elem(); t.String() == sizeType {
+		if t := reflect.TypeOf(to).Elem(); t.String() == sizeType { // the message should ask for a size, not for its underlying type
 			typeErr.Type = t
 		}
 		return resource.Invalid(

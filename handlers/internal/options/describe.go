@@ -24,6 +24,7 @@ func Describe(handler any) []policyinfo.Option {
 	all := []policyinfo.Option{}
 	for _, f := range fieldsOf(reflect.TypeOf(handler).Elem()) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		// The tag use:"-" marks an option that is not available in a use list.
 		if name != "" && name != "-" && f.Tag.Get("use") != "-" {
 			all = append(all, policyinfo.Option{
 				Name:     name,

@@ -87,6 +87,6 @@ func VariableHint(text string) string {
 	}
 	return fmt.Sprintf(
 		"{env.%s} is expanded only in resource files, with dgate-cli --env %[1]s or the Caddyfile's env option",
-		cmp.Or(found[1:]...),
+		cmp.Or(found[1:]...), // one group for each of the three forms
 	)
 }
