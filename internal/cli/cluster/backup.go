@@ -29,7 +29,7 @@ const stdio = "-"
 
 func (s *commands) backupCommand() *cobra.Command {
 	var file string
-	var recipients []string
+	var ageFlags []string
 	var force bool
 	cmd := &cobra.Command{
 		Use: "backup", Short: "Back up the store to a file", GroupID: session.GroupNode,
@@ -45,7 +45,7 @@ never sees the matching identity.`,
 			" backup --age age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p -o dgate.backup.age",
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			to, err := parseRecipients(recipients)
+			recipients, err := parseRecipients(ageFlags)
 			if err != nil {
 				return err
 			}
@@ -56,7 +56,7 @@ never sees the matching identity.`,
 			}
 			defer client.Close()
 
-			write := func(w io.Writer) error { return s.backup(cmd, client, to, w) }
+			write := func(w io.Writer) error { return s.downloadBackup(cmd, client, recipients, w) }
 			if file == "" || file == stdio {
 				if session.IsTerminal(s.Stdout) {
 					return errors.New("a backup is binary: write it to a file with -o <file>")
@@ -70,7 +70,7 @@ never sees the matching identity.`,
 	// This hides the global flag --output, because a backup has no output formats.
 	cmd.Flags().StringVarP(&file, "output", "o", "", "output `file`; standard output if omitted or -")
 	cmd.Flags().StringArrayVar(
-		&recipients, "age", nil, "encrypt to this age `recipient` or recipients file; may be repeated",
+		&ageFlags, "age", nil, "encrypt to this age `recipient` or recipients file; may be repeated",
 	)
 	cmd.Flags().BoolVar(&force, "force", false, "overwrite an existing file")
 	_ = cmd.RegisterFlagCompletionFunc("output", fileCompletion)
@@ -82,14 +82,14 @@ func fileCompletion(*cobra.Command, []string, string) ([]cobra.Completion, cobra
 	return nil, cobra.ShellCompDirectiveDefault
 }
 
-// backup downloads a backup to w. It encrypts it if there are recipients.
-func (s *commands) backup(cmd *cobra.Command, client *adminclient.Client, to []age.Recipient, w io.Writer) error {
-	meter := s.newByteCounter("backup")
-	defer meter.Clear()
+// downloadBackup downloads a backup to w. It encrypts it if there are recipients.
+func (s *commands) downloadBackup(cmd *cobra.Command, client *adminclient.Client, recipients []age.Recipient, w io.Writer) error {
+	progress := s.newByteCounter("backup")
+	defer progress.Clear()
 
 	out := io.WriteCloser(nopCloser{w})
-	if len(to) > 0 {
-		encrypted, err := age.Encrypt(w, to...)
+	if len(recipients) > 0 {
+		encrypted, err := age.Encrypt(w, recipients...)
 		if err != nil {
 			return fmt.Errorf("encrypt: %w", err)
 		}
@@ -100,7 +100,7 @@ func (s *commands) backup(cmd *cobra.Command, client *adminclient.Client, to []a
 		return client.Download(
 			cmd.Context(),
 			adminclient.Call{Method: method, Path: []string{"cluster", "backup"}},
-			io.MultiWriter(out, meter),
+			io.MultiWriter(out, progress),
 		)
 	})
 	if err == nil {
@@ -110,7 +110,7 @@ func (s *commands) backup(cmd *cobra.Command, client *adminclient.Client, to []a
 		return err
 	}
 
-	meter.finish(", as of index " + display.Line(header.Get("X-DGate-Index")))
+	progress.printTotal(", as of index " + display.Line(header.Get("X-DGate-Index")))
 	return nil
 }
 
@@ -121,18 +121,18 @@ func (nopCloser) Close() error { return nil }
 // parseRecipients parses the values of --age, each of which is a recipient or the name of a recipients file.
 func parseRecipients(texts []string) ([]age.Recipient, error) {
 	var all []age.Recipient
-	for _, text := range texts {
-		source := text
+	for _, value := range texts {
+		source := value
 		label := "--age"
-		if !strings.HasPrefix(text, "age1") {
-			data, err := readKeyFile(text)
+		if !strings.HasPrefix(value, "age1") {
+			data, err := readKeyFile(value)
 			if err != nil {
 				return nil, fmt.Errorf(
-					"--age %s is neither a recipient (age1…) nor a recipients file: %w", display.Line(text), err,
+					"--age %s is neither a recipient (age1…) nor a recipients file: %w", display.Line(value), err,
 				)
 			}
 			source = string(data)
-			label = "--age " + display.Line(text)
+			label = "--age " + display.Line(value)
 		}
 
 		found, err := age.ParseRecipients(strings.NewReader(source))
@@ -199,7 +199,7 @@ cluster secret in secret_previous.`,
 					return err
 				}
 			}
-			return s.restore(cmd, args[0], identity, false)
+			return s.uploadBackup(cmd, args[0], identity, false)
 		},
 	}
 
@@ -215,7 +215,7 @@ func (s *commands) confirmRestore(cmd *cobra.Command, name, identity string) err
 	const effect = "restore replaces every resource, document and secret on all nodes"
 	unconfirmed := errors.New(effect + "; back up the current data, then confirm with --yes")
 
-	err := s.restore(cmd, name, identity, true)
+	err := s.uploadBackup(cmd, name, identity, true)
 	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusNotFound {
 		err = errors.New("the server is too old to list the keys and tokens that a restore revives")
 	}
@@ -232,8 +232,8 @@ func (s *commands) confirmRestore(cmd *cobra.Command, name, identity string) err
 	return s.Confirm(false)
 }
 
-// restore sends a backup to be restored or previewed, and prints the warnings of the response.
-func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bool) error {
+// uploadBackup sends a backup to be restored or previewed, and prints the warnings of the response.
+func (s *commands) uploadBackup(cmd *cobra.Command, name, identity string, preview bool) error {
 	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}
 	title := "restore"
 	keepInstances, _ := cmd.Flags().GetBool("keep-instances")
@@ -267,9 +267,9 @@ func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bo
 	}
 	defer client.Close()
 
-	meter := s.newByteCounter(title)
-	defer meter.Clear()
-	response, err := client.Upload(cmd.Context(), call, io.TeeReader(plain, meter))
+	progress := s.newByteCounter(title)
+	defer progress.Clear()
+	response, err := client.Upload(cmd.Context(), call, io.TeeReader(plain, progress))
 	rejected, ok := errors.AsType[*adminclient.Error](err)
 	if ok && keepInstances && rejected.Status == http.StatusNotFound {
 		return errors.New("the server is too old for --keep-instances; omit it, and update the lists afterwards")
@@ -279,9 +279,9 @@ func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bo
 	}
 
 	if preview {
-		meter.finish("")
+		progress.printTotal("")
 	} else {
-		meter.finish(", at index " + display.Line(response.Header.Get("X-DGate-Index")))
+		progress.printTotal(", at index " + display.Line(response.Header.Get("X-DGate-Index")))
 	}
 	for _, f := range response.Findings() {
 		f.Message = display.Line(f.Message)

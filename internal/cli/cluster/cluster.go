@@ -45,8 +45,8 @@ func (s *commands) clusterCommand() *cobra.Command {
 	return cluster
 }
 
-// clusterCall posts an operation on the cluster, and prints the status that it returns.
-func (s *commands) clusterCall(cmd *cobra.Command, name string, request any) error {
+// postClusterOperation posts an operation on the cluster, and prints the status that it returns.
+func (s *commands) postClusterOperation(cmd *cobra.Command, name string, request any) error {
 	return s.Call(cmd, adminclient.Post(request, "cluster", name), s.Last(s.printStatus))
 }
 
@@ -118,7 +118,7 @@ Addresses are host:port, dns://name:port or srv://_dgate._tcp.name.`,
 		Example: "  " + s.Name + " cluster join 10.0.0.1:7373",
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return s.clusterCall(cmd, "join", map[string]any{"addresses": args})
+			return s.postClusterOperation(cmd, "join", map[string]any{"addresses": args})
 		},
 	}
 }
@@ -131,7 +131,7 @@ state but receives no more changes, so stop it afterwards.`,
 		Example: "  " + s.Name + " cluster leave --admin http://10.0.0.3:2019",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return s.clusterCall(cmd, "leave", struct{}{})
+			return s.postClusterOperation(cmd, "leave", struct{}{})
 		},
 	}
 }
@@ -145,7 +145,7 @@ reachable voters would not form a quorum.`,
 		Example: "  " + s.Name + " cluster remove web2-5f0c61a2",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: s.completeMembers,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return s.clusterCall(cmd, "remove", map[string]any{"id": args[0], "force": force})
+			return s.postClusterOperation(cmd, "remove", map[string]any{"id": args[0], "force": force})
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "remove the node even if the cluster loses quorum")
@@ -159,7 +159,7 @@ func (s *commands) transferCommand() *cobra.Command {
 		Example: "  " + s.Name + " cluster transfer web2",
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: s.completeMembers,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return s.clusterCall(cmd, "transfer", map[string]any{"id": strings.Join(args, "")})
+			return s.postClusterOperation(cmd, "transfer", map[string]any{"id": strings.Join(args, "")})
 		},
 	}
 }
@@ -187,7 +187,7 @@ must list this node, or they can start an empty cluster of their own.`,
 					"recover makes this node a new single-node cluster and permanently excludes the other members; make sure that they cannot start, as a majority of them would form a second cluster; confirm with --yes",
 				)
 			}
-			return s.clusterCall(cmd, "recover", map[string]any{"yes": true, "lastIndex": lastIndex})
+			return s.postClusterOperation(cmd, "recover", map[string]any{"yes": true, "lastIndex": lastIndex})
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the other voters are permanently lost")

@@ -97,7 +97,7 @@ func (s *commands) printStatus(data json.RawMessage) error {
 		Next       []string          `json:"next"`
 	}
 
-	members, err := display.MembersOf(data)
+	statusFields, err := display.MembersOf(data)
 	if err == nil {
 		err = json.Unmarshal(data, &status)
 	}
@@ -105,7 +105,7 @@ func (s *commands) printStatus(data json.RawMessage) error {
 		return fmt.Errorf("print response: %w", err)
 	}
 
-	nodeFields := slices.DeleteFunc(members, func(m display.Member) bool {
+	nodeFields := slices.DeleteFunc(statusFields, func(m display.Member) bool {
 		// These are printed below, except selfCheck, whose faults are part of next.
 		return slices.Contains([]string{"members", "candidates", "events", "failing", "next", "selfCheck"}, m.Name)
 	})

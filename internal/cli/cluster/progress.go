@@ -30,8 +30,8 @@ func (c *byteCounter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// finish replaces the status line with the total, followed by suffix.
-func (c *byteCounter) finish(suffix string) {
+// printTotal replaces the status line with the total, followed by suffix.
+func (c *byteCounter) printTotal(suffix string) {
 	c.Clear()
 	fmt.Fprintf(c.stderr, "%s: %s%s\n", c.label, display.Size(c.total), suffix)
 }

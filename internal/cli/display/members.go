@@ -52,8 +52,8 @@ func ObjectOf(members []Member) json.RawMessage {
 // IsObject reports whether valid JSON is an object.
 func IsObject(data json.RawMessage) bool { return bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) }
 
-// objectsOf splits a JSON list of objects. ok is false for an empty list, and for any other value.
-func objectsOf(data json.RawMessage) (objects []json.RawMessage, ok bool) {
+// splitObjectList splits a JSON list of objects. ok is false for an empty list, and for any other value.
+func splitObjectList(data json.RawMessage) (objects []json.RawMessage, ok bool) {
 	if json.Unmarshal(data, &objects) != nil || len(objects) == 0 {
 		return nil, false
 	}
@@ -77,13 +77,13 @@ func writeMembers(w *tabwriter.Writer, prefix string, data json.RawMessage) erro
 			continue
 		}
 
-		objects, ok := objectsOf(m.Value)
+		objects, ok := splitObjectList(m.Value)
 		if !ok {
 			fmt.Fprintf(w, "%s\t%s\n", name, Cell(nil, m.Value))
 			continue
 		}
 		for i, object := range objects {
-			line, err := pairsOf(object)
+			line, err := formatAsPairs(object)
 			if err != nil {
 				return err
 			}
@@ -93,8 +93,8 @@ func writeMembers(w *tabwriter.Writer, prefix string, data json.RawMessage) erro
 	return nil
 }
 
-// pairsOf formats an object as key=value pairs on one line, leaving out empty values.
-func pairsOf(object json.RawMessage) (string, error) {
+// formatAsPairs formats an object as key=value pairs on one line, leaving out empty values.
+func formatAsPairs(object json.RawMessage) (string, error) {
 	members, err := MembersOf(object)
 	if err != nil {
 		return "", err

@@ -22,11 +22,11 @@ func Readable(kind *resource.Kind, data json.RawMessage) (json.RawMessage, error
 	for _, row := range rows {
 		route := resource.Route{Split: row["split"]}
 		if kind.Name == "route" && route.Split != nil {
-			var shares []string
-			for _, share := range route.Shares() {
-				shares = append(shares, fmt.Sprintf("%s %.4g%%", share.Service, share.Percent))
+			var percentages []string
+			for _, target := range route.Shares() {
+				percentages = append(percentages, fmt.Sprintf("%s %.4g%%", target.Service, target.Percent))
 			}
-			row["service"] = Quote(strings.Join(shares, ", "))
+			row["service"] = Quote(strings.Join(percentages, ", "))
 			delete(row, "split")
 		}
 

@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// maxCell is the width of the widest cell, in characters.
-const maxCell = 60
+// maxCellWidth is the width of the widest cell, in characters.
+const maxCellWidth = 60
 
 // Table formats data with one line per resource. If kind is nil, data is other JSON, and gets a line per object of a
 // list, or per member of an object.
@@ -130,10 +130,10 @@ func Cell(f *resource.Field, value json.RawMessage) string {
 // Line makes a string safe to print on one line or in a table cell.
 func Line(s string) string { return text.PrintableLine(s) }
 
-// Shorten cuts text to at most [maxCell] characters, and marks the cut with an ellipsis.
+// Shorten cuts text to at most [maxCellWidth] characters, and marks the cut with an ellipsis.
 func Shorten(text string) string {
-	if utf8.RuneCountInString(text) > maxCell {
-		text = string([]rune(text)[:maxCell-1]) + "…"
+	if utf8.RuneCountInString(text) > maxCellWidth {
+		text = string([]rune(text)[:maxCellWidth-1]) + "…"
 	}
 	return text
 }

@@ -71,7 +71,7 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 				}
 			}
 
-			return e.run(cmd.Context(), s, client, asJSON)
+			return e.exportWithRetries(cmd.Context(), s, client, asJSON)
 		},
 	}
 
@@ -88,8 +88,8 @@ const exportAttempts = 3
 
 var errInconsistent = errors.New("resources are changing during the export; try again")
 
-// run exports the resources. It starts over if they changed in a way that makes the result inconsistent.
-func (e *exporter) run(ctx context.Context, s *commands, client *adminclient.Client, asJSON bool) error {
+// exportWithRetries exports the resources. It starts over if they changed in a way that makes the result inconsistent.
+func (e *exporter) exportWithRetries(ctx context.Context, s *commands, client *adminclient.Client, asJSON bool) error {
 	status := s.StatusLine()
 	w := manifest.Writer{JSON: asJSON, Dir: e.dir, Project: e.project}
 	if e.portable {
@@ -100,7 +100,7 @@ func (e *exporter) run(ctx context.Context, s *commands, client *adminclient.Cli
 
 	for attempt := 1; ; attempt++ {
 		out := newOutputFile(w)
-		err := e.read(ctx, client, func(obj resource.Object) error {
+		err := e.readResources(ctx, client, func(obj resource.Object) error {
 			status.Set("exporting resource %d", out.count+1)
 			return out.add(obj)
 		})
@@ -116,9 +116,9 @@ func (e *exporter) run(ctx context.Context, s *commands, client *adminclient.Cli
 	}
 }
 
-// read calls write with each resource. The kinds are listed one after the other, so a resource
+// readResources calls write with each resource. The kinds are listed one after the other, so a resource
 // can refer to one that was created after its kind was listed: that is [errInconsistent].
-func (e *exporter) read(ctx context.Context, client *adminclient.Client, write func(resource.Object) error) error {
+func (e *exporter) readResources(ctx context.Context, client *adminclient.Client, write func(resource.Object) error) error {
 	var collections []resource.Key
 	seen := map[resource.Key]bool{}
 	forwardRefs := map[resource.Key]resource.Key{} // for a target that was not seen yet, a resource that refers to it
