@@ -199,7 +199,8 @@ cluster secret in secret_previous.`,
 					return err
 				}
 			}
-			return s.uploadBackup(cmd, args[0], identity, false)
+			const preview = false
+			return s.uploadBackup(cmd, args[0], identity, preview)
 		},
 	}
 
@@ -215,7 +216,8 @@ func (s *commands) confirmRestore(cmd *cobra.Command, name, identity string) err
 	const effect = "restore replaces every resource, document and secret on all nodes"
 	unconfirmed := errors.New(effect + "; back up the current data, then confirm with --yes")
 
-	err := s.uploadBackup(cmd, name, identity, true)
+	const preview = true
+	err := s.uploadBackup(cmd, name, identity, preview)
 	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusNotFound {
 		err = errors.New("the server is too old to list the keys and tokens that a restore revives")
 	}

@@ -70,31 +70,43 @@ func (s *commands) readyCommand() *cobra.Command {
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return s.Connected(cmd, func(client *adminclient.Client) error {
-				response, err := client.Do(cmd.Context(), adminclient.Get(nil, "readyz"))
-				var body struct{ Status, Error string }
-				if err == nil && json.Unmarshal(response.Body, &body) == nil && body.Status == adminapi.Degraded {
-					return fmt.Errorf(
-						"the node is not ready; see cluster status: %s", display.Line(cmp.Or(body.Error, body.Status)),
-					)
-				}
-
-				if err == nil {
-					_, err = client.Do(cmd.Context(), adminclient.Get(nil, "readyz", "startup"))
-					rejected, ok := errors.AsType[*adminclient.Error](err)
-					if ok && rejected.Status < http.StatusInternalServerError {
-						return nil // earlier releases lack this probe
-					}
-				}
-
-				rejected, ok := errors.AsType[*adminclient.Error](err)
-				if ok && rejected.Status == http.StatusServiceUnavailable {
-					return fmt.Errorf("the node is not ready; see cluster status: %w", err)
-				}
-				return err
-			})
+			return s.Connected(cmd, func(client *adminclient.Client) error { return checkNodeReady(cmd, client) })
 		},
 	}
+}
+
+// checkNodeReady asks two probes of the node, and returns nil if both pass: readyz, for whether it accepts writes, and
+// readyz/startup, for its self-check.
+func checkNodeReady(cmd *cobra.Command, client *adminclient.Client) error {
+	response, err := client.Do(cmd.Context(), adminclient.Get(nil, "readyz"))
+	if err != nil {
+		return explainUnavailable(err)
+	}
+
+	// A degraded node responds with a success status, so only the body tells that it is not ready.
+	var body struct{ Status, Error string }
+	if json.Unmarshal(response.Body, &body) == nil && body.Status == adminapi.Degraded {
+		return fmt.Errorf(
+			"the node is not ready; see cluster status: %s", display.Line(cmp.Or(body.Error, body.Status)),
+		)
+	}
+
+	_, err = client.Do(cmd.Context(), adminclient.Get(nil, "readyz", "startup"))
+	rejected, ok := errors.AsType[*adminclient.Error](err)
+	if ok && rejected.Status < http.StatusInternalServerError {
+		return nil // earlier releases lack this probe and respond with 4xx, so the first probe decides
+	}
+	return explainUnavailable(err)
+}
+
+// explainUnavailable adds advice to a 503 response, by which a probe says that the node is not ready. It returns any
+// other error, and nil, unchanged.
+func explainUnavailable(err error) error {
+	rejected, ok := errors.AsType[*adminclient.Error](err)
+	if ok && rejected.Status == http.StatusServiceUnavailable {
+		return fmt.Errorf("the node is not ready; see cluster status: %w", err)
+	}
+	return err
 }
 
 func (s *commands) membersCommand() *cobra.Command {
