@@ -27,6 +27,8 @@ import (
 // stdio is the file name that stands for standard input or output.
 const stdio = "-"
 
+// backupCommand returns the command that downloads a backup to a file or standard output, optionally encrypted with
+// age.
 func (s *commands) backupCommand() *cobra.Command {
 	var file string
 	var ageFlags []string
@@ -96,6 +98,7 @@ func (s *commands) downloadBackup(cmd *cobra.Command, client *adminclient.Client
 		out = encrypted
 	}
 
+	// A backup has secrets, so it is requested with POST, or with GET from a server that does not allow that.
 	header, err := adminclient.Reveal(func(method string) (http.Header, error) {
 		return client.Download(
 			cmd.Context(),
@@ -104,7 +107,7 @@ func (s *commands) downloadBackup(cmd *cobra.Command, client *adminclient.Client
 		)
 	})
 	if err == nil {
-		err = out.Close()
+		err = out.Close() // this writes the end of the encryption
 	}
 	if err != nil {
 		return err
@@ -170,6 +173,8 @@ func writeAtomically(name string, force bool, write func(io.Writer) error) error
 	})
 }
 
+// restoreCommand returns the command that replaces all stored data with a backup. Without --yes, it first shows a
+// preview and asks.
 func (s *commands) restoreCommand() *cobra.Command {
 	var identity string
 	var yes bool
@@ -190,7 +195,7 @@ cluster secret in secret_previous.`,
 			" restore dgate.backup.age --identity key.txt --yes",
 		Args: cobra.ExactArgs(1), ValidArgsFunction: fileCompletion,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.CheckOutput(nil); err != nil {
+			if err := s.CheckOutput(nil); err != nil { // nil: there is no source code to print
 				return err
 			}
 
@@ -211,7 +216,8 @@ cluster secret in secret_previous.`,
 	return cmd
 }
 
-// confirmRestore shows what a restore would revive, and asks for confirmation if it can.
+// confirmRestore previews a restore, which lists the deleted or replaced credentials that it would bring back, and then
+// asks for confirmation. It returns an error if it cannot ask.
 func (s *commands) confirmRestore(cmd *cobra.Command, name, identity string) error {
 	const effect = "restore replaces every resource, document and secret on all nodes"
 	unconfirmed := errors.New(effect + "; back up the current data, then confirm with --yes")
@@ -231,14 +237,17 @@ func (s *commands) confirmRestore(cmd *cobra.Command, name, identity string) err
 	}
 
 	fmt.Fprintln(s.Stderr, effect)
-	return s.Confirm(false)
+	return s.Confirm(false) // false: --yes was not given
 }
 
-// uploadBackup sends a backup to be restored or previewed, and prints the warnings of the response.
+// uploadBackup sends the backup in the file name to be restored or previewed, and prints the warnings of the response.
+// identity names the age identity file that decrypts it, or is "".
 func (s *commands) uploadBackup(cmd *cobra.Command, name, identity string, preview bool) error {
 	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}
 	title := "restore"
 	keepInstances, _ := cmd.Flags().GetBool("keep-instances")
+	// For a real restore, the option is a path of its own, so that an older server responds with 404 and restores
+	// nothing.
 	if preview {
 		call.Path = append(call.Path, "preview")
 		title = "restore preview"

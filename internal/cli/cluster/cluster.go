@@ -61,6 +61,7 @@ func (s *commands) statusCommand() *cobra.Command {
 	}
 }
 
+// readyCommand returns the command that succeeds silently if the node is ready, and fails otherwise.
 func (s *commands) readyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:               "ready",
@@ -171,11 +172,14 @@ func (s *commands) transferCommand() *cobra.Command {
 		Example: "  " + s.Name + " cluster transfer web2",
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: s.completeMembers,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			// There is at most one argument. Without one, the ID is empty, which means any up-to-date node.
 			return s.postClusterOperation(cmd, "transfer", map[string]any{"id": strings.Join(args, "")})
 		},
 	}
 }
 
+// recoverCommand returns the command that makes a node a cluster of its own after quorum is lost. It never prompts,
+// and requires --yes.
 func (s *commands) recoverCommand() *cobra.Command {
 	var yes bool
 	var lastIndex uint64
@@ -207,6 +211,7 @@ must list this node, or they can start an empty cluster of their own.`,
 	return cmd
 }
 
+// tokenCommand returns the command that prints the token with which another node joins, or with --new a random secret.
 func (s *commands) tokenCommand() *cobra.Command {
 	var generate bool
 	cmd := &cobra.Command{
@@ -234,6 +239,7 @@ Only local or authenticated requests may read it.
 					return err
 				}
 
+				// With -o, the whole response is printed, and otherwise the bare token.
 				if cmd.Flags().Changed("output") {
 					return s.Print(nil, data)
 				}

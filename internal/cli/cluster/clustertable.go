@@ -27,6 +27,7 @@ func (s *commands) printMembers(data json.RawMessage) error {
 	return writeClusterMembers(s.Stdout, members)
 }
 
+// writeClusterMembers writes a table with a line for each node. APPLIED is the last index that the node has applied.
 func writeClusterMembers(out io.Writer, members []adminapi.Member) error {
 	table := display.Tabbed(func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, "NAME\tID\tADDRESS\tROLE\tSTATE\tAPPLIED\tLAG\tVERSION\tPROBLEM")
@@ -65,7 +66,7 @@ func memberState(m adminapi.Member) string {
 	case m.Leader:
 		words[0] = "leader"
 	}
-	if m.Self {
+	if m.Self { // the node that responded to this command
 		words = append(words, "(asked)")
 	}
 	return strings.Join(words, " ")
@@ -106,7 +107,7 @@ func (s *commands) printStatus(data json.RawMessage) error {
 	}
 
 	nodeFields := slices.DeleteFunc(statusFields, func(m display.Member) bool {
-		// These are printed below, except selfCheck, whose faults are part of next.
+		// These are printed separately below. selfCheck is left out, because the advice under "next" covers its faults.
 		return slices.Contains([]string{"members", "candidates", "events", "failing", "next", "selfCheck"}, m.Name)
 	})
 	if err := s.Print(nil, display.ObjectOf(nodeFields)); err != nil {

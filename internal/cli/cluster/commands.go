@@ -1,7 +1,8 @@
 // Package cluster has the commands that operate nodes and their data: status, cluster, backup and restore.
 //
-// cluster.go has status and the subcommands of cluster, and clustertable.go prints their tables. backup.go has
-// backup and restore, and progress.go counts their bytes.
+// cluster.go has status and the subcommands of cluster (ready, members, join, leave, remove, transfer, recover, token
+// and snapshot), and clustertable.go prints their tables. backup.go has backup and restore, with age encryption and the
+// confirmation of a restore, and progress.go counts their bytes.
 package cluster
 
 import (

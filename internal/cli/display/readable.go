@@ -12,7 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Readable rewrites resources for a table on a terminal: durations lose their zero parts, and steps their options.
+// Readable rewrites resources for a table on a terminal: durations are written like 2m, a route's split is shown as its
+// services with their percentages, and the steps in "use" are reduced to their names.
 func Readable(kind *resource.Kind, data json.RawMessage) (json.RawMessage, error) {
 	rows, err := Rows(WithUnits(kind, data))
 	if err != nil {

@@ -62,6 +62,7 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 
 	for i := range kind.Fields {
 		f := &kind.Fields[i]
+		// Quiet marks a field that is large or secret.
 		if (f.Quiet && f.Type != "json") || slices.Contains(keys, f.Name) {
 			continue
 		}
@@ -108,7 +109,8 @@ func deservesColumn(f *resource.Field, value json.RawMessage) bool {
 	return Cell(f, value) != "" && (!zero || f.Default != "")
 }
 
-// Cell formats a JSON value on one line. An unset value is empty. f may be nil.
+// Cell formats a JSON value on one line, for a table. An unset value is empty. f, the value's field, serves only to
+// recognize durations, and may be nil.
 func Cell(f *resource.Field, value json.RawMessage) string {
 	var text string
 	var list []string

@@ -25,6 +25,7 @@ type exporter struct {
 	portable           bool
 }
 
+// exportCommand returns the command that writes the server's resources as a resource file.
 func (s *commands) exportCommand() *cobra.Command {
 	var e exporter
 	cmd := &cobra.Command{
@@ -47,7 +48,7 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 				switch s.Flags.Output {
 				case session.FormatJSON:
 					asJSON = true
-				case session.FormatYAML:
+				case session.FormatYAML: // the default
 				default:
 					return errors.New("output of export must be one of json, yaml")
 				}
@@ -116,8 +117,8 @@ func (e *exporter) exportWithRetries(ctx context.Context, s *commands, client *a
 	}
 }
 
-// readResources calls write with each resource. The kinds are listed one after the other, so a resource
-// can refer to one that was created after its kind was listed: that is [errInconsistent].
+// readResources calls write with each resource that is to be exported. The kinds are listed one after the other, so a
+// resource can refer to one that was created after its kind was listed. It then returns [errInconsistent].
 func (e *exporter) readResources(ctx context.Context, client *adminclient.Client, write func(resource.Object) error) error {
 	var collections []resource.Key
 	seen := map[resource.Key]bool{}
@@ -130,17 +131,22 @@ func (e *exporter) readResources(ctx context.Context, client *adminclient.Client
 			}
 
 			for _, ref := range obj.References() {
+				// A target that has not been seen may still come: the steps of a namespace or service may name a kind
+				// that is listed later. So this is checked at the end.
 				if !seen[ref.Target] {
-					forwardRefs[ref.Target] = obj.Key() // the steps of a namespace or service may name a later resource
+					forwardRefs[ref.Target] = obj.Key()
 				}
 			}
-			if kind.Stage != resource.StageLast { // nothing refers to resources of the last stage
+			// Stages are the order in which kinds are stored. Nothing refers to the last one, so its keys need not be
+			// kept.
+			if kind.Stage != resource.StageLast {
 				seen[obj.Key()] = true
 			}
 			if kind.Name == "collection" {
 				collections = append(collections, obj.Key())
 			}
 
+			// With --project, the resources of other projects are left out.
 			if owner := plan.ProjectOf(data); e.project != "" && owner != "" && owner != e.project {
 				return nil
 			}
@@ -165,7 +171,7 @@ func (e *exporter) readResources(ctx context.Context, client *adminclient.Client
 			if code := resource.CodeOf(err); code == resource.Unauthorized || code == resource.NotFound {
 				err = nil
 			}
-		case kind.Scope == resource.Global && e.namespace != session.AllNamespaces:
+		case kind.Scope == resource.Global && e.namespace != session.AllNamespaces: // only the selected namespace itself
 			var data json.RawMessage
 			if data, err = client.Get(ctx, kind.KeyOf(e.namespace)); err == nil {
 				err = visit(data)
