@@ -205,7 +205,7 @@ func (c *checker) recordResult(ctx context.Context, result string, passed, conne
 	// Requests skip this upstream because they could not connect, but the check could. So the next request may try it
 	// after the shortest wait.
 	if connected && tr.condition()&skipped != 0 && tr.unreachable {
-		tr.until = tr.skipChangedAt.Add(firstSkip)
+		tr.nextProbeAt = tr.skipChangedAt.Add(firstSkip)
 	}
 
 	// The state changes after enough results in a row that contradict it.

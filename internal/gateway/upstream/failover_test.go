@@ -236,7 +236,7 @@ func TestTimeoutsOfUploads(t *testing.T) {
 
 func TestLabelOfScriptedTarget(t *testing.T) {
 	s := &Service{Resource: new(resource.Service)}
-	targets, err := s.scriptedTargets(
+	targets, err := s.targetsForScriptURL(
 		&url.URL{Scheme: "https", User: url.User("s3cret"), Host: "a.test", Path: "/s3cret", RawQuery: "s3cret"},
 		new(pool),
 	)

@@ -154,7 +154,7 @@ func (x *Exchange) warnOfPrivateRedirect(to *url.URL) {
 	}
 
 	// Route is a header value, whose only element is the route's name.
-	if _, reported := x.Service.warnedRoutes.LoadOrStore(x.Route[0], true); !reported {
+	if _, reported := x.Service.loggedOnce.LoadOrStore(x.Route[0], true); !reported {
 		x.pools.log().Warn(
 			"the upstream redirects clients to its private address; set preserveHost: true on the service or the route",
 			zap.String("namespace", svc.Namespace), zap.String("route", x.Route[0]), zap.String("service", svc.Name),

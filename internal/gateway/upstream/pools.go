@@ -209,7 +209,7 @@ func (ps *Pools) bindChecks(s *Service, p *pool, t *Target) {
 
 	if tr.proxyKey != proxyKey {
 		tr.stopChecks()
-		tr.forgetChecks()
+		tr.forgetCheckResults()
 		tr.proxyKey = proxyKey
 	}
 

@@ -24,8 +24,8 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 			x.tracker.recordResponseHeader(x.began)
 		}
 		// listed means that the status is in unhealthy_status. After a 101, there is no body to wait for.
-		if result.evidence != healthy || result.listed || res.StatusCode == http.StatusSwitchingProtocols {
-			x.record(result)
+		if result.evidence != healthy || result.markedUnhealthy || res.StatusCode == http.StatusSwitchingProtocols {
+			x.recordResult(result)
 		} else if result.fault != nil {
 			x.Attempts.Fault = result.fault
 		}

@@ -81,7 +81,7 @@ const (
 //	an idle connection had just been closed          Upstream  inconclusive, unless that keeps happening
 //	the client's upload failed                       Client    inconclusive
 //	the client left within longWait                  Client    inconclusive
-//	the client left later, still without a response  Upstream  inconclusive, but see judgeDeparture
+//	the client left later, still without a response  Upstream  inconclusive, but see judgeClientLeft
 //
 // A timeout, or a failure after longWait, is inconclusive instead of suspect if the upstream has completed other
 // requests meanwhile: one slow endpoint does not make it unhealthy. Whatever the evidence, a response is listed if
@@ -94,7 +94,7 @@ type attemptResult struct {
 	status          int  // for statistics
 	overridesStatus bool // status differs from the one that the client gets
 	evidence        evidence
-	listed          bool   // unhealthy_status or unhealthy_latency applies
+	markedUnhealthy bool   // unhealthy_status or unhealthy_latency applies
 	fault           *Fault // nil unless the upstream has failed
 }
 
@@ -115,7 +115,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 	// An empty case leaves the evidence inconclusive.
 	switch {
 	case ctx.Err() != nil:
-		return x.judgeDeparture(upload), x.withAddress(fmt.Errorf(
+		return x.judgeClientLeft(upload), x.withAddress(fmt.Errorf(
 			"the client left after %s without a response: %w", x.waited.Round(time.Millisecond), err,
 		))
 	case x.Stage == http1.Rejected && !timedOut:
@@ -128,13 +128,13 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 	case timedOut && upload.unfinished && failedIn(err, "read"): // read_timeout also runs during an upload
 	case x.Stage == http1.Connecting, timedOut:
 		// unhealthy_latency applies even if other requests were served meanwhile.
-		result.evidence = x.suspicion(!x.passiveCheck().isTooSlow(x.waited))
+		result.evidence = x.suspectUnlessOthersServed(!x.passiveCheck().isTooSlow(x.waited))
 	case upload.slow: // upstreams close connections to slow clients
 	case closedAsIdle && x.tracker != nil && !x.tracker.recordLostConn(x.began):
 	case upload.unfinished: // an upstream may also reject an upload by closing
 		result.evidence = troubled
 	default:
-		result.evidence = x.suspicion(x.waited >= longWait)
+		result.evidence = x.suspectUnlessOthersServed(x.waited >= longWait)
 	}
 
 	result.fault = &Fault{URL: x.target.label(), Err: x.withAddress(err), Overdue: timedOut && x.Stage == http1.Sent}
@@ -166,9 +166,9 @@ func judgeUpload(ctx context.Context, upload uploadProgress) (attemptResult, boo
 	return attemptResult{outcome: tail.Client, status: statusErr.Status, overridesStatus: true}, true
 }
 
-// judgeDeparture returns the result of an attempt whose client has left before the response. If the upstream has kept
+// judgeClientLeft returns the result of an attempt whose client has left before the response. If the upstream has kept
 // the client waiting, the fault names it. Its health suffers only if it has not even accepted the connection.
-func (x *Exchange) judgeDeparture(upload uploadProgress) attemptResult {
+func (x *Exchange) judgeClientLeft(upload uploadProgress) attemptResult {
 	result := attemptResult{outcome: tail.Client, status: httpmsg.StatusClientClosed}
 	if x.waited < longWait || upload.waiting {
 		return result
@@ -183,14 +183,14 @@ func (x *Exchange) judgeDeparture(upload uploadProgress) attemptResult {
 	}
 
 	if x.Stage == http1.Connecting && x.waited >= firstSkip && x.Service.settings.Transport.MaxConnsPerHost == 0 {
-		result.evidence = x.suspicion(true) // clients may give up before connectTimeout
+		result.evidence = x.suspectUnlessOthersServed(true) // clients may give up before connectTimeout
 	}
 	return result
 }
 
-// suspicion returns the evidence of a failure on a working connection. If the upstream has served other requests during
-// a long attempt, the failure is attributed to this request.
-func (x *Exchange) suspicion(tookLong bool) evidence {
+// suspectUnlessOthersServed returns the evidence of a failure on a working connection. If the upstream has served other
+// requests during a long attempt, the failure is attributed to this request.
+func (x *Exchange) suspectUnlessOthersServed(tookLong bool) evidence {
 	if tookLong && x.tracker != nil && x.tracker.served.Load() != x.served {
 		return inconclusive
 	}
@@ -221,7 +221,7 @@ func (x *Exchange) judgeStatus(status int) attemptResult {
 	if checks := x.passiveCheck(); checks.countsFailures() {
 		upload := x.timeouts.upload.progress()
 		clientAtFault := upload.err != nil || upload.waiting
-		result.listed = !clientAtFault && (checks.listsStatus(status) || checks.isTooSlow(x.waited))
+		result.markedUnhealthy = !clientAtFault && (checks.listsStatus(status) || checks.isTooSlow(x.waited))
 	}
 	return result
 }
@@ -247,7 +247,7 @@ func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResu
 			Err: x.withAddress(fmt.Errorf("the response with status %d broke off: %w", body.status, body.err)),
 		}
 		if !body.readerPaused && !upload.slow { // upstreams close connections to slow clients
-			result.evidence = x.suspicion(time.Since(x.began) >= longWait)
+			result.evidence = x.suspectUnlessOthersServed(time.Since(x.began) >= longWait)
 		}
 	}
 	return result
@@ -260,12 +260,13 @@ func (x *Exchange) judgeGRPC(code *grpcCode) attemptResult {
 		result.outcome = tail.Upstream
 		result.fault = &Fault{URL: x.target.label(), Err: errors.New("gRPC status " + code.name)}
 	}
-	result.listed = !code.clientCanCause && x.passiveCheck().listsStatus(code.status)
+	result.markedUnhealthy = !code.clientCanCause && x.passiveCheck().listsStatus(code.status)
 	return result
 }
 
-// record applies the result of the current attempt to the statistics, the request's outcome and the upstream's health.
-func (x *Exchange) record(result attemptResult) {
+// recordResult applies the result of the current attempt to the statistics, the request's outcome and the upstream's
+// health.
+func (x *Exchange) recordResult(result attemptResult) {
 	x.awaitsResult = false
 
 	svc := x.Service.Resource
@@ -319,12 +320,12 @@ func (x *Exchange) recordHealth(result attemptResult) {
 		tr.failures.Add(1)
 	}
 
-	x.endProbe(failed || result.listed)
+	x.endProbe(failed || result.markedUnhealthy)
 	if result.evidence == healthy {
 		tr.recordSuccess()
 	}
 
-	if (!failed && !result.listed) || slices.Contains(x.blamed, tr) {
+	if (!failed && !result.markedUnhealthy) || slices.Contains(x.blamed, tr) {
 		return
 	}
 	x.blamed = append(x.blamed, tr)
@@ -341,7 +342,7 @@ func (x *Exchange) recordHealth(result attemptResult) {
 	switch {
 	case result.evidence == unreachable:
 		tr.addPassiveFailure(x.passiveCheck(), true)
-	case result.listed: // the request may be the cause if it was only slow, or has already failed elsewhere
+	case result.markedUnhealthy: // the request may be the cause if it was only slow, or has already failed elsewhere
 		certain := len(x.blamed) == 1 && x.passiveCheck().listsStatus(result.status)
 		tr.addPassiveFailure(x.passiveCheck(), certain)
 	case result.evidence == suspect:

@@ -112,7 +112,7 @@ type Service struct {
 
 	Stats *Stats
 
-	warnedRoutes *sync.Map // the warnings that are logged once: errors, and routes that redirect to a private address
+	loggedOnce *sync.Map // the warnings that are logged once: errors, and routes that redirect to a private address
 
 	// IdentityHeaders is the resource's field of that name, keyed by canonical header names. It may be nil.
 	IdentityHeaders map[string]resource.IdentityHeader
@@ -132,7 +132,7 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		auth:            newServiceAuth(res),
 		settings:        parseSettings(res.Proxy),
 		IdentityHeaders: resource.IdentityHeadersOf(res),
-		warnedRoutes:    new(sync.Map),
+		loggedOnce:      new(sync.Map),
 	}
 	if res.Discovery != "" {
 		s.resolvers = resource.Resolvers(res)
@@ -231,10 +231,10 @@ func (s *Service) newTarget(u *url.URL) (*Target, error) {
 	return t, nil
 }
 
-// scriptedTargets returns the targets for a URL that a script has chosen. If the URL has the host and port of one of
-// the service's URLs, discovered addresses or instances, the results are copies of the matching targets, which keep
+// targetsForScriptURL returns the targets for a URL that a script has chosen. If the URL has the host and port of one
+// of the service's URLs, discovered addresses or instances, the results are copies of the matching targets, which keep
 // their health and credentials. Any other URL gets a single target without those.
-func (s *Service) scriptedTargets(u *url.URL, p *pool) (targets []*Target, _ error) {
+func (s *Service) targetsForScriptURL(u *url.URL, p *pool) (targets []*Target, _ error) {
 	chosen, err := s.newTarget(u)
 	if err != nil {
 		return nil, err

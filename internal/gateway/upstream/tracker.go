@@ -117,7 +117,7 @@ type tracker struct {
 
 	skipChangedAt time.Time     // when skipping last began or ended; earlier attempts do not affect it
 	probeInterval time.Duration // between probes; 0 after a success
-	until         time.Time     // when a probe is due
+	nextProbeAt   time.Time     // when a probe is due
 	probing       bool
 
 	// A reused connection was first lost at lostAt, when served had the value servedAtLoss. Once served has grown,
@@ -125,16 +125,16 @@ type tracker struct {
 	lostAt       time.Time
 	servedAtLoss uint64
 
-	counted          []countedFailure // within fail_duration, oldest first
-	certain          int              // how many of counted are certain
+	passiveFailures  []passiveFailure // within fail_duration, oldest first
+	certainFailures  int              // how many of counted are certain
 	maxFails         int
 	expiry           *time.Timer // fires when counted[0] expires
 	lastCheck        string      // the result of the last active check, or ""
 	failsChecksSince time.Time
 }
 
-// countedFailure is a failure that passive checks remember.
-type countedFailure struct {
+// passiveFailure is a failure that passive checks remember.
+type passiveFailure struct {
 	expires time.Time
 	certain bool // false if the request may have caused it
 }
@@ -142,7 +142,7 @@ type countedFailure struct {
 // backOff doubles the time until the next probe. The caller holds mu.
 func (tr *tracker) backOff(now time.Time) {
 	tr.probeInterval = min(max(2*tr.probeInterval, firstSkip), maxSkip)
-	tr.until = now.Add(tr.probeInterval)
+	tr.nextProbeAt = now.Add(tr.probeInterval)
 }
 
 func (tr *tracker) condition() condition { return condition(tr.state.Load()) }
@@ -166,7 +166,7 @@ func (tr *tracker) setCondition(c condition, on bool) {
 		tr.log().Warn(
 			"upstream fails its health checks",
 			zap.String("last_active_check", tr.lastCheck),
-			zap.Int("recent_failures", len(tr.counted)),
+			zap.Int("recent_failures", len(tr.passiveFailures)),
 		)
 	case before&failsChecks != 0 && after&failsChecks == 0:
 		tr.log().Info("upstream passes its health checks again")
@@ -194,7 +194,7 @@ func (tr *tracker) forCanary(id string) *tracker {
 func (tr *tracker) checkProbeDue(now time.Time, claim bool) bool {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	if tr.probing || now.Before(tr.until) {
+	if tr.probing || now.Before(tr.nextProbeAt) {
 		return false
 	}
 	tr.probing = claim
@@ -288,25 +288,25 @@ func (tr *tracker) addPassiveFailure(checks *passiveCheck, certain bool) {
 	defer tr.mu.Unlock()
 	tr.maxFails = max(checks.MaxFails, 1)
 	if certain {
-		tr.certain++
+		tr.certainFailures++
 	}
-	failure := countedFailure{expires: time.Now().Add(time.Duration(checks.FailDuration)), certain: certain}
-	tr.setCounted(append(tr.counted, failure))
+	failure := passiveFailure{expires: time.Now().Add(time.Duration(checks.FailDuration)), certain: certain}
+	tr.setPassiveFailures(append(tr.passiveFailures, failure))
 }
 
-// setCounted replaces the failures of the passive checks, updates the conditions that follow from them, and sets the
-// timer for the oldest. The caller holds mu.
-func (tr *tracker) setCounted(counted []countedFailure) {
-	tr.counted = counted
-	tr.recentFailures.Store(int64(len(counted)))
-	tr.setCondition(demoted, len(counted) > 0 && len(counted) >= tr.maxFails)
-	tr.setCondition(ejected, tr.certain > 0 && tr.certain >= tr.maxFails)
+// setPassiveFailures replaces the failures of the passive checks, updates the conditions that follow from them, and
+// sets the timer for the oldest. The caller holds mu.
+func (tr *tracker) setPassiveFailures(failures []passiveFailure) {
+	tr.passiveFailures = failures
+	tr.recentFailures.Store(int64(len(failures)))
+	tr.setCondition(demoted, len(failures) > 0 && len(failures) >= tr.maxFails)
+	tr.setCondition(ejected, tr.certainFailures > 0 && tr.certainFailures >= tr.maxFails)
 
 	if tr.expiry != nil {
 		tr.expiry.Stop()
 	}
-	if len(counted) > 0 {
-		tr.expiry = time.AfterFunc(time.Until(counted[0].expires), tr.expire)
+	if len(failures) > 0 {
+		tr.expiry = time.AfterFunc(time.Until(failures[0].expires), tr.expire)
 	}
 }
 
@@ -315,23 +315,23 @@ func (tr *tracker) expire() {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 
-	left := tr.counted
+	left := tr.passiveFailures
 	for now := time.Now(); len(left) > 0 && !now.Before(left[0].expires); {
 		if left[0].certain {
-			tr.certain--
+			tr.certainFailures--
 		}
 		left = left[1:]
 	}
-	tr.setCounted(left)
+	tr.setPassiveFailures(left)
 }
 
-// forgetChecks drops the results of active and passive checks.
-func (tr *tracker) forgetChecks() {
+// forgetCheckResults drops the results of active and passive checks.
+func (tr *tracker) forgetCheckResults() {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	tr.lastCheck = ""
-	tr.certain = 0
-	tr.setCounted(nil)
+	tr.certainFailures = 0
+	tr.setPassiveFailures(nil)
 	tr.setCondition(down|unready, false)
 }
 
@@ -362,8 +362,8 @@ func (tr *tracker) describe(to *TargetHealth) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	c := tr.condition()
-	to.Fails = max(tr.streak, len(tr.counted))
-	to.Counted = len(tr.counted)
+	to.Fails = max(tr.streak, len(tr.passiveFailures))
+	to.Counted = len(tr.passiveFailures)
 	to.Ejected = c&failsChecks != 0
 	if c&(skipped|failsChecks) != 0 {
 		to.Healthy = false
@@ -384,8 +384,8 @@ func (tr *tracker) problem() (text string, since time.Time) {
 	if tr.lastCheck != "" {
 		text += "; last active check: " + tr.lastCheck
 	}
-	if len(tr.counted) > 0 {
-		text += "; recent passive failures: " + strconv.Itoa(len(tr.counted))
+	if len(tr.passiveFailures) > 0 {
+		text += "; recent passive failures: " + strconv.Itoa(len(tr.passiveFailures))
 	}
 	return text, tr.failsChecksSince
 }
