@@ -183,7 +183,7 @@ func (x *Exchange) judgeClientLeft(upload uploadProgress) attemptResult {
 	}
 
 	if x.Stage == http1.Connecting && x.waited >= firstSkip && x.Service.settings.Transport.MaxConnsPerHost == 0 {
-		result.evidence = x.suspectUnlessOthersServed(true) // clients may give up before connectTimeout
+		result.evidence = x.suspectUnlessOthersServed(true /* tookLong */) // clients may give up before connectTimeout
 	}
 	return result
 }
@@ -341,7 +341,7 @@ func (x *Exchange) recordHealth(result attemptResult) {
 	// Passive checks remember the failure. Suspect ones wait for recordSuspectFailures, when all attempts are over.
 	switch {
 	case result.evidence == unreachable:
-		tr.addPassiveFailure(x.passiveCheck(), true)
+		tr.addPassiveFailure(x.passiveCheck(), true /* certain */)
 	case result.markedUnhealthy: // the request may be the cause if it was only slow, or has already failed elsewhere
 		certain := len(x.blamed) == 1 && x.passiveCheck().listsStatus(result.status)
 		tr.addPassiveFailure(x.passiveCheck(), certain)
@@ -355,7 +355,7 @@ func (x *Exchange) recordHealth(result attemptResult) {
 func (x *Exchange) recordSuspectFailures(responded bool) {
 	if responded || len(x.suspects) == 1 {
 		for _, tr := range x.suspects {
-			tr.addPassiveFailure(x.passiveCheck(), false)
+			tr.addPassiveFailure(x.passiveCheck(), false /* certain */)
 		}
 	}
 	x.suspects = nil
