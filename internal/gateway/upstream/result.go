@@ -84,8 +84,8 @@ const (
 //	the client left later, still without a response  Upstream  inconclusive, but see judgeClientLeft
 //
 // A timeout, or a failure after longWait, is inconclusive instead of suspect if the upstream has completed other
-// requests meanwhile: one slow endpoint does not make it unhealthy. Whatever the evidence, a response is listed if
-// unhealthy_status or unhealthy_latency applies to it, and then counts for passive checks.
+// requests meanwhile: one slow endpoint does not make it unhealthy. Whatever the evidence, a response is
+// markedUnhealthy if unhealthy_status or unhealthy_latency applies to it, and then counts for passive checks.
 //
 // The exchange records one result for each attempt, as soon as it is final: when the attempt fails (judgeFailure), when
 // the response header settles the matter (judgeStatus), or else when the response has ended (judgeBody).
@@ -110,6 +110,8 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 
 	// With max_conns_per_host, the time may have run out while the attempt waited behind other requests.
 	queued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
+	// Stale means that a reused connection was lost. If that happened quickly, the upstream had probably closed it as
+	// idle.
 	closedAsIdle := x.Stale && x.waited < longWait
 
 	// An empty case leaves the evidence inconclusive.
@@ -118,9 +120,9 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 		return x.judgeClientLeft(upload), x.withAddress(fmt.Errorf(
 			"the client left after %s without a response: %w", x.waited.Round(time.Millisecond), err,
 		))
-	case x.Stage == http1.Rejected && !timedOut:
+	case x.Stage == http1.Rejected && !timedOut: // the transport would not send the request
 		return attemptResult{outcome: tail.Gateway, status: http.StatusBadGateway}, x.withAddress(err)
-	case x.Refused:
+	case x.Refused: // an HTTP/2 upstream has refused the stream
 		result.evidence = troubled
 	case x.Stage == http1.Connecting && queued:
 	case x.Stage == http1.Connecting && !errors.Is(err, errTotalTimeout):
@@ -130,7 +132,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 		// unhealthy_latency applies even if other requests were served meanwhile.
 		result.evidence = x.suspectUnlessOthersServed(!x.passiveCheck().isTooSlow(x.waited))
 	case upload.slow: // upstreams close connections to slow clients
-	case closedAsIdle && x.tracker != nil && !x.tracker.recordLostConn(x.began):
+	case closedAsIdle && x.tracker != nil && !x.tracker.recordLostConn(x.began): // the first such loss
 	case upload.unfinished: // an upstream may also reject an upload by closing
 		result.evidence = troubled
 	default:
@@ -189,7 +191,7 @@ func (x *Exchange) judgeClientLeft(upload uploadProgress) attemptResult {
 }
 
 // suspectUnlessOthersServed returns the evidence of a failure on a working connection. If the upstream has served other
-// requests during a long attempt, the failure is attributed to this request.
+// requests during a long attempt, the failure is attributed to this request, and is inconclusive.
 func (x *Exchange) suspectUnlessOthersServed(tookLong bool) evidence {
 	if tookLong && x.tracker != nil && x.tracker.served.Load() != x.served {
 		return inconclusive
@@ -226,21 +228,22 @@ func (x *Exchange) judgeStatus(status int) attemptResult {
 	return result
 }
 
-// judgeBody returns the result of an attempt whose response header was acceptable, once its request has ended.
+// judgeBody returns the result of an attempt whose response header was acceptable, by how the response body has ended.
 func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResult {
 	result := x.judgeStatus(body.status)
 	upload := x.timeouts.upload.settledProgress(ctx)
 	switch {
-	case body.grpc != nil:
+	case body.grpc != nil: // a gRPC call has failed
 		result = x.judgeGRPC(body.grpc)
 	case body.complete:
 	case upload.err != nil:
 		result, _ = judgeUpload(ctx, upload)
-	case ctx.Err() != nil && body.hasLength && result.outcome == tail.Success: // leaving is the normal end of a stream
+		// The client has abandoned a download. Without a length, it may be a stream, which normally ends that way.
+	case ctx.Err() != nil && body.hasLength && result.outcome == tail.Success:
 		result.outcome = tail.Client
 		result.status = httpmsg.StatusClientClosed
 		result.overridesStatus = true
-	case ctx.Err() == nil && body.err != nil:
+	case ctx.Err() == nil && body.err != nil: // the upstream has broken off
 		result = attemptResult{outcome: tail.Upstream, status: http.StatusBadGateway, overridesStatus: true}
 		result.fault = &Fault{
 			URL: x.target.label(),
@@ -279,6 +282,7 @@ func (x *Exchange) recordResult(result attemptResult) {
 	x.pools.Traffic.Count(key, meter, result.status, x.took)
 
 	x.setOutcome(result)
+	// The address may be outdated, so discovery looks again.
 	if result.evidence == unreachable {
 		for _, l := range x.pool.lookups {
 			l.refreshSoon()

@@ -120,7 +120,8 @@ type Service struct {
 	namespace, name []string // the values of X-DGate-Namespace and X-DGate-Service
 }
 
-// Compile prepares a service. It keeps the counters of prev, its previous version, which may be nil.
+// Compile turns a service resource into a Service, with a target for each URL. It keeps the counters of prev, its
+// previous version, which may be nil.
 func Compile(res *resource.Service, prev *Service) (*Service, error) {
 	s := &Service{
 		Resource:        res,
@@ -149,6 +150,7 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		}
 
 		socket := resource.SocketOf(raw)
+		// A Unix socket gets the settings of a placeholder URL, and then its own address.
 		if socket != "" {
 			u = &url.URL{Scheme: "http", Host: "localhost"}
 		}
@@ -258,6 +260,7 @@ func (s *Service) targetsForScriptURL(u *url.URL, p *pool) (targets []*Target, _
 	}
 
 	if targets == nil {
+		// Scripted marks a target outside the service, to which the restrictions of fetch apply.
 		chosen.Transport.Scripted = true
 		targets = []*Target{chosen}
 	}

@@ -61,9 +61,9 @@ type trackerKey struct {
 // # Passive checks
 //
 // With fail_duration, exchanges also have failures remembered for that long: results that are unreachable, suspect or
-// listed. While there are max_fails of them (1 by default), the upstream is demoted. While max_fails of them are
-// certain, it is ejected. A failure is certain if there was no connection, or if its status is in unhealthy_status and
-// the request had not yet failed at another upstream. Successes erase nothing: a timer lets the failures expire.
+// markedUnhealthy. While there are max_fails of them (1 by default), the upstream is demoted. While max_fails of them
+// are certain, it is ejected. A failure is certain if there was no connection, or if its status is in unhealthy_status
+// and the request had not yet failed at another upstream. Successes erase nothing: a timer lets the failures expire.
 //
 // # Active checks
 //
@@ -103,7 +103,7 @@ type tracker struct {
 	inFlight       atomic.Int64
 	served         atomic.Uint64 // complete responses
 	failures       atomic.Uint64 // in total
-	recentFailures atomic.Int64  // the length of counted
+	recentFailures atomic.Int64  // the length of passiveFailures
 	canary         atomic.Pointer[tracker]
 	meter          traffic.Meter
 
@@ -117,7 +117,7 @@ type tracker struct {
 
 	skipChangedAt time.Time     // when skipping last began or ended; earlier attempts do not affect it
 	probeInterval time.Duration // between probes; 0 after a success
-	nextProbeAt   time.Time     // when a probe is due
+	nextProbeAt   time.Time
 	probing       bool
 
 	// A reused connection was first lost at lostAt, when served had the value servedAtLoss. Once served has grown,
@@ -126,9 +126,9 @@ type tracker struct {
 	servedAtLoss uint64
 
 	passiveFailures  []passiveFailure // within fail_duration, oldest first
-	certainFailures  int              // how many of counted are certain
+	certainFailures  int              // how many of passiveFailures are certain
 	maxFails         int
-	expiry           *time.Timer // fires when counted[0] expires
+	expiry           *time.Timer // fires when passiveFailures[0] expires
 	lastCheck        string      // the result of the last active check, or ""
 	failsChecksSince time.Time
 }
@@ -147,7 +147,7 @@ func (tr *tracker) backOff(now time.Time) {
 
 func (tr *tracker) condition() condition { return condition(tr.state.Load()) }
 
-// setCondition adds or removes a condition, and logs a change in the result of the health checks. The caller holds mu.
+// setCondition adds or removes a condition. It reports and logs a resulting change of health. The caller holds mu.
 func (tr *tracker) setCondition(c condition, on bool) {
 	before := tr.condition()
 	after := before &^ c
@@ -258,11 +258,12 @@ func (tr *tracker) recordSuccess() {
 	}
 }
 
-// recordFailure records a failure that counts toward skipping the upstream.
+// recordFailure records the failure of an attempt that started at began. It begins to skip the upstream if there was no
+// connection, or if too many attempts in a row have failed.
 func (tr *tracker) recordFailure(began time.Time, cause error, unreachable bool) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	if began.Before(tr.skipChangedAt) {
+	if began.Before(tr.skipChangedAt) { // the attempt predates the last change, so it is old news
 		return
 	}
 

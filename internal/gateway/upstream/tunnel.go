@@ -96,7 +96,7 @@ func (t *tunnel) intercept(res *http.Response) {
 // relay copies in both directions, until both have ended or one has failed.
 func (t *tunnel) relay(ctx context.Context) {
 	defer t.close()
-	defer t.x.pools.tunnels.add(t)()
+	defer t.x.pools.tunnels.add(t)() // registers the tunnel now, and removes it at the end
 	defer context.AfterFunc(ctx, t.close)()
 
 	// The buffers are emptied to free their memory, because net/http keeps them until the tunnel ends.
@@ -112,7 +112,8 @@ func (t *tunnel) relay(ctx context.Context) {
 	<-done
 }
 
-// copyToClient copies from the upstream to the client.
+// copyToClient copies from the upstream to the client. If the upstream's connection is plain TCP, it switches to
+// reading that directly, which needs no buffer while the connection is idle.
 func (t *tunnel) copyToClient() error {
 	conn, ok := t.x.Conn.(*net.TCPConn)
 	if !ok {
