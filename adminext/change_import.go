@@ -172,7 +172,7 @@ func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 		return file, nil, err
 	}
 
-	warnings, err = c.unknownFieldWarnings(data, file)
+	warnings, err = c.warnAboutUnknownFields(data, file)
 	return file, warnings, err
 }
 

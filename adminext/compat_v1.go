@@ -71,7 +71,7 @@ func putV1(c *call) (*reply, error) {
 		return nil, err
 	}
 
-	result, err := c.putDecoded(obj, body)
+	result, err := c.putWithSuspensionWarning(obj, body)
 	if err != nil {
 		return nil, withV1Status(err, http.StatusBadRequest)
 	}

@@ -27,7 +27,7 @@ func explainRequest(c *call) (*reply, error) {
 			Err:     err,
 		}
 	}
-	warnings, err := c.unknownFieldWarnings(data, request)
+	warnings, err := c.warnAboutUnknownFields(data, request)
 	if err != nil {
 		return nil, err
 	}

@@ -69,8 +69,8 @@ func (c *call) logWarnings(warnings lint.Findings) {
 	}
 }
 
-// warnInHeader logs warnings and sends them as headers, for responses without a body.
-func (c *call) warnInHeader(warnings lint.Findings) {
+// logAndSendWarnings logs warnings and sends them as headers, for responses without a body.
+func (c *call) logAndSendWarnings(warnings lint.Findings) {
 	c.logWarnings(warnings)
 	c.addWarningHeaders(warnings)
 }

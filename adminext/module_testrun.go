@@ -83,7 +83,7 @@ func testModule(c *call) (*reply, error) {
 			Err:     err,
 		}
 	}
-	warnings, err := c.unknownFieldWarnings(data, request)
+	warnings, err := c.warnAboutUnknownFields(data, request)
 	if err != nil {
 		return nil, err
 	}

@@ -97,7 +97,7 @@ func openAPI(c *call) (*reply, error) {
 	operations := d.nodeOperations()
 	paths := map[string]object{}
 	for _, kind := range resource.All {
-		d.addKind(operations, kind)
+		d.addKindOperations(operations, kind)
 	}
 
 	for name, e := range allEndpoints() {

@@ -24,26 +24,28 @@ func requiredBody(schema object) object {
 	return object{"required": true, "content": jsonContent(schema)}
 }
 
-// request returns the Request Body Object for the type of v. The body is optional unless it has required fields.
-func (d schemaDescriber) request(v any, required ...string) object {
+// requestBody returns the Request Body Object for the type of v. The body is optional unless it has required fields.
+func (d schemaDescriber) requestBody(v any, required ...string) object {
 	return object{"required": required != nil, "content": jsonContent(d.Input(v, nil, required...))}
 }
 
-// envelope returns the content of a response whose [objectBody] holds a value with the schema data.
-func (d schemaDescriber) envelope(data object) object {
+// envelopeContent returns the content of a response whose [objectBody] holds a value with the schema data.
+func (d schemaDescriber) envelopeContent(data object) object {
 	return jsonContent(d.Struct(objectBody{}, object{"data": data}))
 }
 
-// list returns the content of a response whose [listBody] holds values with the schema item.
-func (d schemaDescriber) list(item object) object {
+// listContent returns the content of a response whose [listBody] holds values with the schema item.
+func (d schemaDescriber) listContent(item object) object {
 	return jsonContent(d.Struct(listBody[any]{}, object{"data": schemas.Array(item)}))
 }
 
-// ok returns the OpenAPI responses of an endpoint that passes a value of data's type to [okReply].
-func (d schemaDescriber) ok(data any) responses { return responses{200: d.envelope(d.Output(data))} }
+// okResponses returns the OpenAPI responses of an endpoint that passes a value of data's type to [okReply].
+func (d schemaDescriber) okResponses(data any) responses {
+	return responses{200: d.envelopeContent(d.Output(data))}
+}
 
-// batch returns the JSON Schema of a request body that lists several changes, as for POST /dgate/api/v1/apply.
-func (d schemaDescriber) batch() object {
+// batchSchema returns the JSON Schema of a request body that lists several changes, as for POST /dgate/api/v1/apply.
+func (d schemaDescriber) batchSchema() object {
 	var variants []object
 	for _, kind := range resource.All {
 		members := object{
@@ -64,22 +66,22 @@ func (d schemaDescriber) batch() object {
 
 // nodeOperations describes the endpoints that are not specific to a resource kind. The map is keyed by method and path.
 func (d schemaDescriber) nodeOperations() map[string]operation {
-	const canary = "canary canaryBy step minRequests maxErrors max4xx maxLatency conclusive expect await rules " +
+	const canaryParams = "canary canaryBy step minRequests maxErrors max4xx maxLatency conclusive expect await rules " +
 		"strict ignore"
-	const period = "namespace since until "
+	const periodParams = "namespace since until "
 
-	batch := requiredBody(d.Define("Batch", d.batch))
-	applied := d.ok(adminapi.Applied{})
-	status := d.ok(Status{})
-	report := d.ok(candidate.Report{})
+	batch := requiredBody(d.Define("Batch", d.batchSchema))
+	applied := d.okResponses(adminapi.Applied{})
+	status := d.okResponses(Status{})
+	report := d.okResponses(candidate.Report{})
 	probe := responses{
 		200: jsonContent(d.Output(health{})), 503: jsonContent(schemas.AnyOf(d.Output(health{}), d.Output(errorBody{}))),
 	}
 	anyObject := jsonContent(schemas.AnyObject())
 	binary := object{"application/octet-stream": object{}}
 	backup := object{"required": true, "content": binary}
-	quotas := responses{200: d.envelope(schemas.Array(schemas.AnyOf(d.Output(Quota{}), d.Output(modelRow{}))))}
-	billing := d.ok([]ratelimit.PeriodUsage{})
+	quotas := responses{200: d.envelopeContent(schemas.Array(schemas.AnyOf(d.Output(Quota{}), d.Output(modelRow{}))))}
+	billing := d.okResponses([]ratelimit.PeriodUsage{})
 	billing[200]["text/csv"] = object{}
 	test := d.Input(moduleTestRequest{}, object{"module": d.Resource(resource.MustKind("module"))}, "module", "request")
 
@@ -107,7 +109,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		"GET /readyz":         {"checkReadiness", "Check that the node can accept changes", "", nil, probe},
 		"GET /readyz/traffic": {"checkTraffic", "Check that the node can serve traffic", "", nil, probe},
 		"GET /readyz/startup": {"checkStartup", "Check that the node has started", "", nil, probe},
-		"GET /access":         {"getAccess", "Get the caller's permissions", "", nil, d.ok(rights{})},
+		"GET /access":         {"getAccess", "Get the caller's permissions", "", nil, d.okResponses(rights{})},
 		"GET /metrics": {
 			"getMetrics", "Get Prometheus metrics", "", nil, responses{200: {"text/plain": object{}}},
 		},
@@ -123,27 +125,27 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		"POST /api/v1/compare": {"compare", "Find the changes that would have an effect", "dryRun", batch, applied},
 		"POST /api/v1/unlisted": {
 			"listUnlisted", "Find what resource files no longer list", "",
-			d.request(adminapi.Listing{}, "listed"), applied,
+			d.requestBody(adminapi.Listing{}, "listed"), applied,
 		},
-		"GET /api/v1/project": {"listProjects", "List the projects", "namespace", nil, d.ok([]projectSummary{})},
+		"GET /api/v1/project": {"listProjects", "List the projects", "namespace", nil, d.okResponses([]projectSummary{})},
 		"POST /api/v1/import": {
 			"importFile",
 			"Import an OpenAPI, Kong or resource file",
 			"dryRun strict ignore",
-			d.request(upload{}, "content"),
-			d.ok(importResult{}),
+			d.requestBody(upload{}, "content"),
+			d.okResponses(importResult{}),
 		},
 		"POST /api/v1/explain": {
 			"explain",
 			"Explain how a request is routed",
 			"",
-			d.request(explain.Request{}, "method", "url"),
-			d.ok(explain.Answer{}),
+			d.requestBody(explain.Request{}, "method", "url"),
+			d.okResponses(explain.Answer{}),
 		},
 		"POST /api/v1/module-test": {
-			"testModule", "Run an unsaved module", "", requiredBody(test), d.ok(ModuleTestResult{}),
+			"testModule", "Run an unsaved module", "", requiredBody(test), d.okResponses(ModuleTestResult{}),
 		},
-		"GET /api/v1/audit": {"audit", "List routes and their guards", "namespace", nil, d.ok(audit.Report{})},
+		"GET /api/v1/audit": {"audit", "List routes and their guards", "namespace", nil, d.okResponses(audit.Report{})},
 		"GET /api/v1/usage": {
 			"listUsage", "List the usage of all consumers", "namespace period by format", nil, billing,
 		},
@@ -152,36 +154,36 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"List the policies and their options",
 			"",
 			nil,
-			responses{200: d.list(d.Output(policyinfo.Policy{}))},
+			responses{200: d.listContent(d.Output(policyinfo.Policy{}))},
 		},
-		"GET /api/v1/schedule": {"listSchedules", "List scheduled jobs", "", nil, d.ok([]Schedule{})},
+		"GET /api/v1/schedule": {"listSchedules", "List scheduled jobs", "", nil, d.okResponses([]Schedule{})},
 		"POST /api/v1/schedule/run": {
-			"runSchedule", "Run a scheduled job now", "", d.request(runRequest{}, "module"), d.ok(struct{}{}),
+			"runSchedule", "Run a scheduled job now", "", d.requestBody(runRequest{}, "module"), d.okResponses(struct{}{}),
 		},
 
 		"GET /api/v1/instances": {
-			"listInstances", "List the lists of instances", "namespace", nil, d.ok([]adminapi.InstanceList{}),
+			"listInstances", "List the lists of instances", "namespace", nil, d.okResponses([]adminapi.InstanceList{}),
 		},
 		"GET /api/v1/instances/{namespace}/{name}": {
-			"getInstances", "Get a list of instances", "", nil, d.ok(adminapi.InstanceList{}),
+			"getInstances", "Get a list of instances", "", nil, d.okResponses(adminapi.InstanceList{}),
 		},
 		"PUT /api/v1/instances/{namespace}/{name}": {
 			"replaceInstances", "Replace a list of instances", "",
-			d.request(instancesReplacement{}, "addresses"), d.ok(adminapi.InstanceCounts{}),
+			d.requestBody(instancesReplacement{}, "addresses"), d.okResponses(adminapi.InstanceCounts{}),
 		},
 		"POST /api/v1/instances/{namespace}/{name}": {
 			"editInstances",
 			"Add and remove instances",
 			"",
-			d.request(instancesEdit{}),
-			d.ok(adminapi.InstanceCounts{}),
+			d.requestBody(instancesEdit{}),
+			d.okResponses(adminapi.InstanceCounts{}),
 		},
 
 		"GET /api/v1/service/{namespace}/{name}/health": {
-			"getServiceHealth", "Get the health of the upstreams", "", nil, d.ok(ServiceHealth{}),
+			"getServiceHealth", "Get the health of the upstreams", "", nil, d.okResponses(ServiceHealth{}),
 		},
 		"GET /api/v1/domain/{namespace}/{name}/status": {
-			"getDomainStatus", "Get the certificates on this node", "", nil, d.ok(DomainStatus{}),
+			"getDomainStatus", "Get the certificates on this node", "", nil, d.okResponses(DomainStatus{}),
 		},
 		"GET /api/v1/consumer/{namespace}/{name}/usage": {
 			"getConsumerUsage", "Get a consumer's usage", "", nil, quotas,
@@ -191,22 +193,22 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		},
 
 		"GET /candidates": {
-			"listCandidates", "List the reports of all candidates", "", nil, d.ok([]candidate.Report{}),
+			"listCandidates", "List the reports of all candidates", "", nil, d.okResponses([]candidate.Report{}),
 		},
 		"GET /candidate": {"getCandidate", "Get a candidate's report", "id namespace", nil, report},
 		"PUT /candidate": {
 			"startCandidate",
 			"Start a rehearsal or a canary",
-			"rehearse maxUndecided acceptUntested " + canary,
+			"rehearse maxUndecided acceptUntested " + canaryParams,
 			batch,
 			report,
 		},
 		"DELETE /candidate": {"abortCandidate", "Abort a candidate", "id namespace", nil, report},
 		"GET /candidate/diff": {
-			"diffCandidate", "List a candidate's changes", "id namespace", nil, d.ok([]resource.Revision{}),
+			"diffCandidate", "List a candidate's changes", "id namespace", nil, d.okResponses([]resource.Revision{}),
 		},
 		"POST /candidate/canary": {
-			"continueCandidate", "Continue a candidate as a canary", "id namespace " + canary, nil, report,
+			"continueCandidate", "Continue a candidate as a canary", "id namespace " + canaryParams, nil, report,
 		},
 		"POST /candidate/promote": {
 			"promoteCandidate", "Promote a candidate", "id namespace strict ignore", nil, applied,
@@ -217,9 +219,9 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"List transactions, newest first",
 			"before limit author kind namespace name",
 			nil,
-			d.ok([]resource.Transaction{}),
+			d.okResponses([]resource.Transaction{}),
 		},
-		"GET /history/{index}": {"getTransaction", "Get a transaction", "", nil, d.ok(resource.Transaction{})},
+		"GET /history/{index}": {"getTransaction", "Get a transaction", "", nil, d.okResponses(resource.Transaction{})},
 		"POST /history/{index}/revert": {
 			"revert",
 			"Undo a transaction",
@@ -231,7 +233,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"rollback",
 			"Restore an earlier version of a resource",
 			"dryRun strict ignore",
-			d.request(rollbackBody{}, "kind", "key"),
+			d.requestBody(rollbackBody{}, "kind", "key"),
 			applied,
 		},
 
@@ -243,74 +245,74 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			responses{200: {"application/x-ndjson": object{"schema": d.Output(tail.Batch{})}}},
 		},
 		"GET /stats": {
-			"getStats", "Get traffic over time", period + "route service step", nil, d.ok(traffic.Series{}),
+			"getStats", "Get traffic over time", periodParams + "route service step", nil, d.okResponses(traffic.Series{}),
 		},
-		"GET /stats/routes": {"rankRoutes", "Rank routes", period + "sort limit", nil, d.ok(traffic.Ranking{})},
+		"GET /stats/routes": {"rankRoutes", "Rank routes", periodParams + "sort limit", nil, d.okResponses(traffic.Ranking{})},
 		"GET /stats/services": {
-			"rankServices", "Rank services", period + "sort limit", nil, d.ok(traffic.Ranking{}),
+			"rankServices", "Rank services", periodParams + "sort limit", nil, d.okResponses(traffic.Ranking{}),
 		},
 		"GET /stats/instances": {
 			"rankInstances",
 			"Rank the upstreams of services",
-			period + "service sort limit",
+			periodParams + "service sort limit",
 			nil,
-			d.ok(traffic.Ranking{}),
+			d.okResponses(traffic.Ranking{}),
 		},
 		"GET /stats/consumers": {
-			"rankConsumers", "List the busiest consumers", period + "route service", nil, d.ok(traffic.Consumers{}),
+			"rankConsumers", "List the busiest consumers", periodParams + "route service", nil, d.okResponses(traffic.Consumers{}),
 		},
 		"GET /stats/keys": {
-			"listKeyUses", "List when keys were last used", "namespace consumer key", nil, d.ok(traffic.KeyUses{}),
+			"listKeyUses", "List when keys were last used", "namespace consumer key", nil, d.okResponses(traffic.KeyUses{}),
 		},
 		"GET /stats/failures": {
 			"listFailures",
 			"List failed requests",
-			period + "route service status consumer limit",
+			periodParams + "route service status consumer limit",
 			nil,
-			d.ok(traffic.Failures{}),
+			d.okResponses(traffic.Failures{}),
 		},
 		"GET /stats/events": {
-			"listEvents", "List events, and what is failing now", period + "limit", nil, d.ok(traffic.Events{}),
+			"listEvents", "List events, and what is failing now", periodParams + "limit", nil, d.okResponses(traffic.Events{}),
 		},
 		"GET /stats/runs": {
-			"listRuns", "List the last runs of scheduled modules", "namespace module limit", nil, d.ok(traffic.Runs{}),
+			"listRuns", "List the last runs of scheduled modules", "namespace module limit", nil, d.okResponses(traffic.Runs{}),
 		},
 		"GET /stats/upstreams": {
-			"listUpstreamAlerts", "List unhealthy upstreams", "namespace", nil, d.ok(traffic.Upstreams{}),
+			"listUpstreamAlerts", "List unhealthy upstreams", "namespace", nil, d.okResponses(traffic.Upstreams{}),
 		},
 		"GET /stats/certificates": {
-			"listCertificateAlerts", "List expiring certificates", "namespace", nil, d.ok(traffic.Certificates{}),
+			"listCertificateAlerts", "List expiring certificates", "namespace", nil, d.okResponses(traffic.Certificates{}),
 		},
 		"GET /stats/quotas": {
-			"listQuotaAlerts", "List consumers near their quotas", "namespace limit", nil, d.ok(traffic.Quotas{}),
+			"listQuotaAlerts", "List consumers near their quotas", "namespace limit", nil, d.okResponses(traffic.Quotas{}),
 		},
 
 		"GET /cluster/status": {"getStatus", "Get the status of the node and its cluster", "", nil, status},
 		"GET /cluster/members": {
-			"listMembers", "List the members", "", nil, responses{200: d.list(d.Output(Member{}))},
+			"listMembers", "List the members", "", nil, responses{200: d.listContent(d.Output(Member{}))},
 		},
 		"DELETE /cluster/members/{id}": {"deleteMember", "Remove a member", "force", nil, status},
 		"POST /cluster/remove": {
-			"removeMember", "Remove a member", "", d.request(removeRequest{}, "id"), status,
+			"removeMember", "Remove a member", "", d.requestBody(removeRequest{}, "id"), status,
 		},
 		"POST /cluster/join": {
-			"joinCluster", "Join another cluster", "", d.request(joinRequest{}, "addresses"), status,
+			"joinCluster", "Join another cluster", "", d.requestBody(joinRequest{}, "addresses"), status,
 		},
 		"POST /cluster/leave": {"leaveCluster", "Remove this node", "", nil, status},
 		"POST /cluster/transfer": {
-			"transferLeadership", "Transfer leadership", "", d.request(transferRequest{}), status,
+			"transferLeadership", "Transfer leadership", "", d.requestBody(transferRequest{}), status,
 		},
 		"POST /cluster/recover": {
 			"recoverCluster",
 			"Become a single-node cluster after quorum loss",
 			"",
-			d.request(recoverRequest{}, "yes"),
+			d.requestBody(recoverRequest{}, "yes"),
 			status,
 		},
-		"POST /cluster/snapshot": {"takeSnapshot", "Take a Raft snapshot", "", nil, d.ok(snapshotResult{})},
-		"POST /cluster/token":    {"getJoinToken", "Get a join token", "", nil, d.ok(joinToken{})},
+		"POST /cluster/snapshot": {"takeSnapshot", "Take a Raft snapshot", "", nil, d.okResponses(snapshotResult{})},
+		"POST /cluster/token":    {"getJoinToken", "Get a join token", "", nil, d.okResponses(joinToken{})},
 		"GET /cluster/token": {
-			"getJoinTokenLocally", "Get a join token on the node's machine", "", nil, d.ok(joinToken{}),
+			"getJoinTokenLocally", "Get a join token on the node's machine", "", nil, d.okResponses(joinToken{}),
 		},
 		"POST /cluster/backup": {"getBackup", "Download a backup", "", nil, responses{200: binary}},
 		"GET /cluster/backup": {
@@ -321,7 +323,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"restoreKeepingInstances", "Restore a backup, but keep the lists of instances", "", backup, status,
 		},
 		"POST /cluster/restore/preview": {
-			"previewRestore", "Get the warnings of a restore", "keepInstances", backup, d.ok(struct{}{}),
+			"previewRestore", "Get the warnings of a restore", "keepInstances", backup, d.okResponses(struct{}{}),
 		},
 	}
 
@@ -329,7 +331,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		results := responses{200: anyObject, 202: anyObject, 503: anyObject}
 		all["GET /raftadmin/"+name] = operation{"getRaft" + name, name + legacySuffix, "", nil, results}
 		all["POST /raftadmin/"+name] = operation{
-			"postRaft" + name, name + legacySuffix, "", d.request(raftRequest{}), results,
+			"postRaft" + name, name + legacySuffix, "", d.requestBody(raftRequest{}), results,
 		}
 	}
 	return all
@@ -338,8 +340,8 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 // legacySuffix ends the summaries of the endpoints that exist for compatibility.
 const legacySuffix = ", as in the original DGate"
 
-// addKind adds the OpenAPI operations for a resource kind to all, keyed by method and path.
-func (d schemaDescriber) addKind(all map[string]operation, kind *resource.Kind) {
+// addKindOperations adds the OpenAPI operations for a resource kind to all, keyed by method and path.
+func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resource.Kind) {
 	const readParams = " If-Match If-None-Match"
 	const writeParams = " If-Match If-None-Match strict ignore"
 
@@ -352,10 +354,10 @@ func (d schemaDescriber) addKind(all map[string]operation, kind *resource.Kind) 
 	scopeParams := strings.Join(fields[:len(fields)-1], " ")
 
 	body := requiredBody(d.Resource(kind))
-	one := d.envelope(d.Stored(kind))
-	list := d.list(d.Stored(kind))
+	oneResource := d.envelopeContent(d.Stored(kind))
+	list := d.listContent(d.Stored(kind))
 	deleted := responses{quirkOf(kind.Name).deletedStatus: nil}
-	key := jsonContent(object{
+	keyContent := jsonContent(object{
 		"type":                 "object",
 		"additionalProperties": true,
 		"description":          "The resource's " + strings.Join(fields, ", ") + ".",
@@ -376,7 +378,7 @@ func (d schemaDescriber) addKind(all map[string]operation, kind *resource.Kind) 
 		"delete" + name + "ByBody",
 		"Delete" + aKind + legacySuffix,
 		writeParams,
-		object{"required": true, "content": key},
+		object{"required": true, "content": keyContent},
 		deleted,
 	}
 	all["GET "+shortPath] = operation{
@@ -384,16 +386,16 @@ func (d schemaDescriber) addKind(all map[string]operation, kind *resource.Kind) 
 		"Get" + aKind + legacySuffix,
 		scopeParams + readParams,
 		nil,
-		responses{200: one, 304: nil},
+		responses{200: oneResource, 304: nil},
 	}
 	all["DELETE "+shortPath] = operation{
 		"delete" + name + "ByQuery", "Delete" + aKind + legacySuffix, scopeParams + writeParams, nil, deleted,
 	}
 
 	// For a global kind, the full and short paths are the same, so these entries replace the two above.
-	all["GET "+fullPath] = operation{"get" + name, "Get" + aKind, readParams, nil, responses{200: one, 304: nil}}
+	all["GET "+fullPath] = operation{"get" + name, "Get" + aKind, readParams, nil, responses{200: oneResource, 304: nil}}
 	all["PUT "+fullPath] = operation{
-		"put" + name, "Create or replace" + aKind, writeParams, body, responses{200: one, 201: one},
+		"put" + name, "Create or replace" + aKind, writeParams, body, responses{200: oneResource, 201: oneResource},
 	}
 	all["DELETE "+fullPath] = operation{"delete" + name, "Delete" + aKind, writeParams, nil, responses{204: nil}}
 
@@ -416,13 +418,13 @@ func (d schemaDescriber) addKind(all map[string]operation, kind *resource.Kind) 
 		responses{200: page},
 	}
 	all["PUT "+base] = operation{
-		"putDocumentByBody", "Store" + aKind + legacySuffix, writeParams, body, responses{201: one},
+		"putDocumentByBody", "Store" + aKind + legacySuffix, writeParams, body, responses{201: oneResource},
 	}
 	all["DELETE "+base] = operation{
 		"deleteDocuments",
 		"Delete the document in the body, or else all of the collection",
 		scopeParams + writeParams,
-		object{"content": key},
+		object{"content": keyContent},
 		deleted,
 	}
 	all["PUT "+shortPath] = operation{
@@ -430,9 +432,9 @@ func (d schemaDescriber) addKind(all map[string]operation, kind *resource.Kind) 
 		"Store" + aKind + legacySuffix,
 		scopeParams + " expiresAt" + writeParams,
 		data,
-		responses{201: one},
+		responses{201: oneResource},
 	}
 	all["PUT "+fullPath] = operation{
-		"putDocument", "Create or replace" + aKind, "expiresAt" + writeParams, data, responses{200: one, 201: one},
+		"putDocument", "Create or replace" + aKind, "expiresAt" + writeParams, data, responses{200: oneResource, 201: oneResource},
 	}
 }

@@ -83,8 +83,8 @@ func (c *call) listRecords(namespace string) ([]json.RawMessage, error) {
 
 	// An empty consumer parameter matches no API key, so that a client with an unset variable does not show the keys
 	// of all consumers.
-	consumers, filtered := c.r.URL.Query()["consumer"]
-	filtered = filtered && c.kind.Name == "key"
+	consumers, filtersByConsumer := c.r.URL.Query()["consumer"]
+	filtersByConsumer = filtersByConsumer && c.kind.Name == "key"
 
 	data := []json.RawMessage{} // an empty list is [], not null
 	err := c.db.View(func(r *state.Reader) error {
@@ -100,7 +100,7 @@ func (c *call) listRecords(namespace string) ([]json.RawMessage, error) {
 			if c.rights.checkRead(record.Key) != nil {
 				continue
 			}
-			if filtered && gjson.GetBytes(record.Data, "consumer").Str != consumers[0] {
+			if filtersByConsumer && gjson.GetBytes(record.Data, "consumer").Str != consumers[0] {
 				continue
 			}
 
@@ -136,9 +136,9 @@ func marshalRecord(record state.Record) (json.RawMessage, error) {
 	return resource.Marshal(obj)
 }
 
-// put stores obj if the request's preconditions hold. The caller must have filled in the default namespace.
-func (c *call) put(obj resource.Object) (change.Result, error) {
-	cond, err := c.condition(obj.Key())
+// putResource stores obj if the request's preconditions hold. The caller must have filled in the default namespace.
+func (c *call) putResource(obj resource.Object) (change.Result, error) {
+	cond, err := c.writeConditionFor(obj.Key())
 	if err != nil {
 		return change.Result{}, err
 	}
@@ -152,19 +152,19 @@ func (c *call) put(obj resource.Object) (change.Result, error) {
 // deleteResource deletes a resource if the request's preconditions hold. The caller must have filled in the default
 // namespace.
 func (c *call) deleteResource(key resource.Key) error {
-	cond, err := c.condition(key)
+	cond, err := c.writeConditionFor(key)
 	if err != nil {
 		return err
 	}
 
 	result, err := c.writer().Delete(c.r.Context(), key, cond)
 	c.index = max(c.index, result.Index)
-	c.warnInHeader(result.Warnings)
+	c.logAndSendWarnings(result.Warnings)
 	return err
 }
 
-// condition converts the request's If-Match or If-None-Match header to the store's condition for writing key.
-func (c *call) condition(key resource.Key) (state.Condition, error) {
+// writeConditionFor converts the request's If-Match or If-None-Match header to the store's condition for writing key.
+func (c *call) writeConditionFor(key resource.Key) (state.Condition, error) {
 	pre, err := parsePreconditions(c.r.Header)
 	if err != nil {
 		return state.Condition{}, err

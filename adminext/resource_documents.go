@@ -68,7 +68,7 @@ func listDocumentsV1(c *call) (*reply, error) {
 
 func listDocuments(c *call) (*reply, error) {
 	key := c.kind.KeyOf(c.pathParams[0], c.pathParams[1], "")
-	if _, err := c.collectionOf(key); err != nil {
+	if _, err := c.loadCollectionOf(key); err != nil {
 		return nil, err
 	}
 
@@ -104,15 +104,15 @@ func putDataV1(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	obj, err := c.decodeData(key)
+	obj, err := c.readDocumentData(key)
 	if err != nil {
 		return nil, err
 	}
 	return c.storeDocumentV1(obj, nil)
 }
 
-// decodeData reads the body as a document's data, and its expiry from the query.
-func (c *call) decodeData(key resource.Key) (resource.Object, error) {
+// readDocumentData reads the body as a document's data, and its expiry from the query.
+func (c *call) readDocumentData(key resource.Key) (resource.Object, error) {
 	body, err := readBody(c.w, c.r, c.kind)
 	if err != nil {
 		return nil, err
@@ -130,11 +130,11 @@ func (c *call) decodeData(key resource.Key) (resource.Object, error) {
 }
 
 func (c *call) storeDocumentV1(obj resource.Object, warnings lint.Findings) (*reply, error) {
-	if _, err := c.collectionOf(obj.Key()); err != nil {
+	if _, err := c.loadCollectionOf(obj.Key()); err != nil {
 		return nil, err
 	}
 
-	result, err := c.put(obj)
+	result, err := c.putResource(obj)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func deleteDocumentV1(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.removeDocumentV1(key)
+	return c.deleteDocumentByKeyV1(key)
 }
 
 // deleteDocumentsV1 deletes the document named in the body. If the body is empty, it deletes all documents of the
@@ -161,27 +161,27 @@ func deleteDocumentsV1(c *call) (*reply, error) {
 		if err != nil {
 			return nil, err
 		}
-		return c.removeDocumentV1(obj.Key())
+		return c.deleteDocumentByKeyV1(obj.Key())
 	}
 
 	key, err := c.documentKeyFromQuery("")
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.collectionOf(key); err != nil {
+	if _, err := c.loadCollectionOf(key); err != nil {
 		return nil, err
 	}
-	if err := c.removeAll(key); err != nil {
+	if err := c.deleteAllDocuments(key); err != nil {
 		return nil, err
 	}
 	return emptyReply(quirkOf(c.kind.Name).deletedStatus), nil
 }
 
-func (c *call) removeDocumentV1(key resource.Key) (*reply, error) {
+func (c *call) deleteDocumentByKeyV1(key resource.Key) (*reply, error) {
 	if err := c.kind.CheckKey(key); err != nil {
 		return nil, err
 	}
-	if _, err := c.collectionOf(key); err != nil {
+	if _, err := c.loadCollectionOf(key); err != nil {
 		return nil, err
 	}
 	if err := c.deleteResource(key); err != nil {
@@ -198,8 +198,8 @@ func (c *call) documentKeyFromQuery(id string) (resource.Key, error) {
 	return c.kind.KeyOf(namespace, query.Get("collection"), id), err
 }
 
-// collectionOf returns the collection that a document key belongs to, or an error if the collection does not exist.
-func (c *call) collectionOf(key resource.Key) (*resource.Collection, error) {
+// loadCollectionOf returns the collection that a document key belongs to, or an error if the collection does not exist.
+func (c *call) loadCollectionOf(key resource.Key) (*resource.Collection, error) {
 	keyValues := c.kind.KeyValues(key) // namespace, collection and ID
 	if keyValues[1] == "" {
 		return nil, resource.ValidationError(resource.Invalid("collection", "", "is required"))
@@ -217,7 +217,7 @@ func (c *call) collectionOf(key resource.Key) (*resource.Collection, error) {
 // requirePublicCollection returns an error if the collection that key belongs to is missing or private. As in the
 // original DGate, the v1 endpoints do not serve documents from private collections.
 func (c *call) requirePublicCollection(key resource.Key) error {
-	collection, err := c.collectionOf(key)
+	collection, err := c.loadCollectionOf(key)
 	if err == nil && collection.Visibility == resource.Private {
 		err = errorWithStatus(http.StatusForbidden, resource.Unauthorized, "collection is private")
 	}
@@ -227,8 +227,8 @@ func (c *call) requirePublicCollection(key resource.Key) error {
 // deleteBatchSize is the number of documents deleted per transaction.
 const deleteBatchSize = 1000
 
-// removeAll deletes all documents of a collection, in batches.
-func (c *call) removeAll(key resource.Key) error {
+// deleteAllDocuments deletes all documents of a collection, in batches.
+func (c *call) deleteAllDocuments(key resource.Key) error {
 	pre, err := parsePreconditions(c.r.Header)
 	switch {
 	case err != nil:
@@ -249,7 +249,7 @@ func (c *call) removeAll(key resource.Key) error {
 
 		result, err := c.writer().Apply(c.r.Context(), changes...)
 		c.writtenIndex = max(c.writtenIndex, result.Index)
-		c.warnInHeader(result.Warnings)
+		c.logAndSendWarnings(result.Warnings)
 		// NotFound means that another client deleted one of these documents first. The next pass lists the rest again.
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return err

@@ -34,8 +34,8 @@ type instancesEdit struct {
 }
 
 // instanceMethods returns the endpoints for the segments after /api/v1/instances.
-func instanceMethods(key []string) (methods, error) {
-	switch len(key) {
+func instanceMethods(pathParams []string) (methods, error) {
+	switch len(pathParams) {
 	case 0:
 		return methods{http.MethodGet: {run: listInstances, need: permRead}}, nil
 	case 2:
@@ -94,7 +94,7 @@ func getInstances(c *call) (*reply, error) {
 
 func replaceInstances(c *call) (*reply, error) {
 	var body instancesReplacement
-	if err := c.readInstances(&body); err != nil {
+	if err := c.readInstancesBody(&body); err != nil {
 		return nil, err
 	}
 	if body.Addresses == nil {
@@ -105,7 +105,7 @@ func replaceInstances(c *call) (*reply, error) {
 
 func editInstances(c *call) (*reply, error) {
 	var body instancesEdit
-	if err := c.readInstances(&body); err != nil {
+	if err := c.readInstancesBody(&body); err != nil {
 		return nil, err
 	}
 	if body.Add == nil && body.Remove == nil {
@@ -114,8 +114,8 @@ func editInstances(c *call) (*reply, error) {
 	return c.updateInstances(change.InstanceUpdate{Key: c.instancesKey(), Add: body.Add, Remove: body.Remove})
 }
 
-// readInstances decodes the body of an update.
-func (c *call) readInstances(body any) error {
+// readInstancesBody decodes the body of an update.
+func (c *call) readInstancesBody(body any) error {
 	if err := c.rights.checkRead(c.instancesKey()); err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func putItem(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	result, err := c.putDecoded(obj, body)
+	result, err := c.putWithSuspensionWarning(obj, body)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func deleteItem(c *call) (*reply, error) {
 // For other kinds, it rejects unknown fields, and also returns the body.
 func (c *call) decodeItem() (obj resource.Object, body []byte, err error) {
 	if c.kind.Scope == resource.InCollection {
-		obj, err = c.decodeData(c.kind.KeyOf(c.pathParams...))
+		obj, err = c.readDocumentData(c.kind.KeyOf(c.pathParams...))
 		return obj, nil, err
 	}
 

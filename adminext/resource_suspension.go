@@ -8,9 +8,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// putDecoded is like [call.put] for a resource that was decoded from body. It warns if the body lifts a consumer's
-// suspension by omitting the field. The decoded resource cannot tell that from suspended: false.
-func (c *call) putDecoded(obj resource.Object, body []byte) (change.Result, error) {
+// putWithSuspensionWarning is like [call.putResource] for a resource that was decoded from body. It warns if the body
+// lifts a consumer's suspension by omitting the field. The decoded resource cannot tell that from suspended: false.
+func (c *call) putWithSuspensionWarning(obj resource.Object, body []byte) (change.Result, error) {
 	var warnings lint.Findings
 	key := obj.Key()
 	onlyCreates := c.r.Header.Get("If-None-Match") == "*"
@@ -25,7 +25,7 @@ func (c *call) putDecoded(obj resource.Object, body []byte) (change.Result, erro
 		return change.Result{}, err
 	}
 
-	result, err := c.put(obj)
+	result, err := c.putResource(obj)
 	if err == nil {
 		c.logWarnings(warnings)
 		result.Warnings = append(result.Warnings, warnings...)

@@ -57,9 +57,9 @@ func (c *call) reportUnknownFields(warnings lint.Findings) error {
 	return nil
 }
 
-// unknownFieldWarnings warns about the JSON fields in data that the struct decoded does not have. In strict mode, they
-// are an error.
-func (c *call) unknownFieldWarnings(data []byte, decoded any) (lint.Findings, error) {
+// warnAboutUnknownFields warns about the JSON fields in data that the struct decoded does not have. In strict mode,
+// they are an error.
+func (c *call) warnAboutUnknownFields(data []byte, decoded any) (lint.Findings, error) {
 	warnings := unknownFields(data, reflect.TypeOf(decoded))
 	return warnings, c.reportUnknownFields(warnings)
 }

@@ -97,11 +97,11 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 	q.APIKey = values.Get("key")
 	q.Module = values.Get("module")
 
-	if q.From, err = parseMoment("since", cmp.Or(values.Get("since"), "1h"), now); err != nil {
+	if q.From, err = parseTimeOrAge("since", cmp.Or(values.Get("since"), "1h"), now); err != nil {
 		return q, err
 	}
 	if text := values.Get("until"); text != "" {
-		if q.To, err = parseMoment("until", text, now); err != nil {
+		if q.To, err = parseTimeOrAge("until", text, now); err != nil {
 			return q, err
 		}
 		if !q.From.Before(q.To) {
@@ -142,8 +142,8 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 	return q, nil
 }
 
-// parseMoment parses an RFC 3339 time, or a duration such as "15m" that is subtracted from now.
-func parseMoment(name, text string, now time.Time) (time.Time, error) {
+// parseTimeOrAge parses an RFC 3339 time, or a duration such as "15m" that is subtracted from now.
+func parseTimeOrAge(name, text string, now time.Time) (time.Time, error) {
 	if ago, err := duration.Parse(text); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}

@@ -21,14 +21,14 @@ func streamTail(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	earlier, err := c.earlierFailures(filter, query.Get("since"))
+	firstBatch, err := c.earlierFailuresBatch(filter, query.Get("since"))
 	if err != nil {
 		return nil, err
 	}
 
-	nameNodes := func([]tail.Event) {}
+	setNodeNames := func([]tail.Event) {}
 	if app, ok := c.app.(StatsReporter); ok {
-		nameNodes = app.Stats().NodeNamer()
+		setNodeNames = app.Stats().NodeNamer()
 	}
 
 	header := c.w.Header()
@@ -41,12 +41,12 @@ func streamTail(c *call) (*reply, error) {
 	encoder := json.NewEncoder(c.w)
 	// Ignore the error: the stream ends only when the request is canceled or the client's token becomes invalid, and in
 	// both cases there is nothing more to send.
-	_ = c.app.Tail().WatchAfter(c.r.Context(), filter, earlier, func(b tail.Batch) error {
+	_ = c.app.Tail().WatchAfter(c.r.Context(), filter, firstBatch, func(b tail.Batch) error {
 		if err := c.recheckToken(); err != nil {
 			return err
 		}
 
-		nameNodes(b.Events)
+		setNodeNames(b.Events)
 		if err := encoder.Encode(b); err != nil {
 			return err
 		}
@@ -77,12 +77,12 @@ func (c *call) parseTailFilter() (tail.Filter, error) {
 	case !c.rights.coversAllNamespaces():
 		filter.Namespaces = c.rights.Namespaces
 	}
-	return filter, c.checkFilter(filter)
+	return filter, c.checkFilterNamesExist(filter)
 }
 
-// earlierFailures returns a function that builds the first batch of a tail: the failed requests since the given time.
-// It returns nil if since is empty.
-func (c *call) earlierFailures(filter tail.Filter, since string) (func(unreached []string) tail.Batch, error) {
+// earlierFailuresBatch returns a function that builds the first batch of a tail: the failed requests since the given
+// time. It returns nil if since is empty.
+func (c *call) earlierFailuresBatch(filter tail.Filter, since string) (func(unreached []string) tail.Batch, error) {
 	if since == "" {
 		return nil, nil
 	}
@@ -95,7 +95,7 @@ func (c *call) earlierFailures(filter tail.Filter, since string) (func(unreached
 	if q.Namespaces, err = c.visibleNamespaces(filter.Namespace); err != nil {
 		return nil, err
 	}
-	if q.From, err = parseMoment("since", since, time.Now()); err != nil {
+	if q.From, err = parseTimeOrAge("since", since, time.Now()); err != nil {
 		return nil, err
 	}
 	if filter.Errors {
@@ -113,8 +113,8 @@ func (c *call) earlierFailures(filter tail.Filter, since string) (func(unreached
 	}, nil
 }
 
-// checkFilter rejects an unknown namespace or route, which would never match an event.
-func (c *call) checkFilter(f tail.Filter) error {
+// checkFilterNamesExist rejects an unknown namespace or route, which would never match an event.
+func (c *call) checkFilterNamesExist(f tail.Filter) error {
 	return c.db.View(func(r *state.Reader) error {
 		if err := checkNamespaceExists(r, f.Namespace); err != nil || f.Route == "" {
 			return err
