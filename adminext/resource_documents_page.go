@@ -62,7 +62,8 @@ func (c *call) eachDocument(key resource.Key, p page, visit func(state.Record) e
 		return err
 	}
 
-	prefix := resource.DocumentNamePrefix(c.kind.KeyValues(key)[1])
+	collection := c.kind.KeyValues(key)[1] // the values are namespace, collection and ID
+	prefix := resource.DocumentNamePrefix(collection)
 	remaining := p.limit
 	return c.db.View(func(r *state.Reader) error {
 		c.index = r.Index()
