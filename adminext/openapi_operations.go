@@ -15,7 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// schemaDescriber builds OpenAPI operations from the Go types of request and response bodies.
+// schemaDescriber builds OpenAPI operations from the Go types of request and response bodies. Its methods Input and
+// Output return the schema of their argument's type, so d.Output(0) is that of an integer.
 type schemaDescriber struct{ *schemas.Set }
 
 func jsonContent(schema object) object { return object{"application/json": object{"schema": schema}} }

@@ -46,7 +46,7 @@ type documentsBody struct {
 }
 
 func listDocumentsV1(c *call) (*reply, error) {
-	key, err := c.documentKeyFromQuery("")
+	key, err := c.documentKeyFromQuery("") // no ID: the key names only the collection
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func listDocumentsV1(c *call) (*reply, error) {
 }
 
 func listDocuments(c *call) (*reply, error) {
-	key := c.kind.KeyOf(c.pathParams[0], c.pathParams[1], "")
+	key := c.kind.KeyOf(c.pathParams[0], c.pathParams[1], "") // the key of no document, which names only the collection
 	if _, err := c.loadCollectionOf(key); err != nil {
 		return nil, err
 	}
@@ -164,7 +164,7 @@ func deleteDocumentsV1(c *call) (*reply, error) {
 		return c.deleteDocumentByKeyV1(obj.Key())
 	}
 
-	key, err := c.documentKeyFromQuery("")
+	key, err := c.documentKeyFromQuery("") // no ID: the key names only the collection
 	if err != nil {
 		return nil, err
 	}
@@ -240,7 +240,7 @@ func (c *call) deleteAllDocuments(key resource.Key) error {
 	for {
 		var changes []change.Change
 		err := c.eachDocument(key, page{limit: deleteBatchSize}, func(record state.Record) error {
-			changes = append(changes, change.Change{Key: record.Key})
+			changes = append(changes, change.Change{Key: record.Key}) // a change without an object is a deletion
 			return nil
 		})
 		if err != nil || len(changes) == 0 {

@@ -33,12 +33,13 @@ type instancesEdit struct {
 	Remove []string `json:"remove"`
 }
 
-// instanceMethods returns the endpoints for the segments after /api/v1/instances.
+// instanceMethods returns the endpoints for the segments after /api/v1/instances. A list of instances holds the
+// upstream addresses that have been registered through the API.
 func instanceMethods(pathParams []string) (methods, error) {
 	switch len(pathParams) {
 	case 0:
 		return methods{http.MethodGet: {run: listInstances, need: permRead}}, nil
-	case 2:
+	case 2: // namespace and name
 		return methods{
 			http.MethodGet:  {run: getInstances, need: permRead},
 			http.MethodPut:  {run: replaceInstances, need: permWrite},
@@ -52,6 +53,7 @@ func (c *call) instancesKey() resource.Key {
 	return resource.Key{Kind: state.Instances, Namespace: c.pathParams[0], Name: c.pathParams[1]}
 }
 
+// listInstances responds with the lists of instances in a namespace, or in all that the caller may see.
 func listInstances(c *call) (*reply, error) {
 	namespace := c.r.URL.Query().Get("namespace")
 	if namespace == "" || namespace == resource.Everywhere {

@@ -16,6 +16,7 @@ var itemMethods = methods{
 
 func getItem(c *call) (*reply, error) { return c.replyWithResource(c.kind.KeyOf(c.pathParams...)) }
 
+// putItem creates or replaces the resource at the request's path, and responds with it and its ETag.
 func putItem(c *call) (*reply, error) {
 	obj, body, err := c.decodeItem()
 	if err != nil {

@@ -53,7 +53,7 @@ func statsEndpoint(run statsQuery, params ...string) methods {
 		if q.Namespaces, err = c.visibleNamespaces(values.Get("namespace")); err != nil {
 			return nil, err
 		}
-		q.NodeEvents = c.rights.coversAllNamespaces()
+		q.NodeEvents = c.rights.coversAllNamespaces() // events of nodes belong to no namespace
 
 		reporter, err := c.statsReporter()
 		if err != nil {
@@ -120,6 +120,7 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 		}
 	}
 
+	// A single status is a range of one, and a class such as 5xx is the range from 500 to 599.
 	if text := values.Get("status"); text != "" {
 		low := text
 		high := text

@@ -36,7 +36,7 @@ var consumerUsageMethods = methods{
 
 // serveConsumerUsage lists a consumer's quotas and LLM tokens. A DELETE first resets their counters.
 func serveConsumerUsage(c *call) (*reply, error) {
-	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...)
+	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...) // without the segment "usage"
 	record, err := c.readRecord(key)
 	if err != nil {
 		return nil, err
