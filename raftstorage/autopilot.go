@@ -169,7 +169,7 @@ func (a *autopilot) collectCandidates(
 			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: known.report.Level,
 			reachProblem: reachNotChecked, downtime: known.downtime(),
 			storageProblem: known.report.Storage,
-			unreachable:    unreachableReason(queryErrs[id], known.calledFrom(), a.addressOf(server)),
+			unreachable:    unreachableReason(queryErrs[id], known.sourceHostWhileSilent(), a.addressOf(server)),
 			reachesLeader:  now.Sub(known.pulseAt) < pulseValidity,
 		}
 		if !known.followingSince.IsZero() {

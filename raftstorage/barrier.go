@@ -163,7 +163,7 @@ func (n *Node) Leads() bool {
 	if err != nil {
 		return false
 	}
-	l, _ := s.leading.get()
+	l, _ := s.leadership.get()
 	return l.self
 }
 
@@ -173,6 +173,6 @@ func (n *Node) Follows() bool {
 	if err != nil {
 		return false
 	}
-	l, _ := s.leading.get()
+	l, _ := s.leadership.get()
 	return l.known() && !l.self
 }

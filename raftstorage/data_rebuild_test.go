@@ -342,7 +342,7 @@ func TestHalt(t *testing.T) {
 	check(n)
 	stop(t, n)
 	n = start(t, quiet(Config{Dir: dir}))
-	_, err := n.store.leading.wait(t.Context())
+	_, err := n.store.leadership.wait(t.Context())
 	must(t, err)
 	must(t, n.store.raftNode.Load().raft.Barrier(0).Error())
 	check(n)

@@ -32,9 +32,9 @@ func (n *Node) Behind(ctx context.Context) error {
 
 // checkCaughtUp returns an error if this node is a follower that has not reached its [catchUpTarget].
 func (s *store) checkCaughtUp() error {
-	s.leading.mu.Lock()
-	target := s.leading.target
-	s.leading.mu.Unlock()
+	s.leadership.mu.Lock()
+	target := s.leadership.target
+	s.leadership.mu.Unlock()
 
 	switch applied := s.db.Applied(); {
 	case len(s.membership.servers()) == 1 || s.membership.leads():
@@ -50,17 +50,17 @@ func (s *store) checkCaughtUp() error {
 // trackCommitIndex asks the leader for its commit index whenever this node finds a leader, until ctx is done.
 func (s *store) trackCommitIndex(ctx context.Context) {
 	for ctx.Err() == nil {
-		l, changed := s.leading.get()
+		l, changed := s.leadership.get()
 		if l.known() && !l.self {
 			var response commitResponse
 			callCtx, cancel := context.WithTimeout(ctx, s.cfg.timing.propose)
 			err := s.callLeader(callCtx, "barrier", nil, &response)
 			cancel()
 			if err != nil {
-				s.leading.waitForChange(ctx, l, s.cfg.timing.members.minJoinBackoff)
+				s.leadership.waitForChange(ctx, l, s.cfg.timing.members.minJoinBackoff)
 				continue
 			}
-			s.leading.raiseCatchUpTarget(changed, response.Index)
+			s.leadership.raiseCatchUpTarget(changed, response.Index)
 		}
 
 		select {

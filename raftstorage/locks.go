@@ -104,6 +104,6 @@ func (g storeLocks) Current(ctx context.Context) error {
 func (g storeLocks) Database() *state.DB { return g.s.db }
 
 func (g storeLocks) Leads() bool {
-	l, _ := g.s.leading.get()
+	l, _ := g.s.leadership.get()
 	return l.self
 }

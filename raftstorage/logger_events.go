@@ -18,7 +18,7 @@ func (rn *raftNode) logLeaderChanges(ctx context.Context) {
 	var last leader
 	warned := false // whether the "no leader" warning has been logged for this outage
 	for {
-		current, changed := rn.s.leading.get()
+		current, changed := rn.s.leadership.get()
 		var noLeaderTimeout <-chan time.Time
 		switch {
 		case !current.known() && !warned:

@@ -38,10 +38,10 @@ func TestNews(t *testing.T) {
 
 	other := []zap.Field{zap.String("id", "vm-2"), zap.String("address", "web2:7373")}
 	says(zapcore.InfoLevel, "this node is the cluster leader")
-	s.leading.set(leader{id: "vm-2", address: "web2:7373"})
+	s.leadership.set(leader{id: "vm-2", address: "web2:7373"})
 	says(zapcore.InfoLevel, "another node is the cluster leader", other...)
 	log.TakeAll()
-	s.leading.set(leader{})
+	s.leadership.set(leader{})
 	says(zapcore.WarnLevel, "the cluster has no leader and rejects writes; see dgate-cli status")
 
 	a, servers := s.membership.autopilot, []raft.Server{{ID: "vm-2", Address: "web2:7373"}}

@@ -129,7 +129,7 @@ type membership struct {
 
 func (s *store) newMembership() *membership {
 	ms := &membership{
-		host: s, db: s.db, leadership: &s.leading, addresses: &s.addresses, pledge: s.pledge,
+		host: s, db: s.db, leadership: &s.leadership, addresses: &s.addresses, pledge: s.pledge,
 		nonce: randomHex(8), supportedLevel: cmp.Or(s.cfg.level, state.FeatureLevel), timing: s.cfg.timing.members,
 		resolver: net.DefaultResolver,
 		started:  time.Now(),

@@ -43,5 +43,5 @@ func (ms *membership) confirmOwnServerID(ctx context.Context) bool {
 			ms.giveUpServerID(why)
 		}
 	})
-	return !ms.isReplaced()
+	return !ms.gaveUpServerID()
 }

@@ -19,7 +19,7 @@ func (ms *membership) handleOtherCluster(other nodeInfo) {
 	}
 
 	// Untouched means that the other server has no user data.
-	eitherCouldDrop := other.Untouched && ms.hasNoUserData() && other.Servers == 1
+	eitherCouldDrop := other.Untouched && ms.isDiscardable() && other.Servers == 1
 	if eitherCouldDrop && ms.db.ClusterID() < other.Cluster {
 		return // the other server will join our cluster
 	}
@@ -62,7 +62,7 @@ func (ms *membership) checkDroppable(other nodeInfo) error {
 			other.Cluster,
 			other.ID,
 		)
-	case !ms.hasNoUserData():
+	case !ms.isDiscardable():
 		return resource.Errorf(
 			resource.Conflict, "this node has data of its own (cluster %s) and cannot join cluster %s of server %s. "+
 				"If you have recovered this node, keep its data, and empty the data directory of that server. Otherwise, to migrate its resources, "+

@@ -72,7 +72,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 	c := ms.clusterConfig()
 	info := nodeInfo{
 		ID: string(ms.id()), Address: ms.advertisedAddress(), Cluster: ms.boundClusterID(), Level: ms.supportedLevel, Nonce: ms.nonce,
-		Contact: -1, Untouched: ms.hasNoUserData(), Clock: ms.now(), Exiting: ms.exiting(),
+		Contact: -1, Untouched: ms.isDiscardable(), Clock: ms.now(), Exiting: ms.exiting(),
 	}
 	info.Applied, info.Hash = ms.db.AppliedHash()
 	if c != nil {
@@ -169,22 +169,22 @@ func (ms *membership) boundClusterID() string {
 	return ms.joinTarget
 }
 
-// hasNoUserData reports whether the store has no other members and no user data, so that it can be discarded safely.
-func (ms *membership) hasNoUserData() bool {
+// isDiscardable reports whether the store has no other members and no user data, so that it can be discarded safely.
+func (ms *membership) isDiscardable() bool {
 	servers := ms.servers()
 	if len(servers) > 1 || (len(servers) == 1 && servers[0].ID != ms.id()) {
 		return false
 	}
 
-	clean := true
+	empty := true
 	err := ms.db.View(func(r *state.Reader) error {
-		clean = !hasResources(r)
+		empty = !hasResources(r)
 		for _, kind := range []string{state.File, state.Job, state.DataKey} {
-			clean = clean && r.Count(kind, "", "") == 0
+			empty = empty && r.Count(kind, "", "") == 0
 		}
 		return nil
 	})
-	return err == nil && clean
+	return err == nil && empty
 }
 
 // isPreinstalled reports whether rec is the default namespace, either unchanged or with only the safe defaults added. A

@@ -60,7 +60,7 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 	}
 }
 
-func (ms *membership) isReplaced() bool {
+func (ms *membership) gaveUpServerID() bool {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	return ms.replacedReason != ""
@@ -164,10 +164,10 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 // countListed estimates the number of servers in the join list, including this one. Unresponsive addresses that came
 // from a DNS lookup are skipped, because they may belong to a server that is already counted.
 func (ms *membership) countListed(c *Cluster, addresses []string, infos []nodeInfo, errs []error) int {
-	literal := map[string]bool{}
+	isLiteralAddress := map[string]bool{}
 	for _, text := range c.Join {
 		if entry, err := parseJoin(text); err == nil && entry.scheme == "" {
-			literal[net.JoinHostPort(entry.host, entry.port)] = true
+			isLiteralAddress[net.JoinHostPort(entry.host, entry.port)] = true
 		}
 	}
 
@@ -177,7 +177,7 @@ func (ms *membership) countListed(c *Cluster, addresses []string, infos []nodeIn
 		case address == ms.advertisedAddress():
 		case errs[i] == nil:
 			servers[infos[i].ID] = true
-		case literal[address]:
+		case isLiteralAddress[address]:
 			servers[address] = true
 		}
 	}
@@ -202,7 +202,7 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	if member.Servers == 0 || c == nil {
 		return errors.New("it is not in a cluster")
 	}
-	if err := ms.checkCluster(member); err != nil {
+	if err := ms.checkSameCluster(member); err != nil {
 		return err
 	}
 
@@ -262,8 +262,8 @@ func (ms *membership) isRemoved() bool {
 	return ms.removed
 }
 
-// oneLine formats a joined error on one line.
-func oneLine(err error) string {
+// errorOnOneLine formats a joined error on one line.
+func errorOnOneLine(err error) string {
 	if err == nil {
 		return ""
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// joinAt implements [Node.Join].
-func (ms *membership) joinAt(ctx context.Context, entries []string) error {
+// joinNowThrough implements [Node.Join].
+func (ms *membership) joinNowThrough(ctx context.Context, entries []string) error {
 	addresses, resolveErr := resolveJoin(ctx, ms.resolver, entries)
 	infos, errs := ms.queryAll(ctx, addresses)
 
@@ -48,7 +48,7 @@ func (ms *membership) joinAt(ctx context.Context, entries []string) error {
 	ms.mu.Unlock()
 	wake(ms.joinNow)
 	return &resource.Error{
-		Code: resource.NoLeader, Message: oneLine(errors.Join(problems...)), Err: errors.Join(problems...),
+		Code: resource.NoLeader, Message: errorOnOneLine(errors.Join(problems...)), Err: errors.Join(problems...),
 	}
 }
 

@@ -26,12 +26,12 @@ func featureLevelOp(level int) (state.Op, error) {
 
 // usedFeatureLevel returns the cluster's feature level. Commands of a higher level must not be proposed.
 func (ms *membership) usedFeatureLevel() int {
-	level, _ := ms.readLevel() //nolint:errcheck // fails only after close
+	level, _ := ms.readFeatureLevel() //nolint:errcheck // fails only after close
 	return level
 }
 
-// readLevel reads the cluster's feature level from the state. It is 1 if none is stored.
-func (ms *membership) readLevel() (int, error) {
+// readFeatureLevel reads the cluster's feature level from the state. It is 1 if none is stored.
+func (ms *membership) readFeatureLevel() (int, error) {
 	level := 1
 	err := ms.db.View(func(r *state.Reader) error {
 		if rec, ok, err := r.Get(levelKey()); err == nil && ok {
@@ -42,13 +42,13 @@ func (ms *membership) readLevel() (int, error) {
 	return max(level, 1), err
 }
 
-// requireLevel returns an error if commands of this level cannot be proposed yet; see [state.Command.Level].
-func (ms *membership) requireLevel(level int) error {
+// requireFeatureLevel returns an error if commands of this level cannot be proposed yet; see [state.Command.Level].
+func (ms *membership) requireFeatureLevel(level int) error {
 	if level <= 1 {
 		return nil // every member supports level 1
 	}
 
-	used, err := ms.readLevel()
+	used, err := ms.readFeatureLevel()
 	if err != nil {
 		return closedError()
 	}
@@ -104,10 +104,10 @@ func (ms *membership) queryCommonLevel(ctx context.Context) int {
 	return common
 }
 
-// awaitFeatureLevel is like [membership.requireLevel], but waits if the cluster's feature level may be about to rise.
-// In a new cluster, it rises as soon as all members have reported their levels.
+// awaitFeatureLevel is like [membership.requireFeatureLevel], but waits if the cluster's feature level may be about to
+// rise. In a new cluster, it rises as soon as all members have reported their levels.
 func (ms *membership) awaitFeatureLevel(ctx context.Context, level int) error {
-	err := ms.requireLevel(level)
+	err := ms.requireFeatureLevel(level)
 	if err == nil || !ms.levelMayRise(level) {
 		return err
 	}
@@ -115,7 +115,7 @@ func (ms *membership) awaitFeatureLevel(ctx context.Context, level int) error {
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.change)
 	defer cancel()
 	_ = pollUntil(ctx, func() bool { // on timeout, err has the reason
-		err = ms.requireLevel(level)
+		err = ms.requireFeatureLevel(level)
 		return err == nil || !ms.levelMayRise(level)
 	})
 	return err

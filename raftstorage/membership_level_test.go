@@ -27,7 +27,7 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 	c := alone(t)
 	c.grow(3, 3, newer)
 	s := mustStore(t, c.nodes[1])
-	if err := s.membership.requireLevel(next); s.membership.allSupportLevel(next) ||
+	if err := s.membership.requireFeatureLevel(next); s.membership.allSupportLevel(next) ||
 		s.membership.usedFeatureLevel() != state.FeatureLevel || resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("with an older member the cluster uses level %d; %v", s.membership.usedFeatureLevel(), err)
 	} else if want := "yet: upgrade " + c.cfgs[0].Cluster.NodeName + ", which"; !strings.Contains(err.Error(), want) {
@@ -43,7 +43,7 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 	c.cfgs[0].level = next
 	c.open(0)
 	c.eventually("use the next level", func() bool {
-		return s.membership.usedFeatureLevel() == next && s.membership.requireLevel(next) == nil
+		return s.membership.usedFeatureLevel() == next && s.membership.requireFeatureLevel(next) == nil
 	})
 
 	write(t, c.nodes[0], service("a", "http://a"))
@@ -64,7 +64,7 @@ func TestLevelOfAClosedNode(t *testing.T) {
 	n := start(t, Config{Dir: t.TempDir()})
 	s := mustStore(t, n)
 	stop(t, n)
-	if err := s.membership.requireLevel(state.FeatureLevel); !errors.Is(err, ErrClosed) {
+	if err := s.membership.requireFeatureLevel(state.FeatureLevel); !errors.Is(err, ErrClosed) {
 		t.Error(err)
 	}
 }

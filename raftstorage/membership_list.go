@@ -41,7 +41,7 @@ func (ms *membership) queryMembers(ctx context.Context, servers []raft.Server) (
 			if info := infos[i]; info.ID != string(server.ID) {
 				errs[i] = fmt.Errorf("server %s responds at %s", info.ID, ms.addressOf(server))
 			} else {
-				errs[i] = ms.checkCluster(info)
+				errs[i] = ms.checkSameCluster(info)
 			}
 		})
 	}

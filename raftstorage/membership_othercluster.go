@@ -25,8 +25,8 @@ func (e *otherClusterError) Error() string {
 	)
 }
 
-// checkCluster returns an error if the server that reported info is in another cluster.
-func (ms *membership) checkCluster(info nodeInfo) error {
+// checkSameCluster returns an error if the server that reported info is in another cluster.
+func (ms *membership) checkSameCluster(info nodeInfo) error {
 	ours := ms.db.ClusterID()
 	if info.Cluster == "" || ours == "" || info.Cluster == ours {
 		return nil
@@ -37,7 +37,7 @@ func (ms *membership) checkCluster(info nodeInfo) error {
 // recordPeerCluster records which cluster the server that reported info is in. It logs once if a member of our cluster
 // has moved to another cluster.
 func (ms *membership) recordPeerCluster(info nodeInfo) {
-	err := ms.checkCluster(info)
+	err := ms.checkSameCluster(info)
 	previous := ""
 	otherCluster := ""
 	if err != nil {

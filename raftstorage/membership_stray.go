@@ -22,14 +22,14 @@ const strayValidity = 15 * time.Second
 // notifyIfStrayCluster notifies the server that reported info, if it is an unknown server that runs its own cluster at
 // the address of a member. Only voters do so: if they are all lost, a new cluster is intended.
 func (ms *membership) notifyIfStrayCluster(ctx context.Context, info nodeInfo) {
-	if info.Servers != 1 || ms.checkCluster(info) == nil || ms.isRemoved() {
+	if info.Servers != 1 || ms.checkSameCluster(info) == nil || ms.isRemoved() {
 		return
 	}
 
 	servers := ms.servers()
-	_, known := findServer(servers, info.ID)
-	_, votes := findServer(votersOf(servers), string(ms.id()))
-	if known || !votes {
+	_, isMember := findServer(servers, info.ID)
+	_, selfIsVoter := findServer(votersOf(servers), string(ms.id()))
+	if isMember || !selfIsVoter {
 		return
 	}
 	if !slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.addressOf(s) == info.Address }) {

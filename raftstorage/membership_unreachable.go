@@ -72,8 +72,8 @@ func (ms *membership) recordPulseResult(address string, term uint64, err error) 
 	}
 }
 
-// leaderUnreachable explains why this node cannot call the leader whose heartbeats it receives, or returns "".
-func (ms *membership) leaderUnreachable(leader raft.ServerID) string {
+// leaderUnreachableReason explains why this node cannot call the leader whose heartbeats it receives, or returns "".
+func (ms *membership) leaderUnreachableReason(leader raft.ServerID) string {
 	c := ms.contacts.of(string(leader))
 	if c.pulseFailure != "" && c.failedTerm == ms.currentRaft().CurrentTerm() && leader != ms.id() {
 		return "this node cannot connect to the leader " + c.pulseFailure +
@@ -161,9 +161,9 @@ func (ms *membership) ignoresReport(record memberRecord, info nodeInfo) bool {
 	return l.known() && record.Nonce != "" && record.Nonce != info.Nonce
 }
 
-// calledFrom returns the source host of a server that still calls this leader but has stopped responding to it.
-// Otherwise it returns "".
-func (c contact) calledFrom() string {
+// sourceHostWhileSilent returns the source host of a server that still calls this leader but has stopped responding to
+// it. Otherwise it returns "".
+func (c contact) sourceHostWhileSilent() string {
 	if !c.silentSince.IsZero() && c.pulseAt.After(c.silentSince) {
 		return c.sourceHost
 	}

@@ -25,14 +25,14 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 	}
 
 	if !s.stateIncomplete.Load() {
-		if c := s.cluster.Load(); c != nil && len(c.Join) > 0 && s.membership.hasNoUserData() {
+		if c := s.cluster.Load(); c != nil && len(c.Join) > 0 && s.membership.isDiscardable() {
 			// The node ran standalone before, and will discard its empty store when it reaches the cluster.
 			return 0, errNotJoined
 		}
 		return s.caughtUpIndex.Load(), nil
 	}
 
-	if leader, _ := s.leading.get(); !leader.known() {
+	if leader, _ := s.leadership.get(); !leader.known() {
 		if s.db.ClusterID() != "" || s.rebuildReason != "" {
 			return 0, errors.New("this node's data is incomplete, and there is no leader to catch up with")
 		}
@@ -44,9 +44,9 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 	return s.caughtUpIndex.Load(), nil
 }
 
-// detectPartial sets s.partial if the state must catch up with the cluster before it is served. It runs before raft
-// starts.
-func (s *store) detectPartial(c *Cluster) error {
+// detectIncompleteState sets s.partial if the state must catch up with the cluster before it is served. It runs before
+// raft starts.
+func (s *store) detectIncompleteState(c *Cluster) error {
 	if s.db.ClusterID() == "" && !c.bootstrapsAlone() {
 		return s.markStateIncomplete()
 	}

@@ -124,7 +124,7 @@ func (s *store) configure(c *Cluster) error {
 // switchConfig switches to the cluster configuration c, and restarts raft if an address or the cluster name has
 // changed. On failure, it tries to resume with the previous configuration. The caller holds s.configureMu.
 func (s *store) switchConfig(c *Cluster) error {
-	if s.membership.isReplaced() {
+	if s.membership.gaveUpServerID() {
 		s.cluster.Store(c) // this process has lost its server ID, so raft must stay stopped
 		return nil
 	}
@@ -277,7 +277,7 @@ func (s *store) restartRaft(whileStopped func() error) error {
 	}
 
 	err := whileStopped()
-	if s.membership.isReplaced() {
+	if s.membership.gaveUpServerID() {
 		return err // raft must stay stopped
 	}
 
@@ -303,7 +303,7 @@ func (s *store) recordRestartFailure(err error) {
 // revive restarts raft in the background if it is stopped, and retries until that succeeds. err is the failure that
 // stopped raft.
 func (s *store) revive(err error) {
-	if s.runs() || s.membership.isReplaced() {
+	if s.runs() || s.membership.gaveUpServerID() {
 		return
 	}
 
@@ -335,7 +335,7 @@ func (s *store) reviveOnce() bool {
 	defer s.configureMu.Unlock()
 
 	rn := s.raftNode.Load()
-	if s.runs() || rn == nil || s.membership.isReplaced() {
+	if s.runs() || rn == nil || s.membership.gaveUpServerID() {
 		return true
 	}
 

@@ -52,7 +52,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 			members[i].Problem = strings.TrimSuffix(skew+"; "+members[i].Problem, "; ")
 		}
 
-		l, _ := s.leading.get()
+		l, _ := s.leadership.get()
 		seesNoLeader := !l.known() && leader.ID == ""
 		if seesNoLeader && errs[i] == nil && infos[i].hasLiveLeader() {
 			members[i].Problem = adminapi.OtherLeaderProblem(infos[i].Leader)
@@ -145,5 +145,5 @@ func (n *Node) Join(ctx context.Context, addresses []string) error {
 	if len(addresses) == 0 {
 		return resource.Errorf(resource.BadRequest, "name at least one member to join")
 	}
-	return s.membership.joinAt(ctx, addresses)
+	return s.membership.joinNowThrough(ctx, addresses)
 }

@@ -25,7 +25,7 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	ms := s.membership
 	c := s.clusterConfig()
 	readOnly := s.checkWritable()
-	switch l, _ := s.leading.get(); {
+	switch l, _ := s.leadership.get(); {
 	case s.isSoleVoter(raft.Configuration{Servers: ms.servers()}):
 		return nil
 	case c == nil:

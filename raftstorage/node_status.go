@@ -100,7 +100,7 @@ func (n *Node) Status() Status {
 
 	if s.cluster.Load() != nil {
 		st.LeaderAddress = string(leaderAddress)
-		st.LeaderUnreachable = s.membership.leaderUnreachable(leader)
+		st.LeaderUnreachable = s.membership.leaderUnreachableReason(leader)
 	}
 	rn.fillMembership(&st)
 
@@ -132,7 +132,7 @@ func (rn *raftNode) fillMembership(st *Status) {
 
 	st.Members = len(servers)
 	st.FaultTolerance = max(voters-1, 0) / 2
-	st.Superseded = rn.s.membership.isReplaced()
+	st.Superseded = rn.s.membership.gaveUpServerID()
 	st.Diverged = rn.s.divergenceReason()
 
 	// A repair removes this server, and then replays raft configurations from before it rejoined.

@@ -134,7 +134,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 	waitCtx, cancel := s.withLeaderTimeout(ctx)
 	defer func() { cancel() }()
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
-		l, err := s.leading.wait(waitCtx)
+		l, err := s.leadership.wait(waitCtx)
 		if err != nil {
 			return giveUp(err)
 		}
@@ -174,7 +174,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 
 		// Pause with ctx rather than with waitCtx. After an unknown outcome, retries can continue past waitCtx's
 		// deadline, and an expired context would skip the pause.
-		s.leading.waitForChange(ctx, l, pause)
+		s.leadership.waitForChange(ctx, l, pause)
 		if maybeApplied == nil && waitCtx.Err() != nil {
 			return giveUp(err)
 		}
@@ -198,7 +198,7 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 	}
 
 	// Forward the command, and stop waiting for the response if the leader changes.
-	leaderCtx, cancel := s.leading.untilDeposed(ctx, l)
+	leaderCtx, cancel := s.leadership.untilDeposed(ctx, l)
 	defer cancel()
 	if leaderCtx.Err() != nil && ctx.Err() == nil {
 		return state.Outcome{}, raft.ErrNotLeader

@@ -243,7 +243,7 @@ func (rn *raftNode) followLeadership(notify <-chan bool, observations <-chan raf
 	defer func() {
 		stopTasks()
 		tasks.Wait()
-		rn.s.leading.set(leader{})
+		rn.s.leadership.set(leader{})
 	}()
 
 	previous := leader{}
@@ -251,7 +251,7 @@ func (rn *raftNode) followLeadership(notify <-chan bool, observations <-chan raf
 		current := rn.leader()
 		if current != previous {
 			stopTasks()
-			rn.s.leading.set(current)
+			rn.s.leadership.set(current)
 			if current.self {
 				rn.hasLed.Store(true)
 				wake(rn.s.snapshotStats.wake)

@@ -42,7 +42,7 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 		return resource.Errorf(resource.Conflict, "this node has nothing to recover: it has not been in a cluster yet")
 	case !member && s.pledge.Promises().Recovering == "":
 		return resource.Errorf(resource.Conflict, "this node was removed from its cluster")
-	case s.membership.isReplaced():
+	case s.membership.gaveUpServerID():
 		return resource.Errorf(resource.Conflict, "another process is server %s now", s.id())
 	case l.self || (self.Suffrage == raft.Voter && len(votersOf(servers)) == 1):
 		return resource.Errorf(resource.Conflict, "this node is the leader, so there is nothing to recover")

@@ -31,7 +31,7 @@ type store struct {
 
 	session           [8]byte          // random first half of every command ID
 	inFlight          inFlightCommands // generates the second half of command IDs and limits commands in flight
-	leading           leadership
+	leadership        leadership
 	addresses         wire.Addresses
 	repairs           repairs
 	foreignLogLimiter logLimiter // rate-limits logs about servers of other clusters
@@ -64,7 +64,7 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 		return nil, err
 	}
 
-	if err := s.detectPartial(c); err != nil {
+	if err := s.detectIncompleteState(c); err != nil {
 		return nil, err
 	}
 	s.resumeRepair()
@@ -104,7 +104,7 @@ func (s *store) stepDown(ctx context.Context) error {
 
 // close shuts down the store, which may be only partly open. It is called once.
 func (s *store) close() error {
-	l, _ := s.leading.get()
+	l, _ := s.leadership.get()
 	drain := s.cfg.timing.drain
 	if l.known() {
 		if s.locks != nil {
@@ -127,7 +127,7 @@ func (s *store) close() error {
 	var errs []error
 	raftStopped := true
 	s.stopOnce.Do(func() { close(s.stop) })
-	s.leading.end()
+	s.leadership.end()
 	s.configureMu.Lock() // never unlocked, so that raft cannot be restarted
 	if rn := s.raftNode.Load(); rn != nil {
 		if err := rn.shutdown(); err != nil {

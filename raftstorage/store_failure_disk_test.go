@@ -41,7 +41,7 @@ func TestReadsWithoutLeader(t *testing.T) {
 	}
 
 	disk.fail(nil)
-	if _, err := n.store.leading.wait(t.Context()); err != nil {
+	if _, err := n.store.leadership.wait(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	write(t, n, service("s2", "http://a"))
