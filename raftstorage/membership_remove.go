@@ -32,7 +32,7 @@ func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 	// On the leader, the call ignores ctx while raft waits to commit the change, which full disks can delay
 	// indefinitely.
 	done := make(chan error, 1)
-	go func() { done <- ms.callLeader(ctx, "remove", serverRequest{id, force}, nil) }()
+	go func() { done <- ms.callLeader(ctx, "remove", serverRequest{ID: id, Force: force}, nil) }()
 	select {
 	case err := <-done:
 		if err == nil || ctx.Err() == nil {
@@ -130,7 +130,8 @@ func (ms *membership) leave(ctx context.Context) error {
 	ms.confirmed = true // otherwise, with LeaveOnExit, handlePulseResponse would rejoin
 	ms.decidedAt = time.Now()
 	ms.mu.Unlock()
-	if err := ms.remove(ctx, string(ms.id()), false); err != nil && resource.CodeOf(err) != resource.NotFound {
+	const force = false
+	if err := ms.remove(ctx, string(ms.id()), force); err != nil && resource.CodeOf(err) != resource.NotFound {
 		return err
 	}
 
