@@ -29,14 +29,14 @@ type nodeInfo struct {
 	Leader        string            `json:"leader,omitempty"`
 	LeaderAddress string            `json:"leader_address,omitempty"`
 	Version       string            `json:"version,omitempty"`
-	Level         int               `json:"level"`
+	Level         int               `json:"level"`           // the highest feature level (log format version) that the server supports
 	Nonce         string            `json:"nonce,omitempty"` // identifies the reporting process
-	Last          uint64            `json:"last"`
+	Last          uint64            `json:"last"`            // the last index of the log
 	Applied       uint64            `json:"applied"`
 	Hash          string            `json:"hash"`
-	Contact       int64             `json:"contact"` // milliseconds since the last leader contact, or -1 if none
-	Storage       string            `json:"storage,omitempty"`
-	Replaced      string            `json:"replaced,omitempty"`
+	Contact       int64             `json:"contact"`            // milliseconds since the last leader contact, or -1 if none
+	Storage       string            `json:"storage,omitempty"`  // the storage error, or ""
+	Replaced      string            `json:"replaced,omitempty"` // why the process has given up its server ID, or ""
 	Removed       bool              `json:"removed,omitempty"`
 	Problems      map[string]string `json:"problems,omitempty"` // by server ID; set only by the leader
 	// AppliedEntry and LastEntry identify the ends of the server's state and log, and Clock is its time. They are zero
@@ -67,7 +67,8 @@ func (ms *membership) serveHello(_ context.Context, _ peer.Identity, _ *http.Req
 	return ms.nodeInfo(), nil
 }
 
-// nodeInfo returns this server's current status report.
+// nodeInfo returns this server's current status report: its configuration, how far its log and state have come, and
+// which leader it follows.
 func (ms *membership) nodeInfo() nodeInfo {
 	c := ms.clusterConfig()
 	info := nodeInfo{
@@ -86,7 +87,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 	if err := ms.storageFailure(); err != nil {
 		info.Storage = err.Error()
 	}
-	if err := ms.db.Halted(); err != nil {
+	if err := ms.db.Halted(); err != nil { // the state applies nothing more, which peers treat like a failed disk
 		info.Storage = err.Error()
 	}
 
@@ -126,7 +127,8 @@ func (ms *membership) nodeInfo() nodeInfo {
 	return info
 }
 
-// queryServer fetches the nodeInfo of the server at address.
+// queryServer fetches the status of the server at address. It also records that server's feature level and clock, and
+// the problem that it reports for this node, if it is the leader.
 func (ms *membership) queryServer(ctx context.Context, address string) (nodeInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
 	defer cancel()

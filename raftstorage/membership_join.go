@@ -66,7 +66,7 @@ func (ms *membership) gaveUpServerID() bool {
 	return ms.replacedReason != ""
 }
 
-// markJoined is called once this server is in its cluster. It clears ms.joining and the stored promise to join that
+// markJoined is called once this server is in its cluster. It clears ms.joinProblem and the stored promise to join that
 // cluster, which is no longer needed.
 func (ms *membership) markJoined() {
 	ms.joinProblem.Store(new(string))
@@ -109,7 +109,7 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 		switch {
 		case errs[i] != nil:
 			problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], withoutAddress(errs[i])))
-		case info.ID == string(ms.id()):
+		case info.ID == string(ms.id()): // the join list may include this node itself
 		case addresses[i] == ownAddress:
 			problems = append(problems, fmt.Sprintf(
 				"%s: this node advertises that address, but server %s responds there: set advertise",
@@ -134,7 +134,8 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 		}
 	}
 
-	// No cluster has admitted this server. With expect, it may bootstrap one together with the waiting servers.
+	// No cluster has admitted this server. If the option expect says how many servers form a new cluster, it may
+	// bootstrap one together with the waiting servers.
 	if c.Expect > 0 && !c.Edge && ctx.Err() == nil {
 		why, err := ms.bootstrapper.Round(ctx, form.Survey{
 			Waiting: waiting, Exists: existingCluster, Listed: ms.countListed(c, addresses, infos, errs),
@@ -146,7 +147,7 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 		case why != "":
 			problems = append([]string{why}, problems...)
 		case existingCluster == "":
-			return ""
+			return "" // a bootstrap is under way
 		}
 	} else if len(waiting) > 0 && len(waiting) == len(infos) {
 		problems = append(
@@ -174,7 +175,7 @@ func (ms *membership) countListed(c *Cluster, addresses []string, infos []nodeIn
 	servers := map[string]bool{string(ms.id()): true}
 	for i, address := range addresses {
 		switch {
-		case address == ms.advertisedAddress():
+		case address == ms.advertisedAddress(): // this node, which is already counted
 		case errs[i] == nil:
 			servers[infos[i].ID] = true
 		case isLiteralAddress[address]:
@@ -206,6 +207,8 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 		return err
 	}
 
+	// The pledge stores this server's promises. A choice of another cluster binds it if it has promised to help form
+	// that one, or if it could form clusters at all (option expect).
 	promises := ms.pledge.Promises()
 	choseAnother := promises.Cluster() != "" && promises.Cluster() != member.Cluster
 	choiceBinds := promises.Promised != nil || c.Expect > 0

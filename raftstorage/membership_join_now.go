@@ -9,7 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// joinNowThrough implements [Node.Join].
+// joinNowThrough implements [Node.Join]. It resolves the join entries, asks the first cluster that it finds there to
+// admit this node, and waits until the node is a member. If no cluster admits it, the attempts continue in the
+// background.
 func (ms *membership) joinNowThrough(ctx context.Context, entries []string) error {
 	addresses, resolveErr := resolveJoin(ctx, ms.resolver, entries)
 	infos, errs := ms.queryAll(ctx, addresses)
@@ -29,7 +31,7 @@ func (ms *membership) joinNowThrough(ctx context.Context, entries []string) erro
 			continue
 		case info.Cluster == ownCluster && !ms.isRemoved():
 			return resource.Errorf(resource.Conflict, "this node is in cluster %s already", ownCluster)
-		case info.Cluster != ownCluster && ownCluster != "":
+		case info.Cluster != ownCluster && ownCluster != "": // leaving is refused if this node has data or peers
 			if err := ms.dropOwnCluster(info); err != nil {
 				return err
 			}

@@ -13,8 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// Any change to the format or meaning of commands gets a new level; see [state.FeatureLevel]. Such commands are
-// proposed only once every member supports the level, and older servers cannot join from then on.
+// The feature level is the version of the log's format. Any change to the format or meaning of commands gets a new
+// level; see [state.FeatureLevel]. Such commands are proposed only once every member supports the level, and older
+// servers cannot join from then on.
 
 func levelKey() resource.Key { return resource.Key{Kind: state.Setting, Name: "level"} }
 
@@ -69,8 +70,8 @@ func (ms *membership) upgradeHint(level int) string {
 	var steps []string
 	for _, server := range ms.servers() {
 		switch record := records[string(server.ID)]; {
-		case server.ID == ms.id():
-		case record.Level == 0:
+		case server.ID == ms.id(): // this node supports it
+		case record.Level == 0: // it has never reported its status
 			steps = append(steps, fmt.Sprintf("start server %s at %s", server.ID, server.Address))
 		case record.Level < level:
 			steps = append(steps, fmt.Sprintf(

@@ -23,7 +23,8 @@ func roleIn(server raft.Server, record memberRecord) MemberRole {
 	return NonVoter
 }
 
-// queryMembers queries servers concurrently. This server's own entry is filled in locally.
+// queryMembers fetches the status of the servers concurrently. This server's own entry is filled in locally. It is an
+// error if another server responds at a member's address, or if the member is now in another cluster.
 func (ms *membership) queryMembers(ctx context.Context, servers []raft.Server) ([]nodeInfo, []error) {
 	infos := make([]nodeInfo, len(servers))
 	errs := make([]error, len(servers))
@@ -65,6 +66,7 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 	}
 
 	if err != nil {
+		// Apart says why a member that is known to be running cannot be reached. It is empty if the member may be down.
 		m.Apart = unreachableReason(err, "", "")
 		if m.Apart == "" && isCallsFromProblem(m.Problem) {
 			m.Apart = m.Problem

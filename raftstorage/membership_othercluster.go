@@ -76,7 +76,7 @@ func (ms *membership) followRecovery(ctx context.Context, info nodeInfo) {
 		return
 	}
 
-	if ms.checkNoLeader(ctx, servers) == nil {
+	if ms.checkNoLeader(ctx, servers) == nil { // the old cluster cannot elect a leader anymore
 		ms.startRepair("its cluster was recovered as cluster "+info.Cluster, info)
 	}
 }

@@ -69,7 +69,7 @@ func (ms *membership) checkStillMember() error {
 	return nil
 }
 
-// findMember finds a server by its id, or by its name.
+// findMember finds a server by its ID, or else by its name, which must then be unique.
 func (ms *membership) findMember(servers []raft.Server, idOrName string) (raft.Server, error) {
 	if server, ok := findServer(servers, idOrName); ok {
 		return server, nil
@@ -125,7 +125,7 @@ func (ms *membership) leave(ctx context.Context) error {
 		return resource.Errorf(resource.Conflict, "this node is the only voter: add another before it leaves")
 	}
 
-	ms.yieldLocks(ctx)
+	ms.yieldLocks(ctx) // so that other nodes need not wait for them to expire
 	ms.mu.Lock()
 	ms.confirmed = true // otherwise, with LeaveOnExit, handlePulseResponse would rejoin
 	ms.decidedAt = time.Now()

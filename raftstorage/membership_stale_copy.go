@@ -22,6 +22,7 @@ func (a appliedByProcess) with(nonce string, applied uint64) appliedByProcess {
 	}
 	a[nonce] = applied
 
+	// Keep the map small by forgetting the process with the lowest index.
 	if len(a) > maxNonces {
 		lowest := nonce
 		for other, index := range a {

@@ -23,7 +23,7 @@ const strayValidity = 15 * time.Second
 // the address of a member. Only voters do so: if they are all lost, a new cluster is intended.
 func (ms *membership) notifyIfStrayCluster(ctx context.Context, info nodeInfo) {
 	if info.Servers != 1 || ms.checkSameCluster(info) == nil || ms.isRemoved() {
-		return
+		return // only a one-node cluster with another ID can be a stray
 	}
 
 	servers := ms.servers()

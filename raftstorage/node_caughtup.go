@@ -44,8 +44,8 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 	return s.caughtUpIndex.Load(), nil
 }
 
-// detectIncompleteState sets s.partial if the state must catch up with the cluster before it is served. It runs before
-// raft starts.
+// detectIncompleteState sets s.stateIncomplete if the state must catch up with the cluster before it is served. It runs
+// before raft starts.
 func (s *store) detectIncompleteState(c *Cluster) error {
 	if s.db.ClusterID() == "" && !c.bootstrapsAlone() {
 		return s.markStateIncomplete()
@@ -54,8 +54,8 @@ func (s *store) detectIncompleteState(c *Cluster) error {
 	return nil
 }
 
-// markStateIncomplete sets d.partial and writes partialFile, to record that the state has not caught up with the
-// cluster yet. It ignores a full disk, which must not keep the store from opening.
+// markStateIncomplete sets d.stateIncomplete and writes partialFile, to record that the state has not caught up with
+// the cluster yet. It ignores a full disk, which must not keep the store from opening.
 func (d *data) markStateIncomplete() error {
 	d.stateIncomplete.Store(true)
 	if err := atomicfile.Write(d.cfg.path(partialFile), nil, !d.cfg.Memory); err != nil && !state.NoSpace(err) {
