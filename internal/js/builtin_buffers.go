@@ -78,10 +78,10 @@ const maxElements = 32 << 20
 // global name, so it is reached through the argument, which may be any typed array constructor.
 func (vm *VM) limitTypedArrayMethods(constructor *goja.Object) {
 	sharedProto := constructor.Get("prototype").(*goja.Object).Prototype()
-	if vm.typedArraysCapped {
+	if vm.typedArraysLimited {
 		return
 	}
-	vm.typedArraysCapped = true
+	vm.typedArraysLimited = true
 
 	describe := jsval.Native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
 	descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{sharedProto, vm.rt.ToValue("length")}})

@@ -15,7 +15,7 @@ func (*interruptPanic) Error() string { return "interrupted" }
 // stopIfInterrupted stops the script if the watchdog has interrupted it. Long-running native functions call it. It
 // costs one atomic load.
 func (vm *VM) stopIfInterrupted() {
-	if vm.halt.Load() {
+	if vm.interrupted.Load() {
 		panic(&interruptPanic{vm.rt.CaptureCallStack(0, nil)})
 	}
 }

@@ -113,7 +113,7 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, all bool) *directMatc
 	found := &directMatches{perMatch: 1, global: w.Has('g')}
 	err := rx.FindRunesMatches(textUnits, 0, func(m regexp2.MatchView) bool {
 		found.add(m)
-		return (all || found.global) && !vm.halt.Load()
+		return (all || found.global) && !vm.interrupted.Load()
 	})
 	vm.stopIfInterrupted()
 	if err != nil {

@@ -112,7 +112,7 @@ func (e *Engine) CheckWithSecrets(
 		if !isSecret(u.name) {
 			continue
 		}
-		secretErr := u.asSecret()
+		secretErr := u.secretReadError()
 		secretErr.Kind = KindOf(err)
 		if secretErr.Kind == Throw || secretErr.Kind == Reject {
 			err = errors.Join(err, secretErr)

@@ -258,7 +258,7 @@ func (p *Pool) Put(vm *VM) {
 // garbage collection. A script that allocates in a loop can leave garbage of several times the size of the live heap.
 func (e *Engine) discard(vm *VM) {
 	e.watchdog.remove(&vm.slot)
-	if vm.slot.interruptKind != 0 || vm.runawayCalls > 0 {
+	if vm.slot.interruptKind != 0 || vm.runawayTimers > 0 {
 		vm.releaseMemory()
 		if e.garbage.collect(vm.limits.Heap / 4) {
 			e.watchdog.refreshHeap()

@@ -188,8 +188,8 @@ func (r *Run) runLoop() {
 		}
 
 		// A stream has made progress, which counts like a wait.
-		if vm.streaming {
-			vm.streaming = false
+		if vm.cpuResetPending {
+			vm.cpuResetPending = false
 			vm.slot.resetCPUTime()
 		}
 		if vm.loop.runNext(vm) {
@@ -197,7 +197,7 @@ func (r *Run) runLoop() {
 			continue
 		}
 
-		if !vm.loop.hasOutstandingWork() && !r.done {
+		if !vm.loop.hasAnythingToWaitFor() && !r.done {
 			vm.mustNotReuse = true
 			r.fail(&Error{Kind: NeverSettles, Message: "waits for a promise that can never settle"})
 		}
@@ -299,7 +299,7 @@ func (r *Run) End() {
 	vm.ctx = nil
 	vm.slot.ctx = nil
 	vm.bodies = nil
-	vm.streaming = false
+	vm.cpuResetPending = false
 	vm.loop.reset()
 	if c := vm.asyncContext; c != nil {
 		*c = asyncContext{enqueue: c.enqueue}

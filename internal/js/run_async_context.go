@@ -46,12 +46,12 @@ func newAsyncContext(vm *VM) *asyncContext {
 // enter makes v the async context of the running script, and of the promise jobs that are queued from now on.
 func (c *asyncContext) enter(v goja.Value) {
 	c.current = v
-	c.mark(v)
+	c.queueMarker(v)
 }
 
-// mark makes the promise jobs that are queued from now on inherit the async context v. It queues a marker, a no-op job
-// that carries v, unless the last marker already carries v.
-func (c *asyncContext) mark(v goja.Value) {
+// queueMarker makes the promise jobs that are queued from now on inherit the async context v. It queues a marker, a
+// no-op job that carries v, unless the last marker already carries v.
+func (c *asyncContext) queueMarker(v goja.Value) {
 	if c.queued != v {
 		c.queued = v
 		c.marking = true
@@ -97,7 +97,7 @@ type callToken struct {
 // Grab is called by goja when a promise reaction is registered. It returns the *callToken that goja later passes to
 // Resumed.
 func (t *asyncTracker) Grab() any {
-	t.reactions++
+	t.pendingReactions++
 	var value goja.Value
 	if c := t.asyncContext; c != nil {
 		if c.marking {
@@ -108,7 +108,7 @@ func (t *asyncTracker) Grab() any {
 
 	// A timer of an earlier call is registering this reaction. Return a token that matches no call, so that the
 	// reaction does not run as part of the current call.
-	if t.inEarlierCall && t.loop.timers.keptHasRun {
+	if t.inEarlierCall && t.loop.timers.keptTimerHasRun {
 		return &callToken{}
 	}
 
@@ -124,7 +124,7 @@ func (t *asyncTracker) Resumed(token any) {
 	origin, ok := token.(*callToken)
 	t.inEarlierCall = ok && origin.call != t.callNumber
 	if ok && !t.inEarlierCall {
-		t.reactions--
+		t.pendingReactions--
 	}
 
 	switch c := t.asyncContext; {
@@ -133,7 +133,7 @@ func (t *asyncTracker) Resumed(token any) {
 		c.enter(nil)
 	case origin.marker:
 		c.ambient = origin.context
-		c.mark(nil)
+		c.queueMarker(nil)
 	default:
 		c.enter(origin.context)
 	}

@@ -110,8 +110,8 @@ func (vm *VM) bufferUnread() {
 func (r *Run) recoverFromOldTimer() {
 	vm := r.vm
 	timers := &vm.loop.timers
-	earlierTimerFailed := vm.inEarlierCall && timers.keptHasRun && r.err != nil
-	if !earlierTimerFailed || vm.runawayCalls == maxRunaways {
+	earlierTimerFailed := vm.inEarlierCall && timers.keptTimerHasRun && r.err != nil
+	if !earlierTimerFailed || vm.runawayTimers == maxRunaways {
 		return
 	}
 	if !slices.Contains([]Kind{CPU, Stack, Heap, Busy}, r.err.Kind) || vm.Context().Err() != nil {
@@ -122,7 +122,7 @@ func (r *Run) recoverFromOldTimer() {
 	vm.slot.leaveScript()
 	vm.slot.growth.resetCharge(readHeapSize())
 	vm.rt.ClearInterrupt()
-	vm.halt.Store(false)
+	vm.interrupted.Store(false)
 
 	vm.slot.interruptKind = 0
 	vm.exceededMatchLimit = ""
@@ -134,8 +134,8 @@ func (r *Run) recoverFromOldTimer() {
 	r.err = nil
 	r.done = false
 
-	vm.runawayCalls++
-	if vm.runawayCalls == maxRunaways {
+	vm.runawayTimers++
+	if vm.runawayTimers == maxRunaways {
 		timers.kept = nil
 	}
 	vm.slot.enterScript()
@@ -171,12 +171,12 @@ func (r *Run) handleUnfinishedWork() {
 	if vm.unread != nil {
 		vm.bufferUnread()
 	}
-	if vm.reactions > 0 || len(timers.list) > 0 || len(timers.kept) > 0 {
-		vm.reactions = 0
+	if vm.pendingReactions > 0 || len(timers.ofCall) > 0 || len(timers.kept) > 0 {
+		vm.pendingReactions = 0
 		vm.leftovers++
 	}
 
-	if len(timers.list) == 0 {
+	if len(timers.ofCall) == 0 {
 		return
 	}
 	if _, keep := vm.scope.(SharedScope); !keep || vm.mustNotReuse {
@@ -189,8 +189,8 @@ func (r *Run) handleUnfinishedWork() {
 	if vm.bodies != nil {
 		bodyBytes = vm.bodies.size.Load()
 	}
-	for _, e := range slices.Backward(timers.list) {
-		if !e.local {
+	for _, e := range slices.Backward(timers.ofCall) {
+		if !e.endsWithCall {
 			e.context = nil
 			e.fromEarlierCall = true
 			e.heldBytes += bodyBytes

@@ -23,7 +23,7 @@ type loop struct {
 	batch       []completion // completions taken from queue
 	head        int          // index in batch of the next completion to run
 	pending     int          // operations registered with VM.Pending whose completion has not run
-	waived      int          // pending operations that may outlive the call without preventing reuse of the VM
+	abandoned   int          // pending operations that may outlive the call without preventing reuse of the VM
 	usedPending bool         // whether VM.Pending was used during this call
 	timers      timers
 }
@@ -68,23 +68,23 @@ func (vm *VM) Pending() (settle func(fn func())) {
 // Subscribe is like [VM.Pending], but for an event that may never occur. The VM can be reused even if the call ends
 // before the event.
 func Subscribe(vm *VM) (settle func(fn func())) {
-	settle, waive := vm.addAbandonableOperation()
-	waive()
+	settle, abandon := vm.addAbandonableOperation()
+	abandon()
 	return settle
 }
 
 // addAbandonableOperation is like [VM.Pending], but also returns a waive function. After waive is called, the pool may
 // reuse the VM even if the call ends before the operation does. waive returns false if the operation has already
 // completed or been waived, or if the call has ended.
-func (vm *VM) addAbandonableOperation() (settle func(fn func()), waive func() bool) {
+func (vm *VM) addAbandonableOperation() (settle func(fn func()), abandon func() bool) {
 	l := &vm.loop
-	pending := vm.Pending()
+	settlePending := vm.Pending()
 	epoch := l.epoch
 	needed := true // until the operation has completed or been waived
 	settle = func(fn func()) {
-		pending(func() {
+		settlePending(func() {
 			if !needed {
-				l.waived--
+				l.abandoned--
 			}
 			needed = false
 			fn()
@@ -96,14 +96,14 @@ func (vm *VM) addAbandonableOperation() (settle func(fn func()), waive func() bo
 			return false
 		}
 		needed = false
-		l.waived++
+		l.abandoned++
 		return true
 	}
 }
 
 // hasUnfinishedWork reports whether an asynchronous operation is pending, other than canceled ones and those from
 // [Subscribe].
-func (l *loop) hasUnfinishedWork() bool { return l.pending > l.waived }
+func (l *loop) hasUnfinishedWork() bool { return l.pending > l.abandoned }
 
 // nextTimers returns the queue that holds the next timer to run: timers.list for the current call, or timers.kept for
 // earlier calls. timers.kept is skipped while the current call has an asynchronous operation pending. At other times
@@ -111,12 +111,12 @@ func (l *loop) hasUnfinishedWork() bool { return l.pending > l.waived }
 func (l *loop) nextTimers() *timerQueue {
 	t := &l.timers
 	if len(t.kept) == 0 || l.hasUnfinishedWork() {
-		return &t.list
+		return &t.ofCall
 	}
-	if keptIsFirst := len(t.list) == 0 || !t.kept[0].due.After(t.list[0].due); keptIsFirst {
+	if keptIsFirst := len(t.ofCall) == 0 || !t.kept[0].due.After(t.ofCall[0].due); keptIsFirst {
 		return &t.kept
 	}
-	return &t.list
+	return &t.ofCall
 }
 
 // runNext runs one completion or timer that is ready, and reports whether there was one.
@@ -163,8 +163,8 @@ func (l *loop) ready() bool {
 	return len(l.queue) > 0
 }
 
-// hasOutstandingWork reports whether any operation or timer is still pending.
-func (l *loop) hasOutstandingWork() bool { return l.pending > 0 || len(*l.nextTimers()) > 0 }
+// hasAnythingToWaitFor reports whether any operation or timer is still pending.
+func (l *loop) hasAnythingToWaitFor() bool { return l.pending > 0 || len(*l.nextTimers()) > 0 }
 
 // wait blocks until an asynchronous operation finishes, the next timer is due, or ctx is done.
 func (l *loop) wait(ctx context.Context) {
@@ -202,7 +202,7 @@ func (l *loop) reset() {
 	l.batch = l.batch[:0]
 	l.head = 0
 	l.pending = 0
-	l.waived = 0
+	l.abandoned = 0
 	l.usedPending = false
 }
 

@@ -19,7 +19,7 @@ type timer struct {
 	args     []goja.Value
 
 	context         goja.Value // see [VM.AsyncContext]
-	local           bool       // whether the timer is canceled when its call ends
+	endsWithCall    bool       // whether the timer is canceled when its call ends
 	fromEarlierCall bool       // whether the timer belongs to an earlier call
 	heldBytes       int64      // size of the bodies read by the call that set the timer; fn may keep them in memory
 }
@@ -29,11 +29,11 @@ type timerQueue []timer
 
 // timers holds the pending timers of a VM.
 type timers struct {
-	list       timerQueue // set during the running call
-	kept       timerQueue // left by earlier calls
-	keptHasRun bool       // whether a timer of an earlier call has run during this call
-	lastID     int64
-	clock      *time.Timer // shared by all timers; created on first use
+	ofCall          timerQueue // set during the running call
+	kept            timerQueue // left by earlier calls
+	keptTimerHasRun bool       // whether a timer of an earlier call has run during this call
+	lastID          int64
+	clock           *time.Timer // shared by all timers; created on first use
 }
 
 // maxTimers is how many timers a call may have at a time.
@@ -44,15 +44,15 @@ func (t *timers) add(vm *VM, entry timer) int64 {
 	if !vm.active {
 		return 0
 	}
-	if len(t.list) >= maxTimers {
+	if len(t.ofCall) >= maxTimers {
 		vm.Throw(errTooManyTimers)
 	}
 
 	t.lastID++
 	entry.id = t.lastID
 	entry.context = vm.AsyncContext()
-	entry.fromEarlierCall = vm.inEarlierCall && t.keptHasRun
-	t.list.insert(entry)
+	entry.fromEarlierCall = vm.inEarlierCall && t.keptTimerHasRun
+	t.ofCall.insert(entry)
 	return entry.id
 }
 
@@ -64,7 +64,7 @@ func (q *timerQueue) insert(e timer) {
 }
 
 func (t *timers) clear(id int64) {
-	for _, q := range [...]*timerQueue{&t.list, &t.kept} {
+	for _, q := range [...]*timerQueue{&t.ofCall, &t.kept} {
 		if i := slices.IndexFunc(*q, func(e timer) bool { return e.id == id }); i >= 0 {
 			*q = slices.Delete(*q, i, i+1)
 			return
@@ -87,7 +87,7 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 
 	vm.SetAsyncContext(entry.context)
 	vm.inEarlierCall = entry.fromEarlierCall
-	t.keptHasRun = t.keptHasRun || entry.fromEarlierCall
+	t.keptTimerHasRun = t.keptTimerHasRun || entry.fromEarlierCall
 	_, err := vm.invoke(entry.fn, entry.args)
 	if err != nil {
 		vm.handleUncaught(err, "uncaught exception in a timer")
@@ -120,10 +120,10 @@ func (t *timers) arm(due time.Time) <-chan time.Time {
 
 // reset drops the timers of a call that has ended. Those in t.kept remain.
 func (t *timers) reset() {
-	t.keptHasRun = false
-	if len(t.list) > 0 {
-		clear(t.list)
-		t.list = t.list[:0]
+	t.keptTimerHasRun = false
+	if len(t.ofCall) > 0 {
+		clear(t.ofCall)
+		t.ofCall = t.ofCall[:0]
 	}
 	if t.clock != nil {
 		t.clock.Stop()
@@ -167,7 +167,7 @@ func newTimer(name string, hasDelay, repeat bool) func(*VM) goja.Value {
 			entry := timer{fn: fn, due: time.Now()}
 			firstArg := 1 // the index of the first argument for the callback
 			if hasDelay {
-				d := milliseconds(call.Argument(1))
+				d := delayToDuration(call.Argument(1))
 				entry.due = entry.due.Add(d)
 				firstArg = 2
 				if repeat {
@@ -195,7 +195,7 @@ func Sleep(vm *VM, d time.Duration) goja.Value {
 // SetCallTimeout is like setTimeout, but the timer is always canceled when the running call ends, instead of being kept
 // for later calls on the VM.
 func SetCallTimeout(vm *VM, fn goja.Callable, delay goja.Value) {
-	vm.loop.timers.add(vm, timer{fn: fn, due: time.Now().Add(milliseconds(delay)), local: true})
+	vm.loop.timers.add(vm, timer{fn: fn, due: time.Now().Add(delayToDuration(delay)), endsWithCall: true})
 }
 
 func newClearTimer(name string) func(*VM) goja.Value {
@@ -209,8 +209,8 @@ func newClearTimer(name string) func(*VM) goja.Value {
 	}
 }
 
-// milliseconds converts a delay to a duration. NaN and negative values become 0.
-func milliseconds(v goja.Value) time.Duration {
+// delayToDuration converts a delay to a duration. NaN and negative values become 0.
+func delayToDuration(v goja.Value) time.Duration {
 	ms := v.ToFloat()
 	if !(ms > 0) {
 		return 0

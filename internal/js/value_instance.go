@@ -116,8 +116,8 @@ func flagOf(v goja.Value) goja.Flag {
 
 // defineString defines a property with a string key. It also handles assignments to new properties.
 func (i *instance) defineString(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
-	assigned := d.Writable.Bool() && d.Enumerable.Bool() && d.Configurable.Bool() && d.Value != nil
-	assignsNewProperty := assigned && !i.addedNames[key] && !i.data.Has(key)
+	isPlainAssignment := d.Writable.Bool() && d.Enumerable.Bool() && d.Configurable.Bool() && d.Value != nil
+	assignsNewProperty := isPlainAssignment && !i.addedNames[key] && !i.data.Has(key)
 	if assignsNewProperty && i.data.Set(key, d.Value) {
 		return true
 	}

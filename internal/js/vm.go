@@ -91,24 +91,24 @@ type VM struct {
 	inEarlierCall bool   // whether a timer or promise callback of an earlier call is running
 	token         *callToken
 
-	reactions    int      // promise reactions of this call that have not run
-	leftovers    int      // calls that ended with pending timers or promise callbacks
-	runawayCalls int      // timers of earlier calls that exceeded a limit; see Run.recoverFromOldTimer
-	unread       []Unread // bodies to buffer when the call ends; see TrackUnread
+	pendingReactions int      // promise reactions of this call that have not run
+	leftovers        int      // calls that ended with pending timers or promise callbacks
+	runawayTimers    int      // timers of earlier calls that exceeded a limit; see Run.recoverFromOldTimer
+	unread           []Unread // bodies to buffer when the call ends; see TrackUnread
 
-	callCtx     context.Context // ctx with Limits.Timeout applied; nil until VM.Context creates it
-	cancel      context.CancelCauseFunc
-	deadline    *time.Timer // cancels callCtx when the call times out
-	streaming   bool        // whether the script has sent part of a response since its CPU limit restarted
-	bodies      *Bodies     // nil until the call buffers a body that may be large
-	permitTimer *time.Timer // expires the permit to process a large body (see prepareToProcessBodies); may be nil
-	loans       *routeLoans // VM count of the route that has borrowed this VM
+	callCtx         context.Context // ctx with Limits.Timeout applied; nil until VM.Context creates it
+	cancel          context.CancelCauseFunc
+	deadline        *time.Timer // cancels callCtx when the call times out
+	cpuResetPending bool        // whether the script has sent part of a response since its CPU limit restarted
+	bodies          *Bodies     // nil until the call buffers a body that may be large
+	permitTimer     *time.Timer // expires the permit to process a large body (see prepareToProcessBodies); may be nil
+	loans           *routeLoans // VM count of the route that has borrowed this VM
 
 	// These belong to the limits on built-ins.
 	nativeDepth        int         // nesting depth of the built-ins that limitRecursion wraps
-	typedArraysCapped  bool        // limitTypedArrayMethods has run
+	typedArraysLimited bool        // limitTypedArrayMethods has run
 	exceededMatchLimit string      // describes the regular expression limit that caused the interrupt, or ""
-	halt               atomic.Bool // whether the script was interrupted; read by checkpoint
+	interrupted        atomic.Bool // whether the script was interrupted; read by checkpoint
 
 	// These are results of the top-level code.
 	data          map[string][]byte // set by a program's first run; see Program.Data
@@ -250,7 +250,7 @@ func (vm *VM) Progress(yielded bool) {
 
 	vm.slot.leaveScript()
 	vm.slot.timing.firstSeen = 0
-	vm.streaming = !yielded
+	vm.cpuResetPending = !yielded
 	if yielded {
 		vm.slot.enterScript()
 	} else {

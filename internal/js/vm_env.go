@@ -23,8 +23,8 @@ type unsetVariable struct {
 	at   Error // only the position
 }
 
-// asSecret describes the read, for a name that belongs to a secret.
-func (u unsetVariable) asSecret() *Error {
+// secretReadError describes the read, for a name that belongs to a secret.
+func (u unsetVariable) secretReadError() *Error {
 	return &Error{File: u.at.File, Line: u.at.Line, Column: u.at.Column, Message: fmt.Sprintf(
 		`process.env.%s is undefined here, because top-level code cannot read secrets: call getSecret(%[1]q) from "dgate/secret" in a hook`,
 		u.name,
@@ -39,8 +39,8 @@ type unsetRecorder struct {
 	self *goja.Object // the recorder as an object
 }
 
-// loading reports whether the top level is running, which is a VM's first call.
-func (vm *VM) loading() bool { return vm.callNumber == 1 && vm.active }
+// isRunningTopLevel reports whether the top level is running, which is a VM's first call.
+func (vm *VM) isRunningTopLevel() bool { return vm.callNumber == 1 && vm.active }
 
 // recordUnset records the names that are not found in env, until the top level ends.
 func (vm *VM) recordUnset(env *goja.Object) {
@@ -65,7 +65,7 @@ func (vm *VM) stopRecording() {
 func (r *unsetRecorder) Get(name string) goja.Value {
 	vm := r.vm
 	known := func(u unsetVariable) bool { return u.name == name }
-	if vm.loading() && len(vm.unsetVariables) < maxUnset && !slices.ContainsFunc(vm.unsetVariables, known) {
+	if vm.isRunningTopLevel() && len(vm.unsetVariables) < maxUnset && !slices.ContainsFunc(vm.unsetVariables, known) {
 		u := unsetVariable{name: name}
 		vm.setErrorPosition(&u.at, vm.rt.CaptureCallStack(maxFrames, nil))
 		vm.unsetVariables = append(vm.unsetVariables, u)
@@ -92,7 +92,7 @@ func (vm *VM) warnAboutSecretsInEnv() {
 	for _, u := range unset {
 		if _, logged := vm.warned.Load(secretWarningKey(u.name)); !logged && vm.engine.hasSecret(vm, u.name) {
 			vm.warned.Store(secretWarningKey(u.name), true)
-			vm.log.Warn(u.asSecret().Error(), zap.String("rule", string(lint.TopLevelSecret)))
+			vm.log.Warn(u.secretReadError().Error(), zap.String("rule", string(lint.TopLevelSecret)))
 		}
 	}
 }

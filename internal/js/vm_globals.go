@@ -167,7 +167,7 @@ func newProcess(vm *VM) goja.Value {
 			_ = env.Set(name, value)
 		}
 	}
-	if vm.loading() {
+	if vm.isRunningTopLevel() {
 		vm.recordUnset(env)
 	}
 

@@ -24,7 +24,7 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 	vm.slot.timeout = lim.Timeout
 	vm.slot.heap = lim.Heap
 	vm.slot.interruptVM = func(k Kind) {
-		vm.halt.Store(true)
+		vm.interrupted.Store(true)
 		vm.rt.Interrupt(k)
 	}
 	e.watchdog.add(&vm.slot)
@@ -73,7 +73,7 @@ func (vm *VM) load(ctx context.Context) error {
 	}
 
 	if r.err == nil {
-		vm.abandonedWork = vm.loop.hasOutstandingWork()
+		vm.abandonedWork = vm.loop.hasAnythingToWaitFor()
 		if vm.abandonedWork {
 			vm.log.Warn(warnAbandonedWork, zap.String("module", vm.prog.entry))
 		}
