@@ -128,7 +128,7 @@ func (t *asyncTracker) Resumed(token any) {
 	}
 
 	switch c := t.asyncContext; {
-	case c == nil:
+	case c == nil: // no async context is in use
 	case !ok || t.inEarlierCall:
 		c.enter(nil)
 	case origin.marker:

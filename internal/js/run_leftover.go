@@ -124,6 +124,7 @@ func (r *Run) recoverFromOldTimer() {
 	vm.rt.ClearInterrupt()
 	vm.interrupted.Store(false)
 
+	// Undo what the interrupt has recorded.
 	vm.slot.interruptKind = 0
 	vm.exceededMatchLimit = ""
 	vm.unusable = false
@@ -158,13 +159,13 @@ func (r *Run) handleUnfinishedWork() {
 	case vm.loans == nil:
 		// No route has borrowed the VM yet, so this call ran the top-level code. Keep the VM, because that code would
 		// leave the same unfinished work on a replacement.
-	case vm.unusable, !r.done, vm.callCtx != nil && vm.callCtx.Err() != nil:
+	case vm.unusable, !r.done, vm.callCtx != nil && vm.callCtx.Err() != nil: // the call was cut short
 		vm.mustNotReuse = true
 	case l.hasUnfinishedWork():
 		vm.mustNotReuse = true
 		if r.err == nil {
 			vm.warning = warnCanceled
-			vm.reportUnawaitedWork(nil)
+			vm.reportUnawaitedWork(nil) // nil: canceled, rather than thrown
 		}
 	}
 
@@ -228,6 +229,7 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 	}
 
 	r := vm.beginCall(context.WithoutCancel(ctx), "", betweenCalls{vm})
+	// The body of the call is this Go function instead of a hook.
 	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) {
 		for now := time.Now(); len(timers.kept) > 0 && !timers.kept[0].due.After(now) && vm.reusable(); {
 			timers.fire(vm, &timers.kept)
@@ -243,7 +245,7 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 	return vm.reusable()
 }
 
-// reusable reports whether vm is neither dead nor retired.
+// reusable reports whether the pool may lend vm again.
 func (vm *VM) reusable() bool { return !vm.unusable && !vm.mustNotReuse }
 
 var _ SharedScope = betweenCalls{}

@@ -73,14 +73,14 @@ func Subscribe(vm *VM) (settle func(fn func())) {
 	return settle
 }
 
-// addAbandonableOperation is like [VM.Pending], but also returns a waive function. After waive is called, the pool may
-// reuse the VM even if the call ends before the operation does. waive returns false if the operation has already
-// completed or been waived, or if the call has ended.
+// addAbandonableOperation is like [VM.Pending], but also returns an abandon function. After abandon is called, the pool
+// may reuse the VM even if the call ends before the operation does. abandon returns false if the operation has already
+// completed or been abandoned, or if the call has ended.
 func (vm *VM) addAbandonableOperation() (settle func(fn func()), abandon func() bool) {
 	l := &vm.loop
 	settlePending := vm.Pending()
 	epoch := l.epoch
-	needed := true // until the operation has completed or been waived
+	needed := true // until the operation has completed or been abandoned
 	settle = func(fn func()) {
 		settlePending(func() {
 			if !needed {
@@ -105,7 +105,7 @@ func (vm *VM) addAbandonableOperation() (settle func(fn func()), abandon func() 
 // [Subscribe].
 func (l *loop) hasUnfinishedWork() bool { return l.pending > l.abandoned }
 
-// nextTimers returns the queue that holds the next timer to run: timers.list for the current call, or timers.kept for
+// nextTimers returns the queue that holds the next timer to run: timers.ofCall for the current call, or timers.kept for
 // earlier calls. timers.kept is skipped while the current call has an asynchronous operation pending. At other times
 // its timers must run, because the call may be awaiting a promise that one of them resolves.
 func (l *loop) nextTimers() *timerQueue {
@@ -121,6 +121,7 @@ func (l *loop) nextTimers() *timerQueue {
 
 // runNext runs one completion or timer that is ready, and reports whether there was one.
 func (l *loop) runNext(vm *VM) bool {
+	// The batch is used up, so take the queued completions, and give the queue the batch's array.
 	if l.head == len(l.batch) && l.pending > 0 {
 		l.mu.Lock()
 		l.batch, l.queue = l.queue, l.batch[:0]

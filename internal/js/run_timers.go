@@ -74,7 +74,8 @@ func (t *timers) clear(id int64) {
 
 func (q timerQueue) hasDue() bool { return len(q) > 0 && !q[0].due.After(time.Now()) }
 
-// fire runs the first timer of q.
+// fire runs the first timer of q, and schedules it again if it is an interval. If a timer of an earlier call fails, the
+// VM is not reused.
 func (t *timers) fire(vm *VM, q *timerQueue) {
 	entry := (*q)[0]
 	*q = slices.Delete(*q, 0, 1)

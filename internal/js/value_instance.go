@@ -70,6 +70,7 @@ func newInstanceTraps(vm *VM) any {
 
 	return &goja.ProxyTrapConfig{
 		Set: func(target *goja.Object, key string, v, receiver goja.Value) bool {
+			// A property of the Go data is assigned there, unless the script has redefined it.
 			if i := instanceOf(target); receiver == i.proxy && !i.addedNames[key] && i.data.Has(key) {
 				return i.data.Set(key, v)
 			}

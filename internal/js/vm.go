@@ -39,7 +39,8 @@ import (
 //
 // # Dead and retired VMs
 //
-// Put discards a VM that is dead, is retired, or has run 100,000 calls. An ordinary exception is no reason to.
+// Put discards a VM that is dead (the field unusable), is retired (the field mustNotReuse), or has run 100,000 calls.
+// An ordinary exception is no reason to.
 //
 // A VM is dead after an interrupt (as for the CPU or heap limit), a stack overflow or a Go panic. goja's promises no
 // longer settle on it, so every further call fails, even for the same borrower.
@@ -108,7 +109,7 @@ type VM struct {
 	nativeDepth        int         // nesting depth of the built-ins that limitRecursion wraps
 	typedArraysLimited bool        // limitTypedArrayMethods has run
 	exceededMatchLimit string      // describes the regular expression limit that caused the interrupt, or ""
-	interrupted        atomic.Bool // whether the script was interrupted; read by checkpoint
+	interrupted        atomic.Bool // set by an interrupt; read by stopIfInterrupted
 
 	// These are results of the top-level code.
 	data          map[string][]byte // set by a program's first run; see Program.Data
@@ -249,7 +250,7 @@ func (vm *VM) Progress(yielded bool) {
 	}
 
 	vm.slot.leaveScript()
-	vm.slot.timing.firstSeen = 0
+	vm.slot.timing.firstSeen = 0 // restarts the watchdog's timeout too
 	vm.cpuResetPending = !yielded
 	if yielded {
 		vm.slot.enterScript()
