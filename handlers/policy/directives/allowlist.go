@@ -21,14 +21,14 @@ var defaultAllowed = []string{
 	"respond", "rewrite", "uri",
 }
 
-// responders are the default directives that can end a request.
-var responders = []string{"basic_auth", "error", "redir", "respond"}
+// respondingDirectives are the default directives that can end a request.
+var respondingDirectives = []string{"basic_auth", "error", "redir", "respond"}
 
-// rewriters are the default directives that change what later steps see of a request.
-var rewriters = []string{"method", "request_body", "request_header", "rewrite", "uri"}
+// rewritingDirectives are the default directives that change what later steps see of a request.
+var rewritingDirectives = []string{"method", "request_body", "request_header", "rewrite", "uri"}
 
-// containers are the directives that begin a block whose lines are directives.
-var containers = []string{"handle", "handle_path", "handle_response", "route"}
+// containerDirectives are the directives that begin a block whose lines are directives.
+var containerDirectives = []string{"handle", "handle_path", "handle_response", "route"}
 
 // Check rejects names that no directive has.
 func (a Allowlist) Check() error {
@@ -46,7 +46,7 @@ func isDirective(name string) bool {
 	if strings.ContainsAny(name, " \t\r\n{}\"`@#\\") || name == "" {
 		return false
 	}
-	_, err := adapt(name)
+	_, err := adaptToJSON(name)
 	return err == nil || !strings.Contains(err.Error(), "unrecognized directive")
 }
 
@@ -86,8 +86,8 @@ func (a Allowlist) checkText(text string) (used []string, _ error) {
 		return nil, err
 	}
 
-	blocks := []bool{true} // whether the lines of each open block are directives
-	var firstWord string   // the first word of the line
+	holdsDirectives := []bool{true} // whether the lines of each open block are directives
+	var firstWord string            // the first word of the line
 	for i, token := range tokens {
 		startsLine := i == 0 || tokens[i-1].Line+tokens[i-1].NumLineBreaks() < token.Line
 		if startsLine {
@@ -96,21 +96,21 @@ func (a Allowlist) checkText(text string) (used []string, _ error) {
 
 		switch {
 		case token.Text == "}" && !token.Quoted():
-			blocks = blocks[:len(blocks)-1]
-			if len(blocks) == 0 {
-				return nil, atLine(text, token.Line, errors.New("unexpected }"))
+			holdsDirectives = holdsDirectives[:len(holdsDirectives)-1]
+			if len(holdsDirectives) == 0 {
+				return nil, withLineNumber(text, token.Line, errors.New("unexpected }"))
 			}
 		case token.Text == "{" && !token.Quoted() && !startsLine:
-			blocks = append(blocks, slices.Contains(containers, firstWord))
-		case startsLine && (blocks[len(blocks)-1] || firstWord == "import"):
+			holdsDirectives = append(holdsDirectives, slices.Contains(containerDirectives, firstWord))
+		case startsLine && (holdsDirectives[len(holdsDirectives)-1] || firstWord == "import"):
 			if err := a.checkDirective(firstWord); err != nil {
-				return nil, atLine(text, token.Line, err)
+				return nil, withLineNumber(text, token.Line, err)
 			}
 			used = append(used, firstWord)
 		}
 	}
 
-	if len(blocks) > 1 {
+	if len(holdsDirectives) > 1 {
 		return nil, errors.New("unclosed {")
 	}
 	return used, nil

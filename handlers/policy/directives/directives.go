@@ -62,7 +62,7 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 	if err != nil {
 		return err
 	}
-	config, err := adapt(h.text)
+	config, err := adaptToJSON(h.text)
 	if err != nil {
 		return err
 	}
@@ -121,10 +121,10 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 	}
 
 	t.Rehearsal = policy.Run
-	t.KeepsRequest = !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(rewriters, name) })
+	t.KeepsRequest = !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(rewritingDirectives, name) })
 	t.CacheSafe = !slices.Contains(used, "basic_auth") && !variesByRequest(h.text)
 	t.Rejects = slices.Contains(used, "request_body")
-	if !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(responders, name) }) {
+	if !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(respondingDirectives, name) }) {
 		t.Guard = policy.NoGuard
 	}
 }
@@ -158,8 +158,8 @@ func renameGroups(config []byte) (renamed []byte, names []string) {
 	return groupNamePattern.ReplaceAll(config, []byte("${1}"+prefix+"${2}${3}")), slices.Compact(names)
 }
 
-// adapt converts directives to the JSON of a subroute.
-func adapt(text string) ([]byte, error) {
+// adaptToJSON converts directives to the JSON of a subroute.
+func adaptToJSON(text string) ([]byte, error) {
 	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt(
 		[]byte("http:// {\nroute {\n"+text+"\n}\n}"), nil,
 	)
@@ -173,7 +173,7 @@ func adapt(text string) ([]byte, error) {
 			strings.Contains(err.Error(), "'redir'") {
 			problem += fmt.Sprintf("; %s is read as a matcher: write redir * %[1]s", found[1])
 		}
-		return nil, atLine(text, line-2, errors.New(problem)) // the wrapper adds two lines before the text
+		return nil, withLineNumber(text, line-2, errors.New(problem)) // the wrapper adds two lines before the text
 	}
 
 	for _, warning := range warnings {
@@ -244,8 +244,8 @@ var (
 	errorContextPattern = regexp.MustCompile(`,? at Caddyfile:\d+|Caddyfile:\d+: |parsing caddyfile tokens for '\w+': `)
 )
 
-// atLine adds a line number to an error, if the text has several lines.
-func atLine(text string, line int, err error) error {
+// withLineNumber adds a line number to an error, if the text has several lines.
+func withLineNumber(text string, line int, err error) error {
 	if line < 1 || !strings.Contains(strings.TrimSpace(text), "\n") {
 		return err
 	}

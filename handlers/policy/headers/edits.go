@@ -22,9 +22,9 @@ const (
 
 // edit is one change to a header.
 type edit struct {
-	operation   operation
-	name, value string // the name is in canonical form
-	suppress    bool   // remove by setting nil, because the server supplies its own value for an absent header
+	operation     operation
+	name, value   string // the name is in canonical form
+	removeWithNil bool   // remove by setting nil, because the server supplies its own value for an absent header
 }
 
 // edits are the changes to one message, in order.
@@ -47,10 +47,10 @@ func newEdits(side string, removed []string, replaced, added map[string]string) 
 	for i := range list {
 		e := &list[i]
 		e.name = http.CanonicalHeaderKey(e.name)
-		e.suppress = side == "response" && (e.name == "Content-Type" || e.name == "Date")
+		e.removeWithNil = side == "response" && (e.name == "Content-Type" || e.name == "Date")
 
 		option := side + "_" + string(e.operation)
-		if problem := e.problem(side); problem != "" {
+		if problem := e.describeProblem(side); problem != "" {
 			return nil, policy.OptionError(option, "cannot have the header %q: %s", e.name, problem)
 		}
 		if e.operation == opSet && isSet[e.name] {
@@ -69,8 +69,8 @@ var framingHeaders = []string{
 // setByProxy lists the request headers whose edits the proxy would overwrite.
 var setByProxy = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"}
 
-// problem says why an edit cannot work, or returns "". It leaves out the value, which may be a credential.
-func (e *edit) problem(side string) string {
+// describeProblem says why an edit cannot work, or returns "". It leaves out the value, which may be a credential.
+func (e *edit) describeProblem(side string) string {
 	switch {
 	case !httpguts.ValidHeaderFieldName(e.name), strings.Contains(e.name, "*"):
 		return "write a name such as X-Env, without spaces, colons or wildcards"
@@ -93,7 +93,7 @@ func (list edits) apply(h http.Header) {
 			h[e.name] = []string{e.value}
 		case e.operation == opAdd:
 			h[e.name] = append(slices.Clip(h[e.name]), e.value) // a cache may share the slice with other responses
-		case e.suppress:
+		case e.removeWithNil:
 			h[e.name] = nil
 		default:
 			delete(h, e.name)

@@ -25,8 +25,8 @@ type iteration struct {
 	tokenCounts
 }
 
-// counts is what a response says about its tokens.
-type counts struct {
+// responseCounts is what a response says about its tokens.
+type responseCounts struct {
 	tokenCounts
 	model      string // the model that the response names, or ""
 	iterations []iteration
@@ -41,14 +41,14 @@ type counts struct {
 	isFinal        bool // whether the token counts cover all text so far
 	noInput        bool // whether the response says that there was no input
 	failed         bool // whether the response has reported an error before any text
-	ending         bool // whether all text seems to have been sent, so that usage is next
+	awaitsUsage    bool // whether all text seems to have been sent, so that usage is next
 	binary         bool // whether the body is audio or an image
 	streamedBytes  int  // bytes of text in events
 	outputEstimate int  // estimated number of output tokens
 }
 
 // read updates the counts from a response body or from one event of a stream.
-func (c *counts) read(doc gjson.Result) {
+func (c *responseCounts) read(doc gjson.Result) {
 	problem := firstOf(doc, "error", "response.error")
 	if problem.IsObject() || problem.Str != "" || doc.Get("type").Str == "error" {
 		c.failed = c.streamedBytes == 0
@@ -75,7 +75,7 @@ func (c *counts) read(doc gjson.Result) {
 }
 
 // addOutput adds the output of an event to the estimate.
-func (c *counts) addOutput(size int) {
+func (c *responseCounts) addOutput(size int) {
 	if size > 0 {
 		c.streamedBytes += max(size, bytesPerToken) // at least one token
 		c.outputEstimate = estimateTokens(messageMarkup + c.streamedBytes)
@@ -90,10 +90,10 @@ func clampCount(n float64) int {
 	return 0
 }
 
-// usage returns the reported counts, completed by estimates. The first element is for the request's own model, and has
-// no model name. Any others are for the models that the request's tools name. The result is empty for an error response
-// without counts.
-func (c *counts) usage(call *call) []usage {
+// usageByModel returns the reported counts, completed by estimates. The first element is for the request's own model,
+// and has no model name. Any others are for the models that the request's tools name. The result is empty for an error
+// response without counts.
+func (c *responseCounts) usageByModel(call *call) []usage {
 	if c.failed && c.tokenCounts == (tokenCounts{}) {
 		return nil
 	}

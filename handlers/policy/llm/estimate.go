@@ -71,8 +71,8 @@ func estimateInput(body []byte, root gjson.Result) int {
 	return max(estimateTokens(e.size), 1)
 }
 
-// eventSize returns the size of the output in a server-sent event.
-func eventSize(event []byte) int {
+// deltaOutputSize returns the size of the output in a server-sent event.
+func deltaOutputSize(event []byte) int {
 	delta := afterMemberName(event, `delta"`)
 	switch {
 	case delta == nil: // Completions
@@ -83,8 +83,8 @@ func eventSize(event []byte) int {
 	return outputSize(delta)
 }
 
-// blockSize returns the size of the output in an event without a delta.
-func blockSize(event gjson.Result) int {
+// blockOutputSize returns the size of the output in an event without a delta.
+func blockOutputSize(event gjson.Result) int {
 	switch event.Get("type").Str {
 	case "content_block_start": // Messages
 		if event.Get("content_block.name").Exists() {

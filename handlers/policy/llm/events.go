@@ -17,7 +17,7 @@ const (
 
 // eventReader reads the token counts of a stream.
 type eventReader struct {
-	counts          *counts
+	counts          *responseCounts
 	client          io.Writer // if not nil, gets all events except the chunk that has only usage
 	isLineDelimited bool      // whether each line is an event, as with Ollama; otherwise they are server-sent events
 	partial         []byte    // an incomplete event
@@ -44,7 +44,7 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 			continue
 		}
 
-		if e.read(data[start:scanned]) {
+		if e.countEvent(data[start:scanned]) {
 			err = e.send(data[sent:start], err)
 			sent = scanned
 		}
@@ -70,7 +70,7 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 
 // Close implements [io.Closer]. Some servers do not terminate their last event.
 func (e *eventReader) Close() error {
-	if e.read(e.partial) {
+	if e.countEvent(e.partial) {
 		return nil
 	}
 	return e.send(e.partial, nil)
@@ -93,14 +93,14 @@ func endsEvent(event []byte) bool {
 	return n == 0 || event[n-1] == '\n'
 }
 
-// read counts an event, and reports whether it is a chunk with nothing but usage.
-func (e *eventReader) read(event []byte) (onlyUsage bool) {
+// countEvent counts an event, and reports whether it is a chunk with nothing but usage.
+func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 	if len(event) == 0 {
 		return false
 	}
 
 	c := e.counts
-	sizeOf := eventSize
+	sizeOf := deltaOutputSize
 	if e.isLineDelimited {
 		sizeOf = outputSize
 	}
@@ -112,7 +112,7 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 	}
 
 	outputStopped := size == 0 && c.outputEstimate > 0
-	c.ending = !c.isFinal && (outputStopped || bytes.HasPrefix(afterMemberName(event, `finish_reason"`), []byte(`"`)))
+	c.awaitsUsage = !c.isFinal && (outputStopped || bytes.HasPrefix(afterMemberName(event, `finish_reason"`), []byte(`"`)))
 
 	// Nearly all events have only output, and need not be parsed.
 	if size > 0 && !e.mayHaveCounts(event) {
@@ -133,9 +133,9 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 	}
 
 	root := gjson.ParseBytes(data)
-	c.addOutput(blockSize(root))
+	c.addOutput(blockOutputSize(root))
 	c.read(root)
-	c.ending = c.ending && !c.isFinal
+	c.awaitsUsage = c.awaitsUsage && !c.isFinal
 
 	choices := root.Get("choices")
 	return root.Get("usage").IsObject() && choices.Exists() && len(choices.Array()) == 0 &&

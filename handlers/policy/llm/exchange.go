@@ -35,12 +35,12 @@ type exchange struct {
 	client   *meter
 	provider providerResponse
 
-	entry           Entry  // the entry of the last attempt
-	model           string // the model that the attempt has sent
-	imageModel      string // the model that it has named for the tool image_generation, or ""
-	reachedProxy    bool   // whether the attempt has reached the proxy
-	isLastAvailable bool   // whether only skipped entries are left, so that any response beats moving on
-	release         func() // ends its reservation; may be nil
+	entry              Entry  // the entry of the last attempt
+	model              string // the model that the attempt has sent
+	imageModel         string // the model that it has named for the tool image_generation, or ""
+	reachedProxy       bool   // whether the attempt has reached the proxy
+	isLastAvailable    bool   // whether only skipped entries are left, so that any response beats moving on
+	releaseReservation func() // ends its reservation; may be nil
 }
 
 // serve tries the entries of a call until one does not fail, and charges for the call. Entries that are being skipped
@@ -59,72 +59,72 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	}
 
 	x.client = newMeter(w, c, func() bool { return x.provider.meter != nil })
-	ctx, stop := x.provider.detach(gateway.Observe(r, x.observe).Context())
+	ctx, stop := x.provider.detachContext(gateway.Observe(r, x.observeProxyRequest).Context())
 	defer stop()
 	defer x.unreserve()
 	defer l.env.Limiter.ExpectBill(r)()
-	defer x.report(r) // also if the response breaks off
+	defer x.chargeCall(r) // also if the response breaks off
 
-	extra.BeforeProxy = x.reserve
+	extra.BeforeProxy = x.reserveBudgets
 	extra.Priced = x.checkPriced
 
 	// Health matters only if there is a choice, and a rehearsal must not affect it.
-	tracked := len(entries) > 1 && rehearsal.Of(ctx) == nil
+	tracksHealth := len(entries) > 1 && rehearsal.Of(ctx) == nil
 	budgetCount := len(extra.Budgets)
 	for {
 		// Take the first entry that is not being skipped, or the first one if all are.
 		i := max(0, slices.IndexFunc(entries, func(e Entry) bool {
-			return !tracked || l.health.claim(x.target(r, e), c)
+			return !tracksHealth || l.health.claimAttempt(x.healthKey(r, e), c)
 		}))
 		extra.FailedOver = extra.FailedOver || i > 0
-		x.isLastAvailable = tracked &&
-			!slices.ContainsFunc(entries[i+1:], func(e Entry) bool { return l.health.isAvailable(x.target(r, e)) })
+		x.isLastAvailable = tracksHealth &&
+			!slices.ContainsFunc(entries[i+1:], func(e Entry) bool { return l.health.isAvailable(x.healthKey(r, e)) })
 
-		if failed, err := x.try(r.Clone(ctx), next, entries[i], len(entries) == 1, tracked); !failed {
+		if failed, err := x.tryEntry(r.Clone(ctx), next, entries[i], len(entries) == 1, tracksHealth); !failed {
 			return err
 		}
 
-		policy.Count(r, failovers, x.model)
+		policy.Count(r, failoversCounter, x.model)
 		x.unreserve()
 		entries = slices.Delete(entries, i, i+1)
 		extra.Budgets = extra.Budgets[:budgetCount]
 	}
 }
 
-// target returns the key under which the health of an entry is tracked.
-func (x *exchange) target(r *http.Request, e Entry) target {
+// healthKey returns the key under which the health of an entry is tracked.
+func (x *exchange) healthKey(r *http.Request, entry Entry) target {
 	return target{
 		namespace: x.state.Namespace,
-		service:   cmp.Or(e.Service, x.service),
-		model:     e.Model,
+		service:   cmp.Or(entry.Service, x.service),
+		model:     entry.Model,
 		canary:    overlay.ViewOf(r.Context()).Applies(),
 	}
 }
 
-// try sends out, a copy of the request, to an entry. failed is true if the next entry should be tried, and last says
-// that there is none. If tracked is true, it records the entry's health.
-func (x *exchange) try(
-	out *http.Request, next caddyhttp.Handler, entry Entry, last, tracked bool,
+// tryEntry sends out, a copy of the request, to an entry. failed is true if the next entry should be tried, and last
+// says that there is none. If tracked is true, it records the entry's health.
+func (x *exchange) tryEntry(
+	out *http.Request, next caddyhttp.Handler, entry Entry, last, tracksHealth bool,
 ) (failed bool, err error) {
 	attempt := policy.Attempt{Service: entry.Service, Last: last, Observe: x.provider.observe}
-	if tracked {
-		t := x.target(out, entry)
-		earlier := x.state.Fault
+	if tracksHealth {
+		t := x.healthKey(out, entry)
+		earlierFault := x.state.Fault
 		began := time.Now()
 		attempt.Observe = func(res *http.Response) {
 			x.health.recordResponse(t)
 			if res.StatusCode < http.StatusBadRequest {
-				x.reportEntry(out.Context(), t, nil)
+				x.reportEntryHealth(out.Context(), t, nil)
 			}
 			x.provider.observe(res)
 		}
 		defer func() {
 			fault := x.state.Fault
-			waiting := x.provider.meter == nil && out.Context().Err() == nil
-			newFailure := fault != earlier && fault != nil && fault.Err != nil
-			x.health.recordAttempt(t, x.call, began, waiting && newFailure)
+			noResponse := x.provider.meter == nil && out.Context().Err() == nil
+			newFailure := fault != earlierFault && fault != nil && fault.Err != nil
+			x.health.recordAttempt(t, x.call, began, noResponse && newFailure)
 			if failed {
-				x.reportEntry(out.Context(), t, failoverCause(fault, earlier))
+				x.reportEntryHealth(out.Context(), t, failoverCause(fault, earlierFault))
 			}
 		}()
 	}
@@ -135,7 +135,7 @@ func (x *exchange) try(
 	x.state.Extra().Service = entry.Service
 
 	// A service's budget that comes before llm in the chain can be checked only now that the service is known.
-	if x.release, err = x.state.Reserve(out.Context(), 0, 0); err != nil {
+	if x.releaseReservation, err = x.state.Reserve(out.Context(), 0, 0); err != nil {
 		return false, err
 	}
 
@@ -143,7 +143,7 @@ func (x *exchange) try(
 		if name == x.call.model {
 			return entry.Model
 		}
-		return x.resolve(name, entry, x.service)
+		return x.resolveModel(name, entry, x.service)
 	})
 	streamOptions := *cmp.Or(entry.StreamOptions, x.StreamOptions, new(true))
 	if body, err = x.call.setStreamOptions(body, streamOptions); err != nil {
@@ -156,12 +156,12 @@ func (x *exchange) try(
 	}
 
 	x.call.prepareRequest(out, body)
-	defer x.chargeTimeout(out, x.state.Fault)
+	defer x.chargeIfTimedOut(out, x.state.Fault)
 	return policy.TryService(x.client, out, next, attempt)
 }
 
-// reportEntry records whether an entry works, because a failover hides its failure from clients.
-func (x *exchange) reportEntry(ctx context.Context, t target, err error) {
+// reportEntryHealth records whether an entry works, because a failover hides its failure from clients.
+func (x *exchange) reportEntryHealth(ctx context.Context, t target, err error) {
 	if !t.canary { // a canary has its own report
 		subject := event.Subject{Namespace: t.namespace, Task: "llm", Name: t.model + " of " + t.service}
 		x.events.Attempted(ctx, subject, err)
@@ -176,9 +176,9 @@ func failoverCause(fault, earlier *services.Fault) error {
 	return cmp.Or(fault.Err, fmt.Errorf("the provider responded with %d", fault.Status))
 }
 
-// chargeTimeout charges the input of an attempt that was sent but got no response in time, because the provider has
+// chargeIfTimedOut charges the input of an attempt that was sent but got no response in time, because the provider has
 // probably processed it. earlier is the last fault before the attempt.
-func (x *exchange) chargeTimeout(r *http.Request, earlier *services.Fault) {
+func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
 	fault := x.state.Fault
 	timedOut := fault != earlier && fault != nil && fault.Overdue
 	if timedOut && x.call.kind != llmapi.Counts {
@@ -188,12 +188,12 @@ func (x *exchange) chargeTimeout(r *http.Request, earlier *services.Fault) {
 	}
 }
 
-// reserve holds the most that the call may use against its budgets, and checks its references to stored objects. It
-// runs after the last step, when the user and all budgets are known.
-func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
+// reserveBudgets holds the most that the call may use against its budgets, and checks its references to stored objects.
+// It runs after the last step, when the user and all budgets are known.
+func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	if body := x.call.original.Load(); body != nil && !x.allowsStored() {
 		if err := cmp.Or(
-			x.checkPath(r, x.call.kind), x.checkReferences(gjson.ParseBytes(*body), x.ownerOf(r), 0),
+			x.checkPath(r, x.call.kind), x.checkReferences(gjson.ParseBytes(*body), x.objectOwnerOf(r), 0),
 		); err != nil {
 			return err
 		}
@@ -207,7 +207,7 @@ func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhtt
 	}}
 	price := x.priceOf(x.model)
 	cost := price.cost(worstCase) * price.tierFactor(x.call.tier, tier{})
-	if x.release, err = x.state.Reserve(r.Context(), tokens, cost); err != nil {
+	if x.releaseReservation, err = x.state.Reserve(r.Context(), tokens, cost); err != nil {
 		return err
 	}
 
@@ -216,14 +216,15 @@ func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhtt
 
 // unreserve ends the reservation of the current attempt, if there is one.
 func (x *exchange) unreserve() {
-	if x.release != nil {
-		x.release()
-		x.release = nil
+	if x.releaseReservation != nil {
+		x.releaseReservation()
+		x.releaseReservation = nil
 	}
 }
 
-// observe records the model of a request that is about to be proxied, which a step or hook may have changed.
-func (x *exchange) observe(_ gateway.Copier, r *http.Request) (done func()) {
+// observeProxyRequest records the model of a request that is about to be proxied, which a step or hook may have
+// changed.
+func (x *exchange) observeProxyRequest(_ gateway.Copier, r *http.Request) (done func()) {
 	if x.isLastAvailable {
 		x.state.Extra().RetryOn = nil
 	}
@@ -259,16 +260,16 @@ func (x *exchange) modelIn(body []byte) string {
 	return x.entry.Model
 }
 
-// report records the owner of a response, and reports its tokens if the provider may charge for them.
-func (x *exchange) report(r *http.Request) {
+// chargeCall records the owner of a response, and reports its tokens if the provider may charge for them.
+func (x *exchange) chargeCall(r *http.Request) {
 	provider := x.provider.end() // nil if none has responded
 	x.client.end()
-	if user := x.ownerOf(r).name; provider != nil && user != "" && rehearsal.Of(r.Context()) == nil {
+	if user := x.objectOwnerOf(r).name; provider != nil && user != "" && rehearsal.Of(r.Context()) == nil {
 		x.env.Limiter.AddOwner(x.state.Namespace, user, provider.counts.stored.all())
 	}
 
 	counts := &cmp.Or(provider, x.client).counts
-	all := counts.usage(x.call)
+	all := counts.usageByModel(x.call)
 	// The cases that return are not charged.
 	switch {
 	case all == nil, provider != nil && provider.reader == nil, all[0].Estimated && x.call.kind == llmapi.Counts:
@@ -276,7 +277,7 @@ func (x *exchange) report(r *http.Request) {
 
 	case provider != nil, !all[0].Estimated: // a module that responds is charged only what it reports
 
-	case !x.abandoned(r):
+	case !x.clientLeftAfterSend(r):
 		return
 
 	case x.Models == nil: // the client has left before any provider has confirmed the name
@@ -298,9 +299,9 @@ func (x *exchange) report(r *http.Request) {
 	x.state.Extra().Usage.Model = primary.Model // and not that of an earlier attempt
 }
 
-// abandoned reports whether the client has left without a response after its request was sent to a provider, which may
-// charge for it all the same.
-func (x *exchange) abandoned(r *http.Request) bool {
+// clientLeftAfterSend reports whether the client has left without a response after its request was sent to a provider,
+// which may charge for it all the same.
+func (x *exchange) clientLeftAfterSend(r *http.Request) bool {
 	leftEarly := !x.client.responded() && r.Context().Err() != nil
 	return leftEarly && x.reachedProxy && policy.Proxied(r)
 }
@@ -313,13 +314,13 @@ func (x *exchange) charge(r *http.Request, u usage, tierFactor float64) {
 		x.state.ChargeCost(r.Context(), p.cost(u)*tierFactor)
 	}
 
-	policy.Add(r, inputTokens, u.Model, u.Input)
-	policy.Add(r, cachedTokens, u.Model, u.Cached)
-	policy.Add(r, outputTokens, u.Model, u.Output)
+	policy.Add(r, inputTokensCounter, u.Model, u.Input)
+	policy.Add(r, cachedTokensCounter, u.Model, u.Cached)
+	policy.Add(r, outputTokensCounter, u.Model, u.Output)
 	if user := policy.User(r); user != "" {
-		policy.Add(r, consumerTokens, user, u.Input+u.Output)
+		policy.Add(r, consumerTokensCounter, user, u.Input+u.Output)
 	}
 	if u.Estimated {
-		policy.Count(r, estimates, u.Model)
+		policy.Count(r, estimatesCounter, u.Model)
 	}
 }

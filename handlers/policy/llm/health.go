@@ -45,9 +45,9 @@ func (h *health) isAvailable(t target) bool {
 	return f.isDue()
 }
 
-// claim reports whether a call may try an entry before the others. If the entry is being skipped and a probe is due,
-// the call becomes that probe. After true, the caller must call recordAttempt.
-func (h *health) claim(t target, c *call) bool {
+// claimAttempt reports whether a call may try an entry before the others. If the entry is being skipped and a probe is
+// due, the call becomes that probe. After true, the caller must call recordAttempt.
+func (h *health) claimAttempt(t target, c *call) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 

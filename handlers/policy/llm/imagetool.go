@@ -41,7 +41,7 @@ func imageToolModel(body []byte) string {
 }
 
 // readImageTool takes the tool's tokens from a response or an event.
-func (c *counts) readImageTool(doc gjson.Result) {
+func (c *responseCounts) readImageTool(doc gjson.Result) {
 	u := firstOf(doc, "tool_usage.image_gen", "response.tool_usage.image_gen")
 	c.images.input = max(c.images.input, highestCount(u, "input_tokens"))
 	c.images.output = max(
@@ -55,7 +55,7 @@ func (c *counts) readImageTool(doc gjson.Result) {
 
 // imageTokens returns the tool's tokens. A stream reports them only in its last event, so they are estimated if the
 // client has left before that, perhaps with the picture.
-func (c *counts) imageTokens() tokenCounts {
+func (c *responseCounts) imageTokens() tokenCounts {
 	if c.isFinal || c.images != (tokenCounts{}) {
 		return c.images
 	}

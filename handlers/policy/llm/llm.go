@@ -60,12 +60,12 @@ const defaultMaxBody = 32 << 20
 
 // The counters.
 const (
-	inputTokens    = "llm_input_tokens_total"    //nolint:gosec // not a credential
-	cachedTokens   = "llm_cached_tokens_total"   //nolint:gosec // not a credential
-	outputTokens   = "llm_output_tokens_total"   //nolint:gosec // not a credential
-	consumerTokens = "llm_consumer_tokens_total" //nolint:gosec // not a credential
-	estimates      = "llm_estimates_total"
-	failovers      = "llm_failovers_total"
+	inputTokensCounter    = "llm_input_tokens_total"    //nolint:gosec // not a credential
+	cachedTokensCounter   = "llm_cached_tokens_total"   //nolint:gosec // not a credential
+	outputTokensCounter   = "llm_output_tokens_total"   //nolint:gosec // not a credential
+	consumerTokensCounter = "llm_consumer_tokens_total" //nolint:gosec // not a credential
+	estimatesCounter      = "llm_estimates_total"
+	failoversCounter      = "llm_failovers_total"
 )
 
 // Spec describes the policy llm.
@@ -78,13 +78,13 @@ func Spec() policy.Spec {
 			ReportsUsage: true,
 		},
 		Counters: []policy.Counter{
-			{Name: inputTokens, Label: "model", Help: "Input tokens, including cached ones, by model."},
-			{Name: cachedTokens, Label: "model", Help: "Input tokens that the provider read from its cache, by model."},
-			{Name: outputTokens, Label: "model", Help: "Output tokens, including reasoning, by model."},
-			{Name: consumerTokens, Label: "consumer", Help: "Input and output tokens, by consumer or user."},
-			{Name: estimates, Label: "model", Help: "Requests whose tokens were estimated, by model."},
+			{Name: inputTokensCounter, Label: "model", Help: "Input tokens, including cached ones, by model."},
+			{Name: cachedTokensCounter, Label: "model", Help: "Input tokens that the provider read from its cache, by model."},
+			{Name: outputTokensCounter, Label: "model", Help: "Output tokens, including reasoning, by model."},
+			{Name: consumerTokensCounter, Label: "consumer", Help: "Input and output tokens, by consumer or user."},
+			{Name: estimatesCounter, Label: "model", Help: "Requests whose tokens were estimated, by model."},
 			{
-				Name:  failovers,
+				Name:  failoversCounter,
 				Label: "model",
 				Help:  "Requests that moved on to the next entry, by the model that failed.",
 			},

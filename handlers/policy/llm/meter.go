@@ -19,7 +19,7 @@ const statusClientClosed = 499
 type meter struct {
 	httpwriter.Interceptor
 	call    *call
-	counts  counts
+	counts  responseCounts
 	proxied func() bool // reports whether another meter has read the provider's response; may be nil
 
 	status      int
@@ -29,7 +29,7 @@ type meter struct {
 }
 
 func newMeter(w http.ResponseWriter, c *call, proxied func() bool) *meter {
-	m := &meter{call: c, proxied: proxied, counts: counts{hasPrices: c.hasPrices}}
+	m := &meter{call: c, proxied: proxied, counts: responseCounts{hasPrices: c.hasPrices}}
 	m.ResponseWriter = w
 	m.Hook = m
 	m.Body = (*meteredBody)(m)
@@ -63,7 +63,7 @@ func (m *meter) chooseReader(h http.Header) {
 	case readable && (media == "application/x-ndjson" || media == "application/stream+json"):
 		m.reader = &eventReader{counts: &m.counts, isLineDelimited: true}
 	default:
-		m.counts.ending = !m.call.stream
+		m.counts.awaitsUsage = !m.call.stream
 		m.counts.binary = m.call.kind == llmapi.Renders || strings.HasPrefix(media, "audio/") ||
 			strings.HasPrefix(media, "image/")
 		m.reader = &objectReader{counts: &m.counts} // it estimates what it cannot parse

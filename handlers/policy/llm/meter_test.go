@@ -41,7 +41,7 @@ func (r response) pass(hideUsage bool, parts ...[]byte) (client *httptest.Respon
 	}
 
 	m.end()
-	return client, append(m.counts.usage(m.call), usage{})[0].Usage
+	return client, append(m.counts.usageByModel(m.call), usage{})[0].Usage
 }
 
 func (r response) replace(old, with string) response {
@@ -339,7 +339,7 @@ func TestUnusualResponses(t *testing.T) {
 // TestLargeResponses: neither an endless event nor a large object is kept in memory.
 func TestLargeResponses(t *testing.T) {
 	filler := bytes.Repeat([]byte("0"), 1<<20)
-	object := &objectReader{counts: new(counts)}
+	object := &objectReader{counts: new(responseCounts)}
 	_, _ = io.WriteString(object, `{"usage":{"prompt_tokens":1},"data":`)
 	_, _ = object.Write(filler)
 	_ = object.Close()
@@ -348,7 +348,7 @@ func TestLargeResponses(t *testing.T) {
 	}
 
 	var client bytes.Buffer
-	events := &eventReader{counts: new(counts), client: &client}
+	events := &eventReader{counts: new(responseCounts), client: &client}
 	for range maxEvent/len(filler) + 1 {
 		_, _ = events.Write(filler)
 	}
@@ -402,7 +402,7 @@ func BenchmarkEvents(b *testing.B) {
 	events := bytes.SplitAfter(r.body, []byte("\n\n"))
 	b.ReportAllocs()
 	for b.Loop() {
-		reader := &eventReader{counts: new(counts), client: io.Discard}
+		reader := &eventReader{counts: new(responseCounts), client: io.Discard}
 		for _, event := range events {
 			_, _ = reader.Write(event)
 		}

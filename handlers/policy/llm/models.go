@@ -101,7 +101,7 @@ func (l *LLM) eligibleEntries(c *call, routeService string) (all []Entry, _ erro
 
 	for _, entry := range l.Models[c.model] {
 		if !slices.ContainsFunc(c.mentions, func(m mention) bool {
-			return l.resolve(m.name, entry, routeService) == ""
+			return l.resolveModel(m.name, entry, routeService) == ""
 		}) {
 			all = append(all, entry)
 		}
@@ -115,8 +115,9 @@ func (l *LLM) eligibleEntries(c *call, routeService string) (all []Entry, _ erro
 	return l.withTier(c, all)
 }
 
-// resolve returns the name under which the service of the selected entry has a model, or "" if it does not serve it.
-func (l *LLM) resolve(name string, selected Entry, routeService string) string {
+// resolveModel returns the name under which the service of the selected entry has a model, or "" if it does not serve
+// it.
+func (l *LLM) resolveModel(name string, selected Entry, routeService string) string {
 	if l.Models == nil {
 		return name
 	}

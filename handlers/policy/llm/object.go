@@ -13,7 +13,7 @@ const maxMember = 64 << 10
 
 // objectReader reads the reportMembers of a JSON object in constant memory. Embeddings can have hundreds of megabytes.
 type objectReader struct {
-	counts    *counts
+	counts    *responseCounts
 	estimator estimator
 
 	depth             int

@@ -10,7 +10,7 @@ import (
 // request's path does not decide, because rewrites and hooks can send a request to another API.
 var readers = []struct {
 	markers []string
-	read    func(*counts, gjson.Result)
+	read    func(*responseCounts, gjson.Result)
 }{
 	{[]string{"usage.prompt_tokens", "usage.completion_tokens", "x_groq.usage"}, readChat},
 	{[]string{"response.usage", "usage.input_tokens_details"}, readResponses},
@@ -54,7 +54,7 @@ func highestCount(object gjson.Result, paths ...string) (n int) {
 }
 
 // readChat reads OpenAI's Chat Completions, Completions and embeddings, and the servers that imitate them.
-func readChat(c *counts, doc gjson.Result) {
+func readChat(c *responseCounts, doc gjson.Result) {
 	u := firstOf(doc, "usage", "x_groq.usage")
 	input := highestCount(u, "prompt_tokens")
 	output := highestCount(u, "completion_tokens")
@@ -80,7 +80,7 @@ func readChat(c *counts, doc gjson.Result) {
 }
 
 // readResponses reads OpenAI's Responses and images.
-func readResponses(c *counts, doc gjson.Result) {
+func readResponses(c *responseCounts, doc gjson.Result) {
 	u := firstOf(doc, "response.usage", "usage")
 	status := doc.Get("response.status").Str
 
@@ -93,7 +93,7 @@ func readResponses(c *counts, doc gjson.Result) {
 
 // readMessages reads Anthropic's Messages. The counts of message_delta replace those of message_start, and can be
 // lower.
-func readMessages(c *counts, doc gjson.Result) {
+func readMessages(c *responseCounts, doc gjson.Result) {
 	u := firstOf(doc, "message.usage", "usage")
 	if t := messageTokens(u); t.input > 0 {
 		if firstOf(u, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
@@ -140,7 +140,7 @@ func messageTokens(u gjson.Result) tokenCounts {
 }
 
 // readCohere reads Cohere's chat and embed. Only chat has the member tokens, which includes the cached ones.
-func readCohere(c *counts, doc gjson.Result) {
+func readCohere(c *responseCounts, doc gjson.Result) {
 	u := firstOf(doc, "usage", "delta.usage", "meta", "response.meta")
 	units := u.Get("tokens")
 	images := 0
@@ -158,7 +158,7 @@ func readCohere(c *counts, doc gjson.Result) {
 }
 
 // readGemini reads Gemini's Interactions and generateContent. Thoughts are output, and the results of tools are input.
-func readGemini(c *counts, doc gjson.Result) {
+func readGemini(c *responseCounts, doc gjson.Result) {
 	u := firstOf(doc, "usage", "interaction.usage", "usageMetadata")
 	c.output = highestCount(u, "total_output_tokens", "candidatesTokenCount") +
 		highestCount(u, "total_thought_tokens", "thoughtsTokenCount")
@@ -171,14 +171,14 @@ func readGemini(c *counts, doc gjson.Result) {
 }
 
 // readOllama reads Ollama's own chat, generate and embed.
-func readOllama(c *counts, doc gjson.Result) {
+func readOllama(c *responseCounts, doc gjson.Result) {
 	c.input = highestCount(doc, "prompt_eval_count")
 	c.output = highestCount(doc, "eval_count")
 	c.isFinal = true
 }
 
 // readTotal reads embeddings and rerankings that have only a total, such as Voyage's.
-func readTotal(c *counts, doc gjson.Result) {
+func readTotal(c *responseCounts, doc gjson.Result) {
 	total := doc.Get("usage.total_tokens")
 	c.input = clampCount(total.Num)
 	c.isFinal = total.Type == gjson.Number

@@ -75,7 +75,7 @@ func appendID(ids []string, id string) []string {
 // the other form of it, under which there may be some too. Both are "" for an anonymous client.
 type owner struct{ name, alias string }
 
-func (l *LLM) ownerOf(r *http.Request) owner {
+func (l *LLM) objectOwnerOf(r *http.Request) owner {
 	id := request.IdentityOf(r)
 	switch {
 	case id.Subject == "":
@@ -122,7 +122,7 @@ func (l *LLM) storedIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ erro
 // one, because another node may have served that response just now.
 func (l *LLM) requireOwnership(r *http.Request, ids []string) error {
 	namespace := request.StateOf(r).Namespace
-	user := l.ownerOf(r)
+	user := l.objectOwnerOf(r)
 	deadline := time.Now().Add(time.Second)
 	for _, id := range ids {
 		for !l.env.Limiter.Owns(namespace, id, user.name) && !l.env.Limiter.Owns(namespace, id, user.alias) {
@@ -157,7 +157,7 @@ func (l *LLM) checkPath(r *http.Request, kind llmapi.Kind) error {
 		return nil
 	}
 	namespace := request.StateOf(r).Namespace
-	user := l.ownerOf(r)
+	user := l.objectOwnerOf(r)
 
 	for segment := range strings.SplitSeq(r.URL.Path, "/") {
 		if err := l.rejectForeignID(namespace, "The ID", segment, user); err != nil {

@@ -29,9 +29,9 @@ type providerResponse struct {
 	err    error        // the error that has ended body, such as io.EOF
 }
 
-// detach returns a context that ends with that of the client, but lingerTime later if usage is expected. The caller
-// must call release.
-func (u *providerResponse) detach(client context.Context) (ctx context.Context, release func()) {
+// detachContext returns a context that ends with that of the client, but lingerTime later if usage is expected. The
+// caller must call release.
+func (u *providerResponse) detachContext(client context.Context) (ctx context.Context, release func()) {
 	ctx, u.cancel = context.WithCancelCause(context.WithoutCancel(client))
 	stop := context.AfterFunc(client, func() {
 		if u.lingers.Load() {
@@ -59,7 +59,7 @@ func (u *providerResponse) observe(res *http.Response) {
 	if u.meter.filtersBody {
 		res.ContentLength = -1
 	}
-	u.lingers.Store(u.meter.counts.ending)
+	u.lingers.Store(u.meter.counts.awaitsUsage)
 	u.body = res.Body
 	res.Body = u
 }
@@ -91,7 +91,7 @@ func (u *providerResponse) receive(p []byte) (n int) {
 	if u.err != nil {
 		u.meter.end()
 	}
-	u.lingers.Store(u.meter.counts.ending && u.err == nil)
+	u.lingers.Store(u.meter.counts.awaitsUsage && u.err == nil)
 	return n
 }
 
