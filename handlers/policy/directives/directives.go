@@ -1,4 +1,7 @@
 // Package directives implements the policy caddy, which runs Caddyfile directives as a step.
+//
+// directives.go converts and runs them, and allowlist.go decides which directives a resource may use. identity.go finds
+// the request headers that they set or remove, and varies.go whether their responses may be cached.
 package directives
 
 import (
@@ -41,7 +44,7 @@ type Handler struct {
 
 	readsUser bool // whether the text has a placeholder of the authenticated user
 
-	isolated bool  // see [policy.Env.Isolated]
+	isolated bool  // whether it runs in a test, without network or files
 	refusal  error // set instead of handler if the directives must not run
 }
 
@@ -56,7 +59,8 @@ func Spec() policy.Spec {
 // UnmarshalJSON implements [json.Unmarshaler].
 func (h *Handler) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &h.text) }
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. It checks that the directives are allowed, converts them to a subroute, and
+// provisions that in a context which lasts until Cleanup.
 func (h *Handler) Provision(ctx caddy.Context) error {
 	used, err := h.allowed.checkText(h.text)
 	if err != nil {
@@ -102,7 +106,8 @@ func (h *Handler) Cleanup() error {
 	return nil
 }
 
-// AdjustTraits implements [policy.TraitsAdjuster].
+// AdjustTraits implements [policy.TraitsAdjuster]. It derives the traits from the directives that the text uses,
+// including the feature level: what a node's version must support to load the step.
 func (h *Handler) AdjustTraits(t *policy.Traits) {
 	t.IdentityHeaders = identityHeaders(h.text)
 	if resource.PathParams(h.text) != nil {
@@ -116,6 +121,7 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 	t.RewritesPath = slices.ContainsFunc(used, func(name string) bool {
 		return name == "rewrite" || name == "uri" || name == "handle_path"
 	})
+	// The empty allowlist accepts only the default directives, whose effects are known.
 	if _, err := Allowlist(nil).checkText(h.text); err != nil {
 		return // a directive that the server has allowed can do anything
 	}
@@ -131,7 +137,7 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 
 // MayServe reports whether the directives can respond with content, which later guards would not protect.
 func (h *Handler) MayServe() bool {
-	used, err := Allowlist(nil).checkText(h.text)
+	used, err := Allowlist(nil).checkText(h.text) // fails if there is a directive beyond the default ones
 	return err != nil || slices.Contains(used, "respond")
 }
 
@@ -153,12 +159,13 @@ func (h *Handler) Serves() bool {
 func renameGroups(config []byte) (renamed []byte, names []string) {
 	prefix := rand.Text()
 	for _, found := range groupNamePattern.FindAllSubmatch(config, -1) {
-		names = append(names, prefix+string(found[2]))
+		names = append(names, prefix+string(found[2])) // found[2] is the group's old name
 	}
 	return groupNamePattern.ReplaceAll(config, []byte("${1}"+prefix+"${2}${3}")), slices.Compact(names)
 }
 
-// adaptToJSON converts directives to the JSON of a subroute.
+// adaptToJSON converts directives to the JSON of a subroute. It wraps them in a site for Caddy's adapter, and rejects
+// any that configure more than that site's route. Errors refer to the lines of text.
 func adaptToJSON(text string) ([]byte, error) {
 	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt(
 		[]byte("http:// {\nroute {\n"+text+"\n}\n}"), nil,
@@ -206,6 +213,7 @@ func adaptToJSON(text string) ([]byte, error) {
 		}
 	}
 
+	// The wrapper's site has one route, whose one handler is the subroute.
 	for _, server := range adapted.Apps["http"].Servers {
 		if len(server.Routes) == 1 && len(server.Routes[0].Handle) == 1 {
 			return server.Routes[0].Handle[0], nil

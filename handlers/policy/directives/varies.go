@@ -25,7 +25,7 @@ func variesByRequest(text string) bool {
 			line = append(line, d.Val())
 		}
 
-		setsHeader := line[0] == "request_header"
+		setsHeader := line[0] == "request_header" // the directive, then its arguments
 		onlyInformsUpstream := setsHeader && len(line) == 3 && request.IsInformative(line[1])
 		if line[0] == "log_append" || onlyInformsUpstream {
 			continue
@@ -36,6 +36,7 @@ func variesByRequest(text string) bool {
 			if setsHeader {
 				word = userPlaceholder.ReplaceAllString(word, "")
 			}
+			// Placeholders of the URL and of regular expression groups are not counted as varying.
 			if request.VariesByRequest(word, policyinfo.URL|policyinfo.Captures) {
 				return true
 			}

@@ -24,7 +24,7 @@ const (
 type edit struct {
 	operation     operation
 	name, value   string // the name is in canonical form
-	removeWithNil bool   // remove by setting nil, because the server supplies its own value for an absent header
+	removeWithNil bool   // the server would supply its own value for an absent header
 }
 
 // edits are the changes to one message, in order.

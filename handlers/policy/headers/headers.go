@@ -1,4 +1,5 @@
-// Package headers implements the policy headers, which edits headers with literal values.
+// Package headers implements the policy headers, which edits headers with literal values. edits.go validates and
+// applies the edits.
 package headers
 
 import (

@@ -30,11 +30,11 @@ type responseCounts struct {
 	tokenCounts
 	model      string // the model that the response names, or ""
 	iterations []iteration
-	stored     storedRefs
+	stored     storedRefs // the IDs of objects that the provider has stored
 
 	// Only the cost depends on the fields after hasPrices, so they are read only if it is set.
 	hasPrices     bool
-	tier          tier
+	tier          tier        // the provider's service tier, which affects the price
 	images        tokenCounts // the tokens that the response reports for the tool image_generation
 	startedImages int         // how many pictures a stream has announced
 
@@ -47,7 +47,8 @@ type responseCounts struct {
 	outputEstimate int  // estimated number of output tokens
 }
 
-// read updates the counts from a response body or from one event of a stream.
+// read updates the counts from a response body or from one event of a stream. It also notes errors, the model and the
+// IDs of stored objects.
 func (c *responseCounts) read(doc gjson.Result) {
 	problem := firstOf(doc, "error", "response.error")
 	if problem.IsObject() || problem.Str != "" || doc.Get("type").Str == "error" {
@@ -101,6 +102,8 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 	u := policy.Usage{
 		Input: c.input, Cached: c.cached, CacheWrite: c.cacheWrite, Output: c.output, Estimated: !c.isFinal,
 	}
+
+	// Estimate the input if the response does not report it, unless it shows that there was none.
 	inputUnreported := c.input == 0 && c.iterations == nil
 	inputExpected := !c.isFinal || (c.output > 0 && !c.noInput)
 	if inputUnreported && inputExpected {
@@ -111,6 +114,7 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 		u.Output = max(u.Output, c.outputEstimate)
 	}
 
+	// Add the work that Anthropic reports beside the message to the model that has done it.
 	all := []usage{{Usage: u, hourWrite: c.hourWrite}}
 	for _, iter := range c.iterations {
 		total := &all[0]

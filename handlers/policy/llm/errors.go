@@ -25,7 +25,8 @@ var errorKinds = map[int]errorKind{
 	http.StatusGatewayTimeout:        {"timeout_error", "server_error", ""},
 }
 
-// WriteError implements [policy.ErrorWriter].
+// WriteError implements [policy.ErrorWriter]. It writes the error in the format of Anthropic or of OpenAI, whichever
+// the request is for, so that their SDKs understand it.
 func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, message string) {
 	kind := errorKind{anthropicType: invalidRequest, openAIType: invalidRequest}
 	if status >= http.StatusInternalServerError {
@@ -33,7 +34,7 @@ func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, messa
 	}
 	kind = cmp.Or(errorKinds[status], kind)
 
-	if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait > maxRetryAfter {
+	if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait > maxRetryAfter { // so that the SDKs give up instead of waiting
 		w.Header().Set("X-Should-Retry", "false")
 		if status == http.StatusTooManyRequests {
 			kind.openAIType = "insufficient_quota"

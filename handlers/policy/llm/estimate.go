@@ -37,8 +37,8 @@ type estimator struct {
 // add counts the next part, and returns the estimated tokens of all parts so far.
 func (e *estimator) add(p []byte) int {
 	for _, c := range p {
-		// The six bytes of an escaped letter count as three, about as in UTF-8. Escapes that begin with \u00 do not,
-		// because base64 may have them, as in \u002B.
+		// An escape such as \u4e2d has six bytes, but counts as three, about as in UTF-8. Escapes that begin with \u00
+		// are not treated so, because base64 may have them, as in \u002B.
 		e.lastFour = e.lastFour<<8 | uint32(c)
 		afterUnicodeEscape := e.lastFour>>16 == '\\'<<8|'u'
 		if afterUnicodeEscape && uint16(e.lastFour) != '0'<<8|'0' {
@@ -71,7 +71,8 @@ func estimateInput(body []byte, root gjson.Result) int {
 	return max(estimateTokens(e.size), 1)
 }
 
-// deltaOutputSize returns the size of the output in a server-sent event.
+// deltaOutputSize returns the size of the output in a server-sent event, in bytes of text. Comments name the API whose
+// events have each form.
 func deltaOutputSize(event []byte) int {
 	delta := afterMemberName(event, `delta"`)
 	switch {
@@ -83,7 +84,8 @@ func deltaOutputSize(event []byte) int {
 	return outputSize(delta)
 }
 
-// blockOutputSize returns the size of the output in an event without a delta.
+// blockOutputSize returns the size of the output in an event without a delta, such as the start of a tool call or
+// encrypted reasoning. Comments name the API whose events have each type.
 func blockOutputSize(event gjson.Result) int {
 	switch event.Get("type").Str {
 	case "content_block_start": // Messages
@@ -123,10 +125,10 @@ func outputSize(p []byte) (size int) {
 			}
 
 			switch {
-			case i >= len(p), skipDepth > 0 && depth > skipDepth:
-			case !bytes.HasPrefix(skipSpace(p[i+1:]), []byte(":")):
+			case i >= len(p), skipDepth > 0 && depth > skipDepth: // the string is unterminated, or within a skipped member
+			case !bytes.HasPrefix(skipSpace(p[i+1:]), []byte(":")): // a value
 				size += stringSize(name, p[start:i])
-			default:
+			default: // a member's name
 				name = p[start:i]
 				skipDepth = 0
 				switch string(name) {
@@ -140,7 +142,7 @@ func outputSize(p []byte) (size int) {
 			}
 		}
 
-		if depth <= 0 {
+		if depth <= 0 { // the value has ended
 			break
 		}
 	}

@@ -23,7 +23,8 @@ type eventReader struct {
 	partial         []byte    // an incomplete event
 }
 
-// Write implements [io.Writer].
+// Write implements [io.Writer]. It splits the stream into events, counts each, and passes them to the client, if there
+// is one.
 func (e *eventReader) Write(p []byte) (_ int, err error) {
 	data := p
 	scanned := len(e.partial)
@@ -44,7 +45,7 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 			continue
 		}
 
-		if e.countEvent(data[start:scanned]) {
+		if e.countEvent(data[start:scanned]) { // an event with nothing but usage, which is dropped
 			err = e.send(data[sent:start], err)
 			sent = scanned
 		}
@@ -93,7 +94,7 @@ func endsEvent(event []byte) bool {
 	return n == 0 || event[n-1] == '\n'
 }
 
-// countEvent counts an event, and reports whether it is a chunk with nothing but usage.
+// countEvent adds an event to the counts, and reports whether it is a chunk with nothing but usage.
 func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 	if len(event) == 0 {
 		return false
@@ -111,6 +112,7 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 		c.failed = false
 	}
 
+	// The text is probably complete if an event brings no more of it, or has a finish_reason.
 	outputStopped := size == 0 && c.outputEstimate > 0
 	c.awaitsUsage = !c.isFinal && (outputStopped || bytes.HasPrefix(afterMemberName(event, `finish_reason"`), []byte(`"`)))
 

@@ -26,13 +26,14 @@ import (
 // defaultModel stands for a model that neither the request nor the response names.
 const defaultModel = "(default)"
 
-// exchange is a call on its way through the entries of its model.
+// exchange is a call on its way through the entries of its model. A call is a client's request to a language model. An
+// entry is a provider's model and service that can serve it; if one fails, the next is tried.
 type exchange struct {
 	*LLM
 	call     *call
 	state    *request.State
 	service  string // the route's service
-	client   *meter
+	client   *meter // counts what is written to the client
 	provider providerResponse
 
 	entry              Entry  // the entry of the last attempt
@@ -62,8 +63,8 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	ctx, stop := x.provider.detachContext(gateway.Observe(r, x.observeProxyRequest).Context())
 	defer stop()
 	defer x.unreserve()
-	defer l.env.Limiter.ExpectBill(r)()
-	defer x.chargeCall(r) // also if the response breaks off
+	defer l.env.Limiter.ExpectBill(r)() // a shutdown waits until the call has been charged
+	defer x.chargeCall(r)               // also if the response breaks off
 
 	extra.BeforeProxy = x.reserveBudgets
 	extra.Priced = x.checkPriced
@@ -71,7 +72,7 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	// Health matters only if there is a choice, and a rehearsal must not affect it.
 	tracksHealth := len(entries) > 1 && rehearsal.Of(ctx) == nil
 	budgetCount := len(extra.Budgets)
-	for {
+	for { // each round removes one entry, and the last never counts as failed
 		// Take the first entry that is not being skipped, or the first one if all are.
 		i := max(0, slices.IndexFunc(entries, func(e Entry) bool {
 			return !tracksHealth || l.health.claimAttempt(x.healthKey(r, e), c)
@@ -87,7 +88,7 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 		policy.Count(r, failoversCounter, x.model)
 		x.unreserve()
 		entries = slices.Delete(entries, i, i+1)
-		extra.Budgets = extra.Budgets[:budgetCount]
+		extra.Budgets = extra.Budgets[:budgetCount] // drop the budgets that the failed attempt has added
 	}
 }
 
@@ -102,14 +103,14 @@ func (x *exchange) healthKey(r *http.Request, entry Entry) target {
 }
 
 // tryEntry sends out, a copy of the request, to an entry. failed is true if the next entry should be tried, and last
-// says that there is none. If tracked is true, it records the entry's health.
+// says that there is none. If tracksHealth is true, it records whether the entry has worked.
 func (x *exchange) tryEntry(
 	out *http.Request, next caddyhttp.Handler, entry Entry, last, tracksHealth bool,
 ) (failed bool, err error) {
 	attempt := policy.Attempt{Service: entry.Service, Last: last, Observe: x.provider.observe}
 	if tracksHealth {
 		t := x.healthKey(out, entry)
-		earlierFault := x.state.Fault
+		earlierFault := x.state.Fault // a different fault afterwards is this attempt's
 		began := time.Now()
 		attempt.Observe = func(res *http.Response) {
 			x.health.recordResponse(t)
@@ -135,6 +136,7 @@ func (x *exchange) tryEntry(
 	x.state.Extra().Service = entry.Service
 
 	// A service's budget that comes before llm in the chain can be checked only now that the service is known.
+	// Reserving no tokens and no cost just checks it.
 	if x.releaseReservation, err = x.state.Reserve(out.Context(), 0, 0); err != nil {
 		return false, err
 	}
@@ -260,7 +262,8 @@ func (x *exchange) modelIn(body []byte) string {
 	return x.entry.Model
 }
 
-// chargeCall records the owner of a response, and reports its tokens if the provider may charge for them.
+// chargeCall runs when a call has ended. It records which user owns the objects that the provider has stored, and
+// charges the tokens if the provider may charge for them.
 func (x *exchange) chargeCall(r *http.Request) {
 	provider := x.provider.end() // nil if none has responded
 	x.client.end()
@@ -270,14 +273,15 @@ func (x *exchange) chargeCall(r *http.Request) {
 
 	counts := &cmp.Or(provider, x.client).counts
 	all := counts.usageByModel(x.call)
-	// The cases that return are not charged.
+	// Decide whether to charge: the cases that return are not charged.
 	switch {
+	// An error, a provider's response that was not read for counts, or a request that only counts tokens.
 	case all == nil, provider != nil && provider.reader == nil, all[0].Estimated && x.call.kind == llmapi.Counts:
 		return
 
 	case provider != nil, !all[0].Estimated: // a module that responds is charged only what it reports
 
-	case !x.clientLeftAfterSend(r):
+	case !x.clientLeftAfterSend(r): // no provider has worked on it
 		return
 
 	case x.Models == nil: // the client has left before any provider has confirmed the name
@@ -290,7 +294,7 @@ func (x *exchange) chargeCall(r *http.Request) {
 	primary.Model = cmp.Or(x.model, counts.model, defaultModel)
 	x.charge(r, primary, x.priceOf(primary.Model).tierFactor(x.call.tier, counts.tier))
 	for _, u := range tools {
-		x.charge(r, u, 1)
+		x.charge(r, u, 1) // no tier factor
 	}
 	if images := counts.imageTokens(); images != (tokenCounts{}) {
 		x.state.ChargeCost(r.Context(), x.imageCost(images))

@@ -8,7 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 )
 
-// readForm reads a call that uploads audio or images. Its body goes to the provider unchanged.
+// readForm reads a call that uploads audio or images as multipart/form-data: its model, whether it streams, and an
+// estimate of its input. Its body goes to the provider unchanged.
 func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 	c := &call{kind: kind, isForm: true}
 	parts := multipart.NewReader(bytes.NewReader(body), boundary)
@@ -45,7 +46,7 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 	}
 
 	c.inputEstimate = max(estimateTokens(size), 1)
-	c.reservation = c.maxTokens(0, 0)
+	c.reservation = c.maxTokens(0, 0) // a form has no options that limit the output
 	c.original.Store(&body)
 	return c, nil
 }
