@@ -37,18 +37,18 @@ func RandomProject(rnd *rand.Rand) (objs []resource.Object) {
 			add("namespace", "", `{"name":%q,"strictPaths":%t}`, ns, rnd.IntN(2) == 0)
 		}
 
-		routes := rnd.Perm(3)
-		paths := rnd.Perm(4)
+		routeNumbers := rnd.Perm(3)
+		pathNumbers := rnd.Perm(4)
 		for i, name := range randomNames() {
 			add("service", ns, `{"name":%q,"urls":["http://127.0.0.1:%d"]}`, name, 1+rnd.IntN(2))
 			add("module", ns, `{"name":%q,"payload":"ZXhwb3J0IGZ1bmN0aW9uIHJlcXVlc3RNb2RpZmllcigpe30="}`, name)
 			add("route", ns, `{"name":"n%d","paths":["/p%d","/p%d"],"service":%q,"modules":[%[4]q]}`,
-				routes[i], paths[2*i], paths[2*i+1], name)
+				routeNumbers[i], pathNumbers[2*i], pathNumbers[2*i+1], name)
 		}
 
 		for i, name := range randomNames() {
 			add("consumer", ns, `{"name":%q}`, name)
-			add("key", ns, `{"name":"n%d","consumer":%q,"hash":"%064d"}`, routes[i], name, i+1)
+			add("key", ns, `{"name":"n%d","consumer":%q,"hash":"%064d"}`, routeNumbers[i], name, i+1)
 			add("domain", ns, `{"name":%q,"patterns":["h%d-%d.test"]}`, name, nsIndex, i)
 		}
 

@@ -60,9 +60,9 @@ func Pick[T any](items []T, indexes []int) []T {
 // referencedKinds lists the kinds that other resources can use, each before those that it can use itself.
 var referencedKinds = []string{"consumer", "collection", "service", "module", "secret", "namespace"}
 
-// rank returns the position of an operation in the order of applying, lowest first. Deletions come last, when nothing
-// uses their resources any more.
-func (op Op) rank() int {
+// applyOrder returns the position of an operation in the order of applying, lowest first. Deletions come last, when
+// nothing uses their resources any more.
+func (op Op) applyOrder() int {
 	const first, early, routing, bulk = 0, 1, 2, 3
 	documents := bulk + len(resource.All)
 	deletions := documents + 1
@@ -98,10 +98,10 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 		deletions: map[resource.Key]int{},
 	}
 	order := make([]int, len(ops))
-	ranks := make([]int, len(ops))
+	applyOrders := make([]int, len(ops))
 	for i, op := range ops {
 		order[i] = i
-		ranks[i] = op.rank()
+		applyOrders[i] = op.applyOrder()
 		if op.Put == nil {
 			d.deletions[op.Delete] = i
 			continue
@@ -114,7 +114,7 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 		d.sizes[i] = len(data) + len(op.Put.Metadata().Project)
 		d.puts[op.Put.Key()] = i
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return ranks[a] - ranks[b] })
+	slices.SortStableFunc(order, func(a, b int) int { return applyOrders[a] - applyOrders[b] })
 
 	d.startBatch()
 	for _, i := range order {
@@ -122,11 +122,11 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 			continue
 		}
 		group := d.withInseparable(i)
-		if !ops[i].First && !d.fits(group) {
+		if !ops[i].First && !d.fitsLastBatch(group) {
 			d.startBatch()
 		}
 		for _, n := range group {
-			d.add(n)
+			d.addToLastBatch(n)
 		}
 	}
 
@@ -164,15 +164,15 @@ type divider struct {
 
 	assigned []bool // whether an operation is in a batch yet
 	batches  []Batch
-	// current is the set of operations in the last batch and in its dry run, and size is their total in bytes.
-	current map[int]bool
-	size    int
+	// inLastBatch is the set of operations in the last batch and in its dry run, and size is their total in bytes.
+	inLastBatch    map[int]bool
+	lastBatchBytes int
 }
 
 func (d *divider) startBatch() {
 	d.batches = append(d.batches, Batch{})
-	d.current = map[int]bool{}
-	d.size = 0
+	d.inLastBatch = map[int]bool{}
+	d.lastBatchBytes = 0
 }
 
 // withInseparable returns operation i together with those that must not be in a later batch: the changes of what it
@@ -202,27 +202,27 @@ func (d *divider) withInseparable(i int) []int {
 	return group
 }
 
-// fits reports whether the last batch has room for a group of operations, and its dry run for their dependencies.
-// Anything fits into an empty batch.
-func (d *divider) fits(group []int) bool {
+// fitsLastBatch reports whether the last batch has room for a group of operations, and its dry run for their
+// dependencies. Anything fits into an empty batch.
+func (d *divider) fitsLastBatch(group []int) bool {
 	all := slices.Clone(group)
 	for _, i := range group {
 		all = append(all, d.missingDependencies(i)...)
 	}
 
-	size := d.size
+	size := d.lastBatchBytes
 	for _, n := range all {
 		size += d.sizes[n]
 	}
-	return len(d.current) == 0 || (len(d.current)+len(all) <= d.limits.Operations && size <= d.limits.Bytes)
+	return len(d.inLastBatch) == 0 || (len(d.inLastBatch)+len(all) <= d.limits.Operations && size <= d.limits.Bytes)
 }
 
-// add puts operation i into the last batch, and into its dry run together with its dependencies.
-func (d *divider) add(i int) {
+// addToLastBatch puts operation i into the last batch, and into its dry run together with its dependencies.
+func (d *divider) addToLastBatch(i int) {
 	last := &d.batches[len(d.batches)-1]
 	for _, n := range append(d.missingDependencies(i), i) {
-		d.current[n] = true
-		d.size += d.sizes[n]
+		d.inLastBatch[n] = true
+		d.lastBatchBytes += d.sizes[n]
 		if op := d.ops[n]; op.First || !slices.Contains(referencedKinds, op.Delete.Kind) {
 			last.DryRun = append(last.DryRun, n)
 		}
@@ -239,7 +239,7 @@ func (d *divider) missingDependencies(i int) []int {
 	include := func(among map[resource.Key]int, keys []resource.Key) {
 		for _, key := range keys {
 			n, ok := among[key]
-			inEarlierBatch := ok && d.assigned[n] && !d.current[n]
+			inEarlierBatch := ok && d.assigned[n] && !d.inLastBatch[n]
 			if inEarlierBatch && !slices.Contains(all, n) {
 				all = append(all, n)
 			}

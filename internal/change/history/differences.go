@@ -13,11 +13,11 @@ import (
 func Differences(
 	r *state.Reader, rev state.Revision, compare resource.Comparer,
 ) (diffs []resource.Difference, known bool, err error) {
-	before, ok, err := objectOf(r, rev.Key, rev.Before)
+	before, ok, err := decodeVersion(r, rev.Key, rev.Before)
 	if !ok || err != nil {
 		return nil, false, err
 	}
-	after, ok, err := objectOf(r, rev.Key, rev.After)
+	after, ok, err := decodeVersion(r, rev.Key, rev.After)
 	if !ok || err != nil {
 		return nil, false, err
 	}
@@ -42,9 +42,9 @@ func Project(r *state.Reader, rev state.Revision) (string, error) {
 	return resource.ProjectOf(rec.Data), err
 }
 
-// objectOf decodes a resource as it was with a given content. It returns an empty object if the resource did not exist,
-// and false if the history no longer has the content.
-func objectOf(r *state.Reader, key resource.Key, content state.Content) (resource.Object, bool, error) {
+// decodeVersion decodes a resource as it was with a given content. It returns an empty object if the resource did not
+// exist, and false if the history no longer has the content.
+func decodeVersion(r *state.Reader, key resource.Key, content state.Content) (resource.Object, bool, error) {
 	if !content.Exists() {
 		obj := resource.MustKind(key.Kind).New()
 		obj.SetKey(key)

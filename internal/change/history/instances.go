@@ -11,14 +11,14 @@ import (
 
 // instanceWarnings warns about the lists of instances that a restore changes. backup has the data of the backup's
 // lists, and is modified. keep is [state.Command.KeepInstances].
-func instanceWarnings(db *state.DB, backup map[resource.Key][]byte, keep bool) (warnings lint.Findings, err error) {
+func instanceWarnings(db *state.DB, backup map[resource.Key][]byte, keepInstances bool) (warnings lint.Findings, err error) {
 	var replaced, refilled []string
 	err = db.View(func(r *state.Reader) error {
 		for current, err := range r.List(state.Instances, "") {
 			if err != nil {
 				return err
 			}
-			if !keep && !bytes.Equal(current.Data, backup[current.Key]) {
+			if !keepInstances && !bytes.Equal(current.Data, backup[current.Key]) {
 				replaced = append(replaced, current.Key.Namespace+"/"+current.Key.Name)
 			}
 			delete(backup, current.Key)

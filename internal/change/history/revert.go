@@ -73,7 +73,7 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 
 		p := &planner{r: r, undo: u, afterIndex: index, credentials: credentials}
 		for _, rev := range tx.Changes {
-			if err := p.revert(rev); err != nil {
+			if err := p.planRevertOf(rev); err != nil {
 				return err
 			}
 		}
@@ -81,7 +81,7 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 			return errUndecided(index, p.undecided)
 		}
 
-		if err := p.checkReferences(); err != nil {
+		if err := p.addDanglingReferenceProblems(); err != nil {
 			return err
 		}
 
@@ -160,21 +160,21 @@ func (p *planner) err(summary string) error {
 	return resource.Errorf(resource.Conflict, "%s: %s", summary, strings.Join(shortenList(p.problems), "; "))
 }
 
-// revert adds the step that undoes one revision.
-func (p *planner) revert(rev state.Revision) error {
+// planRevertOf adds the step that undoes one revision.
+func (p *planner) planRevertOf(rev state.Revision) error {
 	current, _, err := p.r.Get(rev.Key)
 	if err != nil {
 		return err
 	}
 
-	revives := isCredential(rev.Key) && rev.Before.Exists()
+	revivesCredential := isCredential(rev.Key) && rev.Before.Exists()
 	switch content := state.ContentOf(current.Data); {
 	case content == rev.Before:
 		return nil // it is undone already
-	case revives && p.credentials == "":
+	case revivesCredential && p.credentials == "":
 		p.undecided = append(p.undecided, rev.Key.String())
 		return nil
-	case revives && p.credentials == Keep:
+	case revivesCredential && p.credentials == Keep:
 		outcome := "is left unchanged"
 		if current.Data == nil {
 			outcome = "stays deleted"
@@ -212,9 +212,9 @@ func (p *planner) addStep(key resource.Key, content state.Content, current state
 	return nil
 }
 
-// checkReferences adds a problem for each reference that the steps would leave dangling: one to a resource that they
-// delete, or one from a resource that they restore.
-func (p *planner) checkReferences() error {
+// addDanglingReferenceProblems adds a problem for each reference that the steps would leave dangling: one to a resource
+// that they delete, or one from a resource that they restore.
+func (p *planner) addDanglingReferenceProblems() error {
 	existsAfter := map[resource.Key]bool{} // for the resources that the steps touch
 	for _, step := range p.undo.steps {
 		existsAfter[step.target.Key] = step.target.Data != nil

@@ -16,13 +16,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// maxNamed is how many resources one warning names.
-const maxNamed = 20
+// maxNamesInWarning is how many resources one warning names.
+const maxNamesInWarning = 20
 
-// joinFirstNames joins up to maxNamed names, and says how many more there are. It may overwrite an element of names.
+// joinFirstNames joins up to maxNamesInWarning names, and says how many more there are. It may overwrite an element of
+// names.
 func joinFirstNames(names []string) string {
-	if more := len(names) - maxNamed; more > 0 {
-		names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
+	if more := len(names) - maxNamesInWarning; more > 0 {
+		names = append(names[:maxNamesInWarning], fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(names, ", ")
 }
@@ -38,7 +39,7 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 	}
 	var revivals []revival
 	instanceLists := map[resource.Key][]byte{}
-	consumers := map[resource.Key]bool{} // whether each is suspended in the backup
+	suspendedInBackup := map[resource.Key]bool{} // whether each is suspended in the backup
 	empty := true
 	countsUsage := false // whether a step in the backup can add to the usage report
 
@@ -55,7 +56,7 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 			instanceLists[rec.Key] = bytes.Clone(rec.Data)
 		}
 		if rec.Key.Kind == "consumer" {
-			consumers[rec.Key] = gjson.GetBytes(rec.Data, "suspended").Bool()
+			suspendedInBackup[rec.Key] = gjson.GetBytes(rec.Data, "suspended").Bool()
 		}
 		if !isCredential(rec.Key) {
 			countsUsage = countsUsage || slices.ContainsFunc(gjson.GetBytes(rec.Data, "use").Array(), addsUsage)
@@ -84,7 +85,7 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 			"the backup has no usage, so quotas and the usage report have only what these nodes have counted")
 	}
 
-	var unknown []string
+	var foreignCredentials []string
 	for _, r := range revivals {
 		switch {
 		case header.SealID == db.SealID(): // this cluster, or the one that it was restored or recovered from
@@ -92,19 +93,19 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 				r.key, "", "the restore revives %s, which was %s after the backup", r.key, r.reason,
 			))
 		case r.key.Kind != "secret": // its ciphertext always differs in another cluster
-			unknown = append(unknown, r.key.String())
+			foreignCredentials = append(foreignCredentials, r.key.String())
 		}
 	}
-	if len(unknown) > 0 {
+	if len(foreignCredentials) > 0 {
 		warnings.Add(
 			lint.RevivedCredential,
 			"",
 			"the backup is of another cluster, so it is unknown which of its keys and tokens were revoked after it; the restore makes these valid: %s",
-			joinFirstNames(unknown),
+			joinFirstNames(foreignCredentials),
 		)
 	}
 
-	lifted, err := liftedSuspensions(db, consumers)
+	lifted, err := liftedSuspensions(db, suspendedInBackup)
 	if err != nil {
 		return nil, err
 	}

@@ -49,7 +49,7 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 		if err := p.addStep(key, versions[i].content, current); err != nil {
 			return err
 		}
-		if err := p.checkReferences(); err != nil {
+		if err := p.addDanglingReferenceProblems(); err != nil {
 			return err
 		}
 
@@ -74,13 +74,13 @@ func (p *planner) checkServiceSecret(target, current state.Record, undone []reso
 		return err
 	}
 
-	old := before.(*resource.Service)
-	name := resource.CredentialOf(old).Secret
-	if name == "" || slices.Equal(old.URLs, after.(*resource.Service).URLs) {
+	oldService := before.(*resource.Service)
+	secretName := resource.CredentialOf(oldService).Secret
+	if secretName == "" || slices.Equal(oldService.URLs, after.(*resource.Service).URLs) {
 		return nil
 	}
 
-	key := resource.MustKind("secret").KeyOf(old.Namespace, name)
+	key := resource.MustKind("secret").KeyOf(oldService.Namespace, secretName)
 	secret, found, err := p.r.Get(key)
 	if found && slices.ContainsFunc(undone, func(v resourceVersion) bool { return v.version == secret.Version }) {
 		p.addProblem(

@@ -19,13 +19,13 @@ type Overlay struct {
 	began   time.Time
 	changes map[resource.Key]indexedOp
 
-	hashes      map[keyHash]resource.Key        // the API keys that the candidate stores
-	documents   map[resource.Key][]resource.Key // by collection
-	kinds       map[resource.Key]bool           // the changed kinds, once with and once without a namespace
-	changesData bool                            // see [View.ChangesData]
+	apiKeysByHash map[keyHash]resource.Key        // the API keys that the candidate stores
+	documents     map[resource.Key][]resource.Key // by collection
+	changedKinds  map[resource.Key]bool           // the changed kinds, once with and once without a namespace
+	changesData   bool                            // see [View.ChangesData]
 
-	readers sync.Map // a set of [moduleReader]
-	ended   atomic.Bool
+	modulesThatReadChanges sync.Map // a set of [moduleReader]
+	ended                  atomic.Bool
 }
 
 // indexedOp is one operation of the candidate.
@@ -46,11 +46,11 @@ type keyHash struct{ namespace, hash string }
 // New indexes the operations of a candidate that began at the given time.
 func New(ops []state.Op, began time.Time) (*Overlay, error) {
 	o := &Overlay{
-		began:     began,
-		changes:   map[resource.Key]indexedOp{},
-		hashes:    map[keyHash]resource.Key{},
-		documents: map[resource.Key][]resource.Key{},
-		kinds:     map[resource.Key]bool{},
+		began:         began,
+		changes:       map[resource.Key]indexedOp{},
+		apiKeysByHash: map[keyHash]resource.Key{},
+		documents:     map[resource.Key][]resource.Key{},
+		changedKinds:  map[resource.Key]bool{},
 	}
 	for _, op := range ops {
 		if op.Only {
@@ -58,8 +58,8 @@ func New(ops []state.Op, began time.Time) (*Overlay, error) {
 		}
 
 		o.changes[op.Key] = indexedOp{Op: op, position: len(o.changes)}
-		o.kinds[resource.Key{Kind: op.Key.Kind, Namespace: op.Key.Namespace}] = true
-		o.kinds[resource.Key{Kind: op.Key.Kind}] = true
+		o.changedKinds[resource.Key{Kind: op.Key.Kind, Namespace: op.Key.Namespace}] = true
+		o.changedKinds[resource.Key{Kind: op.Key.Kind}] = true
 		if !slices.Contains([]string{"route", "module", "namespace", "domain"}, op.Key.Kind) {
 			o.changesData = true
 		}
@@ -71,7 +71,7 @@ func New(ops []state.Op, began time.Time) (*Overlay, error) {
 			if err != nil {
 				return nil, err
 			}
-			o.hashes[keyHash{op.Key.Namespace, obj.(*resource.APIKey).Hash}] = op.Key
+			o.apiKeysByHash[keyHash{op.Key.Namespace, obj.(*resource.APIKey).Hash}] = op.Key
 		}
 	}
 	return o, nil
@@ -105,7 +105,7 @@ func (o *Overlay) Deletes(key resource.Key) bool { return o.changes[key].Delete 
 // stands for all.
 func (o *Overlay) ChangesAny(namespace string, kinds ...string) bool {
 	return slices.ContainsFunc(kinds, func(kind string) bool {
-		return o.kinds[resource.Key{Kind: kind, Namespace: namespace}]
+		return o.changedKinds[resource.Key{Kind: kind, Namespace: namespace}]
 	})
 }
 
@@ -216,15 +216,15 @@ func (v *View) SharesCache(namespace string) {
 
 // noteIfReader sets v.ranReader if the module has read a changed resource before.
 func (v *View) noteIfReader(key moduleReader) {
-	if _, ok := v.overlay.readers.Load(key); ok {
+	if _, ok := v.overlay.modulesThatReadChanges.Load(key); ok {
 		v.ranReader.Store(true)
 	}
 }
 
 // addReader records that a module has read a changed resource. A read in the canary counts for the other requests too.
 func (o *Overlay) addReader(key moduleReader) {
-	o.readers.Store(key, true)
-	o.readers.Store(moduleReader{namespace: key.namespace, module: key.module, inCanary: false}, true)
+	o.modulesThatReadChanges.Store(key, true)
+	o.modulesThatReadChanges.Store(moduleReader{namespace: key.namespace, module: key.module, inCanary: false}, true)
 }
 
 // RanReader reports whether the request has run a module that read a changed resource for an earlier request. The
@@ -249,7 +249,7 @@ func (v *View) Documents(collection resource.Key) []resource.Key {
 
 // Key returns the API key with a hash, if the candidate stores one.
 func (v *View) Key(namespace, hash string) (key resource.Key, ok bool) {
-	key, ok = v.overlay.hashes[keyHash{namespace, hash}]
+	key, ok = v.overlay.apiKeysByHash[keyHash{namespace, hash}]
 	return key, ok
 }
 
