@@ -13,6 +13,7 @@ import (
 // RandomProject returns one version of the project shop, in dependency order. Names, paths and hashes come from small
 // pools, so that two versions differ by renames, splits, moves and removals of every kind. The paths begin with /p.
 func RandomProject(rnd *rand.Rand) (objs []resource.Object) {
+	// randomNames returns up to two of the names n0, n1 and n2.
 	randomNames := func() (names []string) {
 		for _, n := range rnd.Perm(3)[:rnd.IntN(3)] {
 			names = append(names, fmt.Sprint("n", n))
@@ -41,6 +42,7 @@ func RandomProject(rnd *rand.Rand) (objs []resource.Object) {
 		pathNumbers := rnd.Perm(4)
 		for i, name := range randomNames() {
 			add("service", ns, `{"name":%q,"urls":["http://127.0.0.1:%d"]}`, name, 1+rnd.IntN(2))
+			// The payload is "export function requestModifier(){}" in base64.
 			add("module", ns, `{"name":%q,"payload":"ZXhwb3J0IGZ1bmN0aW9uIHJlcXVlc3RNb2RpZmllcigpe30="}`, name)
 			add("route", ns, `{"name":"n%d","paths":["/p%d","/p%d"],"service":%q,"modules":[%[4]q]}`,
 				routeNumbers[i], pathNumbers[2*i], pathNumbers[2*i+1], name)

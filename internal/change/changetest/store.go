@@ -49,7 +49,7 @@ func New(tb testing.TB) *Store {
 func (s *Store) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
 	cmd := state.Command{Ops: ops}
 	origin := state.OriginOf(ctx)
-	if origin.Keeps(ops) {
+	if origin.Keeps(ops) { // the history keeps this command
 		cmd.Origin = &origin
 	}
 
@@ -79,6 +79,7 @@ func (s *Store) Apply(cmd state.Command) (outcome state.Outcome) {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// A large command takes several log entries, and the last one has its outcome.
 	for _, part := range state.Split(data) {
 		s.index++
 		outcome = s.db.Apply([]state.Entry{{Index: s.index, Term: 1, Data: part}})[0]

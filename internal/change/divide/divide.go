@@ -75,6 +75,7 @@ func (op Op) applyOrder() int {
 		return deletions + 1 + slices.Index(referencedKinds, op.Delete.Kind)
 	}
 
+	// The stage of a kind says when its resources are stored: before those that affect routing, or after them.
 	switch kind := resource.MustKind(op.Put.Key().Kind); kind.Stage {
 	case resource.StageFirst:
 		return early
@@ -122,7 +123,7 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 			continue
 		}
 		group := d.withInseparable(i)
-		if !ops[i].First && !d.fitsLastBatch(group) {
+		if !ops[i].First && !d.fitsLastBatch(group) { // such deletions all stay in the first batch
 			d.startBatch()
 		}
 		for _, n := range group {
@@ -164,7 +165,7 @@ type divider struct {
 
 	assigned []bool // whether an operation is in a batch yet
 	batches  []Batch
-	// inLastBatch is the set of operations in the last batch and in its dry run, and size is their total in bytes.
+	// inLastBatch is the set of operations in the last batch and in its dry run, and lastBatchBytes is their size.
 	inLastBatch    map[int]bool
 	lastBatchBytes int
 }
@@ -223,6 +224,7 @@ func (d *divider) addToLastBatch(i int) {
 	for _, n := range append(d.missingDependencies(i), i) {
 		d.inLastBatch[n] = true
 		d.lastBatchBytes += d.sizes[n]
+		// The dry run omits the deletion of a resource that may still be in use until earlier batches are applied.
 		if op := d.ops[n]; op.First || !slices.Contains(referencedKinds, op.Delete.Kind) {
 			last.DryRun = append(last.DryRun, n)
 		}

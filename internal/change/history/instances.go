@@ -10,7 +10,7 @@ import (
 )
 
 // instanceWarnings warns about the lists of instances that a restore changes. backup has the data of the backup's
-// lists, and is modified. keep is [state.Command.KeepInstances].
+// lists, and is modified. With keepInstances, the restore leaves the lists that are stored now as they are.
 func instanceWarnings(db *state.DB, backup map[resource.Key][]byte, keepInstances bool) (warnings lint.Findings, err error) {
 	var replaced, refilled []string
 	err = db.View(func(r *state.Reader) error {

@@ -85,6 +85,7 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 			return err
 		}
 
+		// All that is left to revert are credentials, and those are to be kept.
 		if len(u.steps) == 0 && len(p.problems) == 0 && len(u.Warnings) > 0 {
 			return resource.Errorf(
 				resource.Conflict, "nothing to revert: %s", strings.Join(u.Warnings.Messages(), "; "),
@@ -121,7 +122,7 @@ func (u *Undo) Changes(w *change.Writer) ([]change.Change, error) {
 	var changes []change.Change
 	for _, step := range u.steps {
 		c := change.Change{Key: step.target.Key, If: step.cond}
-		if step.target.Data != nil {
+		if step.target.Data != nil { // otherwise the step is a deletion
 			var err error
 			if c, err = w.RestoreChange(step.target, step.cond); err != nil {
 				return nil, err
@@ -160,7 +161,8 @@ func (p *planner) err(summary string) error {
 	return resource.Errorf(resource.Conflict, "%s: %s", summary, strings.Join(shortenList(p.problems), "; "))
 }
 
-// planRevertOf adds the step that undoes one revision.
+// planRevertOf adds the step that undoes one revision, which is the change of one resource in a transaction. If that is
+// not possible or not wanted, it records a problem, a warning or a missing choice instead.
 func (p *planner) planRevertOf(rev state.Revision) error {
 	current, _, err := p.r.Get(rev.Key)
 	if err != nil {
@@ -221,6 +223,7 @@ func (p *planner) addDanglingReferenceProblems() error {
 	}
 
 	for _, step := range p.undo.steps {
+		// The step deletes the resource, so nothing that stays may refer to it.
 		if step.target.Data == nil {
 			for user, err := range p.r.Referrers(step.target.Key) {
 				if err != nil {
@@ -236,6 +239,7 @@ func (p *planner) addDanglingReferenceProblems() error {
 			continue
 		}
 
+		// The step restores the resource, so all that it refers to must exist.
 		obj, err := step.target.Object()
 		if err != nil {
 			return err
@@ -262,7 +266,7 @@ func (p *planner) addDanglingReferenceProblems() error {
 func (p *planner) describeLastChange(key resource.Key, hint string) string {
 	if p.lastChange == nil {
 		p.lastChange = map[resource.Key]*state.Transaction{}
-		for tx, err := range p.r.History(0) {
+		for tx, err := range p.r.History(0) { // newest first, so the first transaction of each resource wins
 			if err != nil || tx.Index <= p.afterIndex {
 				break
 			}

@@ -39,7 +39,7 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 	}
 	var revivals []revival
 	instanceLists := map[resource.Key][]byte{}
-	suspendedInBackup := map[resource.Key]bool{} // whether each is suspended in the backup
+	suspendedInBackup := map[resource.Key]bool{} // has all consumers of the backup
 	empty := true
 	countsUsage := false // whether a step in the backup can add to the usage report
 
@@ -87,6 +87,7 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 
 	var foreignCredentials []string
 	for _, r := range revivals {
+		// The seal ID identifies a cluster's encryption, and survives a restore.
 		switch {
 		case header.SealID == db.SealID(): // this cluster, or the one that it was restored or recovered from
 			warnings = append(warnings, lint.RevivedCredential.At(
@@ -177,9 +178,10 @@ func revocationReason(db *state.DB, rec state.Record) (string, error) {
 	current, _ := grantOf(storedObj)
 	switch {
 	case !old.expires.IsZero() && old.expires.Before(time.Now()):
-		return "", nil
+		return "", nil // it has expired, so restoring it allows nothing
 	case storedObj == nil:
 		return "deleted", nil
+		// A key or token is compared by its hash, and a secret by the ciphertext of its only secret field.
 	case old.hash != current.hash,
 		!isKeyOrToken && *resource.SecretFields(backupObj)[0].Value != *resource.SecretFields(storedObj)[0].Value:
 		return "replaced", nil

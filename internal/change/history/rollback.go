@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// Rollback restores a version of one resource, even if the resource was deleted. Version 0 selects the latest version
-// that differs from the current content.
+// Rollback plans the return of one resource to an earlier version, even if the resource was deleted. Version 0 selects
+// the latest version that differs from the current content.
 func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 	u := &Undo{}
 	return u, db.View(func(r *state.Reader) error {
@@ -54,6 +54,7 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 		}
 
 		if key.Kind == "service" && current.Data != nil && len(u.steps) > 0 {
+			// The versions are ordered newest first, so those before i are the ones that the rollback undoes.
 			if err := p.checkServiceSecret(u.steps[0].target, current, versions[:i]); err != nil {
 				return err
 			}
@@ -99,7 +100,7 @@ type resourceVersion struct {
 
 // versionsOf lists the versions of a resource that the history knows, the newest one first.
 func versionsOf(r *state.Reader, key resource.Key) (versions []resourceVersion, err error) {
-	for tx, err := range r.History(0) {
+	for tx, err := range r.History(0) { // 0 starts at the latest transaction
 		if err != nil {
 			return nil, err
 		}

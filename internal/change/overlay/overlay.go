@@ -53,7 +53,7 @@ func New(ops []state.Op, began time.Time) (*Overlay, error) {
 		changedKinds:  map[resource.Key]bool{},
 	}
 	for _, op := range ops {
-		if op.Only {
+		if op.Only { // a mere precondition
 			continue
 		}
 
@@ -263,6 +263,7 @@ func (v *View) Get(r *state.Reader, key resource.Key) (state.Record, bool, error
 
 	op := v.overlay.changes[key]
 	switch {
+	// The operation's precondition has the version that was stored when the candidate began.
 	case stored.Version != op.If.Version:
 		return stored, found, nil
 	case op.Delete, !op.Expires.IsZero() && op.Expires.Before(time.Now()):
@@ -275,6 +276,7 @@ func (v *View) Get(r *state.Reader, key resource.Key) (state.Record, bool, error
 	if found {
 		rec.CreatedAt = stored.CreatedAt
 	}
+	// An increment applies to the stored document, or to the candidate's initial data if there is none.
 	if op.Increment != nil {
 		if found {
 			rec.Data = stored.Data
