@@ -14,15 +14,15 @@ import (
 
 // call is one request on the fast path or in a reverse proxy.
 type call struct {
-	exchange     *upstream.Exchange
-	w            http.ResponseWriter
-	out          http.Request // with the header for the upstream, before the changes of a `proxy` object
-	via          upstream.Via
-	selector     *selector // nil for round robin
-	cookie       string    // the Set-Cookie value that selector has added, or ""
-	buffer       int64     // the option response_buffers
-	ref          ref       // on the service's proxy, if it has one
-	placeholders proxyPlaceholders
+	exchange           *upstream.Exchange
+	w                  http.ResponseWriter
+	out                http.Request // with the header for the upstream, before the changes of a `proxy` object
+	via                upstream.Via
+	selector           *selector // nil for round robin
+	stickyCookie       string    // the Set-Cookie value that selector has added, or ""
+	responseBufferSize int64     // the option response_buffers
+	ref                ref       // on the service's proxy, if it has one
+	placeholders       proxyPlaceholders
 }
 
 // newCall prepares r to be sent through t.
@@ -45,30 +45,30 @@ func newCall(t *transports, w http.ResponseWriter, r *http.Request) *call {
 
 // Pick implements [upstream.Picker].
 func (c *call) Pick(eligible []*upstream.Target) *upstream.Target {
-	c.dropCookie()
+	c.dropStickyCookie()
 	cookiesBefore := len(c.w.Header()["Set-Cookie"])
 	t := c.selector.pick(eligible, &c.out, c.w)
 	if cookies := c.w.Header()["Set-Cookie"]; len(cookies) > cookiesBefore {
-		c.cookie = cookies[cookiesBefore]
+		c.stickyCookie = cookies[cookiesBefore]
 	}
 	return t
 }
 
-// dropCookie removes the cookie that the selector has added, so that a sticky session does not move to an upstream that
-// has failed to serve the request.
-func (c *call) dropCookie() {
-	if c.cookie == "" {
+// dropStickyCookie removes the cookie that the selector has added, so that a sticky session does not move to an
+// upstream that has failed to serve the request.
+func (c *call) dropStickyCookie() {
+	if c.stickyCookie == "" {
 		return
 	}
 
 	h := c.w.Header()
 	h["Set-Cookie"] = slices.DeleteFunc(slices.Clone(h["Set-Cookie"]), func(v string) bool {
-		return v == c.cookie
+		return v == c.stickyCookie
 	})
 	if len(h["Set-Cookie"]) == 0 {
 		delete(h, "Set-Cookie")
 	}
-	c.cookie = ""
+	c.stickyCookie = ""
 }
 
 // roundTrip sends the request, with retries, and records the response for the placeholders.
@@ -83,7 +83,7 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	upstreamFailed := err != nil && c.exchange.Attempts.Outcome == tail.Upstream
 	upstreamDeclined := err == nil && slices.Contains(c.exchange.Service.Resource.RetryOn, res.StatusCode)
 	if upstreamFailed || upstreamDeclined {
-		c.dropCookie()
+		c.dropStickyCookie()
 	}
 
 	if err != nil {
@@ -100,8 +100,8 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	if res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil && h["Content-Type"] == nil {
 		h["Content-Type"] = nil // net/http would guess a type despite nosniff
 	}
-	if c.buffer > 0 && !isOpenEnded(res) {
-		upstream.Prefetch(res, c.buffer)
+	if c.responseBufferSize > 0 && !isOpenEnded(res) {
+		upstream.Prefetch(res, c.responseBufferSize)
 	}
 	return res, nil
 }
@@ -112,4 +112,4 @@ func isOpenEnded(res *http.Response) bool {
 		upstream.IsRPCStream(res.Header)
 }
 
-func (c *call) end() { c.placeholders.took = time.Since(c.placeholders.began) }
+func (c *call) recordDuration() { c.placeholders.took = time.Since(c.placeholders.began) }

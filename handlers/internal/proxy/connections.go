@@ -71,15 +71,15 @@ func newTransports(ctx caddy.Context, filter egress.Filter) *transports {
 
 // Send implements [upstream.Transport].
 func (t *transports) Send(r *http.Request, key upstream.TransportKey, a *http1.Attempt) (*http.Response, error) {
-	pool, err := t.get(key)
+	pool, err := t.poolFor(key)
 	if err != nil {
 		return nil, err
 	}
 	return pool.Send(r, a)
 }
 
-// get returns the pool for key, and creates it on first use.
-func (t *transports) get(key upstream.TransportKey) (*connPool, error) {
+// poolFor returns the pool for key, and creates it on first use.
+func (t *transports) poolFor(key upstream.TransportKey) (*connPool, error) {
 	t.mu.RLock()
 	pool := t.byKey[key]
 	t.mu.RUnlock()
@@ -109,15 +109,15 @@ func (t *transports) get(key upstream.TransportKey) (*connPool, error) {
 
 	// Without renewal, the pool of a certificate that has been replaced would stay for ever. A pool with a limit on its
 	// connections is never renewed, because the old and the new one together could exceed the limit.
-	goesStale := key.Named || key.GRPC || key.Certificate != nil
-	if goesStale && pool.fallback.MaxConnsPerHost == 0 {
-		time.AfterFunc(t.dnsRefresh, func() { t.renew(key, pool, cancel) })
+	needsRenewal := key.Named || key.GRPC || key.Certificate != nil
+	if needsRenewal && pool.fallback.MaxConnsPerHost == 0 {
+		time.AfterFunc(t.dnsRefresh, func() { t.retirePool(key, pool, cancel) })
 	}
 	return pool, nil
 }
 
-// renew makes later requests use a new pool. The old connections close when their requests end.
-func (t *transports) renew(key upstream.TransportKey, old *connPool, cancel context.CancelFunc) {
+// retirePool makes later requests use a new pool. The old connections close when their requests end.
+func (t *transports) retirePool(key upstream.TransportKey, old *connPool, cancel context.CancelFunc) {
 	t.mu.Lock()
 	delete(t.byKey, key)
 	t.mu.Unlock()

@@ -60,7 +60,7 @@ func newTestTransports(t *testing.T, h http.HandlerFunc) (_ *transports, url str
 
 // get sends a request through the pool for key and returns the response body.
 func get(ctx context.Context, conns *transports, key upstream.TransportKey, url string) (string, error) {
-	rt, err := conns.get(key)
+	rt, err := conns.poolFor(key)
 	if err != nil {
 		return "", err
 	}

@@ -29,8 +29,8 @@ func newFastPath(logger *zap.Logger) *fastPath {
 	return &fastPath{logger}
 }
 
-// accepts reports whether a client's request can take the fast path.
-func (f *fastPath) accepts(r *http.Request) bool {
+// acceptsClientRequest reports whether a client's request can take the fast path.
+func (f *fastPath) acceptsClientRequest(r *http.Request) bool {
 	_, _, err := net.SplitHostPort(r.RemoteAddr)
 	return err == nil && f.supports(r)
 }
@@ -81,7 +81,7 @@ func fastPathSupports(proxyJSON json.RawMessage) bool {
 
 // forward proxies the request of a call, and copies the response to the client.
 func (f *fastPath) forward(c *call) error {
-	defer c.end()
+	defer c.recordDuration()
 
 	r := &c.out
 	if r.ContentLength == 0 {

@@ -36,7 +36,7 @@ func UpstreamHeader(r *http.Request) http.Header {
 	}
 
 	setForwarded(h, r)
-	h["Via"] = append(h["Via"], via(r.ProtoMajor, r.ProtoMinor))
+	h["Via"] = append(h["Via"], viaHeader(r.ProtoMajor, r.ProtoMinor))
 	return h
 }
 
@@ -54,7 +54,7 @@ func setForwarded(h http.Header, r *http.Request) {
 	if trusted, _ := caddyhttp.GetVar(r.Context(), caddyhttp.TrustedProxyVarKey).(bool); trusted {
 		if prior := strings.Join(h["X-Forwarded-For"], ", "); prior != "" {
 			values[0] = prior
-			if r.RemoteAddr != localAddr {
+			if r.RemoteAddr != inProcessAddr {
 				values[0] += ", " + client
 			}
 		}
@@ -69,13 +69,13 @@ func setForwarded(h http.Header, r *http.Request) {
 	h["X-Forwarded-For"] = values[0:1:1]
 	h["X-Forwarded-Proto"] = values[1:2:2]
 	h["X-Forwarded-Host"] = values[2:3:3]
-	if r.RemoteAddr == localAddr && values[0] == "" {
+	if r.RemoteAddr == inProcessAddr && values[0] == "" {
 		delete(h, "X-Forwarded-For")
 	}
 }
 
-// via returns the Via header for an HTTP version.
-func via(major, minor int) string {
+// viaHeader returns the Via header for an HTTP version.
+func viaHeader(major, minor int) string {
 	if major == 1 && minor == 1 {
 		return "1.1 Caddy"
 	}

@@ -16,7 +16,7 @@ import (
 func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 	h := w.Header()
 	delete(h, "Server") // only the upstream's Server header is sent
-	h["Via"] = append(h["Via"], via(res.ProtoMajor, res.ProtoMinor))
+	h["Via"] = append(h["Via"], viaHeader(res.ProtoMajor, res.ProtoMinor))
 	copyEndToEnd(h, res.Header)
 
 	announced := len(res.Trailer)

@@ -35,12 +35,12 @@ import (
 //
 // Each configuration has one Proxy. After a reload, requests and WebSockets finish on the one that accepted them.
 type Proxy struct {
-	ctx        caddy.Context
-	handler    *reverseproxy.Handler
-	fastPath   *fastPath // nil if it is disabled
-	transports *transports
-	events     *caddyevents.App
-	counter    *caddycompat.RequestCounter // nil if this version of Caddy has no such counter
+	ctx            caddy.Context
+	handler        *reverseproxy.Handler
+	fastPath       *fastPath // nil if it is disabled
+	transports     *transports
+	events         *caddyevents.App
+	requestCounter *caddycompat.RequestCounter // nil if this version of Caddy has no such counter
 
 	mu       sync.Mutex
 	services map[[sha256.Size]byte]*serviceProxy // for services with a `proxy` object
@@ -61,7 +61,7 @@ func New(ctx caddy.Context, filter egress.Filter) (*Proxy, error) {
 	}
 
 	var counterErr, err error
-	p.counter, counterErr = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]())
+	p.requestCounter, counterErr = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]())
 	if counterErr != nil {
 		ctx.Logger().Warn(
 			"this version of Caddy has changed: least_conn and random_choose select at random", zap.Error(counterErr),
@@ -74,7 +74,7 @@ func New(ctx caddy.Context, filter egress.Filter) (*Proxy, error) {
 		err = ctx.GetMetricsRegistry().Register(caddycompat.HealthCollector(p.healthByAddress))
 	}
 
-	useExchange(p.handler)
+	delegateToExchange(p.handler)
 	if err = errors.Join(err, caddycompat.Provision(ctx, p.handler)); err != nil {
 		return nil, fmt.Errorf("reverse proxy: %w", err)
 	}
@@ -94,7 +94,7 @@ func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	c := newCall(p.transports, w, r)
-	if p.fastPath.accepts(r) {
+	if p.fastPath.acceptsClientRequest(r) {
 		return p.fastPath.forward(c)
 	}
 	return c.serveWith(p.handler, r)
@@ -125,7 +125,7 @@ func (p *Proxy) Close() {
 	if caddy.Exiting() {
 		allProxies.shutdown()
 	}
-	p.keep(nil)
+	p.syncServiceProxies(nil)
 	p.transports.close()
 }
 
@@ -135,12 +135,12 @@ func (p *Proxy) Keep(services []*upstream.Proxied) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.closed {
-		p.keep(services)
+		p.syncServiceProxies(services)
 	}
 }
 
-// keep creates the missing proxies and retires the unused ones. The caller holds mu.
-func (p *Proxy) keep(services []*upstream.Proxied) {
+// syncServiceProxies creates the missing proxies and retires the unused ones. The caller holds mu.
+func (p *Proxy) syncServiceProxies(services []*upstream.Proxied) {
 	p.current = services
 	inUse := make(map[[sha256.Size]byte]bool, len(services))
 	for _, service := range services {

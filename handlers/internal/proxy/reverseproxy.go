@@ -19,8 +19,8 @@ type viaExchange struct{}
 
 type callKey struct{}
 
-// useExchange sets up a reverse proxy before it is provisioned.
-func useExchange(h *reverseproxy.Handler) {
+// delegateToExchange sets up a reverse proxy before it is provisioned.
+func delegateToExchange(h *reverseproxy.Handler) {
 	h.Transport = viaExchange{}
 	h.LoadBalancing = &reverseproxy.LoadBalancing{SelectionPolicy: viaExchange{}}
 	h.TransportRaw = nil
@@ -36,7 +36,7 @@ func (c *call) serveWith(h *reverseproxy.Handler, r *http.Request) error {
 			repl.Delete(proxyPrefix + "retries")
 			repl.DeleteByPrefix(proxyPrefix + "upstream.latency")
 		}
-		c.end()
+		c.recordDuration()
 	}()
 	return request.WithStatus(allProxies.serve(h, c.w, r.WithContext(context.WithValue(ctx, callKey{}, c))))
 }

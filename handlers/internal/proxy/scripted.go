@@ -15,19 +15,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// scripted is a [Proxy] for the requests of scripts and health checks, which Caddy has not prepared.
-type scripted struct{ *Proxy }
+// scriptForwarder is a [Proxy] for the requests of scripts and health checks, which Caddy has not prepared.
+type scriptForwarder struct{ *Proxy }
 
 // Scripted returns the forwarder for requests that scripts make.
-func (p *Proxy) Scripted() upstream.Forwarder { return scripted{p} }
+func (p *Proxy) Scripted() upstream.Forwarder { return scriptForwarder{p} }
 
-// localAddr is the remote address of a request from this process. As for a Unix socket, X-Forwarded-For omits it.
-const localAddr = "@"
+// inProcessAddr is the remote address of a request from this process. As for a Unix socket, X-Forwarded-For omits it.
+const inProcessAddr = "@"
 
-// prepareScripted gives r the context that Caddy's proxy and transport expect. A mirrored request keeps its client. w
-// is nil on the fast path.
-func prepareScripted(w http.ResponseWriter, r *http.Request) *http.Request {
-	r.RemoteAddr = cmp.Or(r.RemoteAddr, localAddr)
+// prepareScriptRequest gives r the context that Caddy's proxy and transport expect. A mirrored request keeps its
+// client. w is nil on the fast path.
+func prepareScriptRequest(w http.ResponseWriter, r *http.Request) *http.Request {
+	r.RemoteAddr = cmp.Or(r.RemoteAddr, inProcessAddr)
 	r.Host = cmp.Or(r.Host, r.URL.Host)
 	if r.ProtoMajor == 0 { // as after a redirect
 		r.Proto = "HTTP/1.1"
@@ -35,7 +35,7 @@ func prepareScripted(w http.ResponseWriter, r *http.Request) *http.Request {
 		r.ProtoMinor = 1
 	}
 
-	if w == nil && r.RemoteAddr == localAddr { // there is no client to look up, and nothing reads placeholders
+	if w == nil && r.RemoteAddr == inProcessAddr { // there is no client to look up, and nothing reads placeholders
 		ctx := context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer())
 		vars := map[string]any{caddyhttp.TrustedProxyVarKey: true}
 		return r.WithContext(context.WithValue(ctx, caddyhttp.VarsCtxKey, vars))
@@ -47,27 +47,27 @@ func prepareScripted(w http.ResponseWriter, r *http.Request) *http.Request {
 	}
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, server)
 	redact.MarkScripted(r)
-	if r.RemoteAddr == localAddr {
+	if r.RemoteAddr == inProcessAddr {
 		caddyhttp.SetVar(r.Context(), caddyhttp.TrustedProxyVarKey, true) // the script may set X-Forwarded-*
 	}
 	return r
 }
 
 // Forward implements [upstream.Forwarder].
-func (s scripted) Forward(w http.ResponseWriter, r *http.Request) error {
-	return s.Proxy.Forward(w, prepareScripted(w, r))
+func (s scriptForwarder) Forward(w http.ResponseWriter, r *http.Request) error {
+	return s.Proxy.Forward(w, prepareScriptRequest(w, r))
 }
 
 // CanSend implements [upstream.Sender].
-func (s scripted) CanSend(r *http.Request) bool {
+func (s scriptForwarder) CanSend(r *http.Request) bool {
 	onlyReads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	bodyless := r.Body == nil || r.Body == http.NoBody
 	return onlyReads && bodyless && s.fastPath.supports(r)
 }
 
 // Send implements [upstream.Sender] with the fast path.
-func (s scripted) Send(r *http.Request, done func()) (*http.Response, error) {
-	r = prepareScripted(nil, r)
+func (s scriptForwarder) Send(r *http.Request, done func()) (*http.Response, error) {
+	r = prepareScriptRequest(nil, r)
 	r.Header = UpstreamHeader(r)
 	r.Body = nil
 
@@ -80,7 +80,7 @@ func (s scripted) Send(r *http.Request, done func()) (*http.Response, error) {
 	}
 
 	header := make(http.Header, len(res.Header)+1)
-	header["Via"] = []string{via(res.ProtoMajor, res.ProtoMinor)}
+	header["Via"] = []string{viaHeader(res.ProtoMajor, res.ProtoMinor)}
 	copyEndToEnd(header, res.Header)
 	res.Header = header
 	res.Body = &countedBody{ReadCloser: res.Body, done: done, stop: context.AfterFunc(r.Context(), done)}
@@ -88,17 +88,17 @@ func (s scripted) Send(r *http.Request, done func()) (*http.Response, error) {
 }
 
 // Probe implements [upstream.Prober].
-func (s scripted) Probe(
+func (s scriptForwarder) Probe(
 	service *upstream.Proxied, key upstream.TransportKey, r *http.Request,
 ) (res *http.Response, err error) {
 	r = r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer()))
 	err = s.withServiceProxy(service, func(proxy *serviceProxy) error {
-		pool, err := proxy.transports.get(key)
+		pool, err := proxy.transports.poolFor(key)
 
 		// A check gets a pool of its own if it closes its connection, or if the service's pool has a connection limit.
 		key.Check = err == nil && (r.Close || pool.fallback.MaxConnsPerHost > 0)
 		if key.Check {
-			pool, err = proxy.transports.get(key)
+			pool, err = proxy.transports.poolFor(key)
 		}
 
 		if err == nil {
@@ -110,7 +110,7 @@ func (s scripted) Probe(
 }
 
 // Changed implements [upstream.Prober]. It emits the events of Caddy's own active checks.
-func (s scripted) Changed(address string, healthy bool) {
+func (s scriptForwarder) Changed(address string, healthy bool) {
 	name := "unhealthy"
 	if healthy {
 		name = "healthy"
@@ -141,7 +141,7 @@ func (b *countedBody) Close() error {
 }
 
 var (
-	_ upstream.Sender         = scripted{}
-	_ upstream.Prober         = scripted{}
+	_ upstream.Sender         = scriptForwarder{}
+	_ upstream.Prober         = scriptForwarder{}
 	_ httpmsg.ArrivalReporter = (*countedBody)(nil)
 )

@@ -14,8 +14,8 @@ import (
 // selectionPolicy is a selection policy of Caddy, with the options of the last policy in its chain of fallbacks.
 type selectionPolicy struct {
 	reverseproxy.Selector
-	last   policyOptions
-	cookie string // the name that nameCookie has chosen, or ""
+	lastFallback policyOptions
+	cookieName   string // the name that nameCookiePolicies has chosen, or ""
 }
 
 type policyOptions struct {
@@ -45,11 +45,12 @@ func newSelector(policy selectionPolicy, service *upstream.Proxied, counter *cad
 	return s
 }
 
-// substitute returns the upstream that fills the positions of ineligible targets in the pool. With weights, it is an
-// eligible upstream, drawn by weight, which keeps the proportions even if there is no counter to mark one as full.
-func (s *selector) substitute(eligible []*upstream.Target) *reverseproxy.Upstream {
+// substituteForIneligible returns the upstream that fills the positions of ineligible targets in the pool. With
+// weights, it is an eligible upstream, drawn by weight, which keeps the proportions even if there is no counter to mark
+// one as full.
+func (s *selector) substituteForIneligible(eligible []*upstream.Target) *reverseproxy.Upstream {
 	chosen := s.unavailable
-	weights := s.policy.last.Weights
+	weights := s.policy.lastFallback.Weights
 	total := 0
 	for _, t := range eligible {
 		if t.Index < len(weights) && weights[t.Index] > 0 {
@@ -64,21 +65,21 @@ func (s *selector) substitute(eligible []*upstream.Target) *reverseproxy.Upstrea
 
 // pick returns the eligible target that the policy selects, or nil. The policy may set a cookie on w.
 func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.ResponseWriter) *upstream.Target {
-	if s.policy.cookie != "" {
-		r = adoptSharedCookie(r, s.policy.cookie)
+	if s.policy.cookieName != "" {
+		r = adoptSharedCookie(r, s.policy.cookieName)
 	}
 
 	pool := s.pool
 	// The eligible targets keep their positions, because weights refer to positions.
 	if len(eligible) < len(pool) {
-		pool = slices.Repeat(reverseproxy.UpstreamPool{s.substitute(eligible)}, len(pool))
+		pool = slices.Repeat(reverseproxy.UpstreamPool{s.substituteForIneligible(eligible)}, len(pool))
 		for _, t := range eligible {
 			pool[t.Index] = s.pool[t.Index]
 		}
 		pool = slices.DeleteFunc(pool, func(up *reverseproxy.Upstream) bool { return up == nil })
 	}
 
-	if s.policy.last.Policy == "random_choose" { // among idle upstreams, it selects by position
+	if s.policy.lastFallback.Policy == "random_choose" { // among idle upstreams, it selects by position
 		pool = slices.Clone(pool)
 		//nolint:gosec // it only spreads load
 		rand.Shuffle(len(pool), func(i, j int) { pool[i], pool[j] = pool[j], pool[i] })
@@ -92,7 +93,7 @@ func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.Res
 
 	chosen := s.policy.Select(pool, r, w)
 	// Round robin gives up if concurrent requests take all turns of the eligible upstreams.
-	if chosen == nil && s.policy.last.Weights == nil {
+	if chosen == nil && s.policy.lastFallback.Weights == nil {
 		available := slices.DeleteFunc(slices.Clone(pool), func(up *reverseproxy.Upstream) bool {
 			return up == s.unavailable
 		})

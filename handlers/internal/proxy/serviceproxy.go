@@ -20,13 +20,13 @@ import (
 
 // serviceProxy holds the selection policy, the connections and the reverse proxy of a service with a `proxy` object.
 type serviceProxy struct {
-	handler    *reverseproxy.Handler
-	streams    *reverseproxy.Handler    // handler without request_buffers, which would wait for the end of a stream
-	buffer     int64                    // response_buffers, which handler would also apply to streams
-	selector   atomic.Pointer[selector] // for the targets of the last request
-	transports *transports
-	ownHost    bool // the object sets the Host header
-	fast       bool // the fast path supports all options
+	handler            *reverseproxy.Handler
+	streamHandler      *reverseproxy.Handler    // handler without request_buffers, which would wait for the end of a stream
+	responseBufferSize int64                    // response_buffers, which handler would also apply to streams
+	selector           atomic.Pointer[selector] // for the targets of the last request
+	transports         *transports
+	ownHost            bool // the object sets the Host header
+	fastPathAllowed    bool // the fast path supports all options
 	refCount
 }
 
@@ -43,15 +43,15 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	ctx, cancel := caddy.NewContext(ctx)
 
 	s := &serviceProxy{
-		handler:    h,
-		transports: newTransports(ctx, p.transports.filter),
-		ownHost:    h.Headers != nil && setsHeader(h.Headers.Request, "Host"),
-		fast:       fastPathSupports(service.Service.Proxy),
+		handler:         h,
+		transports:      newTransports(ctx, p.transports.filter),
+		ownHost:         h.Headers != nil && setsHeader(h.Headers.Request, "Host"),
+		fastPathAllowed: fastPathSupports(service.Service.Proxy),
 	}
 	s.transports.base = h.TransportRaw
 
 	policy, err := loadPolicy(ctx, h.LoadBalancing, service.Service)
-	useExchange(h)
+	delegateToExchange(h)
 	if err == nil {
 		err = caddycompat.ProvisionService(ctx, h)
 	}
@@ -60,20 +60,20 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 		return nil, err
 	}
 
-	s.selector.Store(newSelector(policy, service, p.counter))
-	s.buffer = h.ResponseBuffers
+	s.selector.Store(newSelector(policy, service, p.requestCounter))
+	s.responseBufferSize = h.ResponseBuffers
 	h.ResponseBuffers = 0
-	s.streams = h
+	s.streamHandler = h
 	if h.RequestBuffers != 0 {
-		s.streams = new(*h) // it shares the list of open connections
-		s.streams.RequestBuffers = 0
+		s.streamHandler = new(*h) // it shares the list of open connections
+		s.streamHandler.RequestBuffers = 0
 	}
 
 	s.refCount = refCount{
 		stop:       cancel,
 		closeEarly: h.StreamCloseDelay > 0,
 		close: func() {
-			allProxies.cleanup(s.streams)
+			allProxies.cleanup(s.streamHandler)
 			s.transports.close()
 		},
 	}
@@ -92,7 +92,7 @@ func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing, service *reso
 		last = *last.Fallback
 	}
 
-	named, cookie, err := nameCookie(lb.SelectionPolicyRaw, service)
+	named, cookie, err := nameCookiePolicies(lb.SelectionPolicyRaw, service)
 	if err != nil {
 		return selectionPolicy{}, fmt.Errorf("reading load balancing selection policy: %w", err)
 	}
@@ -100,7 +100,7 @@ func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing, service *reso
 	if err != nil {
 		return selectionPolicy{}, fmt.Errorf("loading load balancing selection policy: %w", err)
 	}
-	return selectionPolicy{Selector: loaded, last: last, cookie: cookie}, nil
+	return selectionPolicy{Selector: loaded, lastFallback: last, cookieName: cookie}, nil
 }
 
 // setsHeader reports whether ops add, set or replace the named header.
@@ -144,11 +144,11 @@ func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request
 
 	opensTunnel := r.Method == http.MethodConnect || (r.ContentLength == 0 && r.Header["Upgrade"] != nil)
 	if opensTunnel || (r.ContentLength < 0 && upstream.IsRPCStream(r.Header)) {
-		return c.serveWith(s.streams, r)
+		return c.serveWith(s.streamHandler, r)
 	}
 
-	c.buffer = s.buffer
-	if s.fast && f.accepts(r) {
+	c.responseBufferSize = s.responseBufferSize
+	if s.fastPathAllowed && f.acceptsClientRequest(r) {
 		return f.forward(c)
 	}
 	return c.serveWith(s.handler, r)

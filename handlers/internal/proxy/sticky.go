@@ -64,9 +64,9 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 	return s, err
 }
 
-// nameCookie gives each cookie policy without a name, also among the fallbacks, a name that is unique to the service.
-// It returns the changed JSON and that name, or "" if no policy needs it.
-func nameCookie(raw json.RawMessage, service *resource.Service) (_ json.RawMessage, name string, err error) {
+// nameCookiePolicies gives each cookie policy without a name, also among the fallbacks, a name that is unique to the
+// service. It returns the changed JSON and that name, or "" if no policy needs it.
+func nameCookiePolicies(raw json.RawMessage, service *resource.Service) (_ json.RawMessage, name string, err error) {
 	var first map[string]any
 	if err := json.Unmarshal(raw, &first); err != nil {
 		return nil, "", err
