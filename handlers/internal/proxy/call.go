@@ -18,7 +18,7 @@ type call struct {
 	w                  http.ResponseWriter
 	out                http.Request // with the header for the upstream, before the changes of a `proxy` object
 	via                upstream.Via
-	selector           *selector // nil for round robin
+	selector           *selector // nil unless the service has a `proxy` object
 	stickyCookie       string    // the Set-Cookie value that selector has added, or ""
 	responseBufferSize int64     // the option response_buffers
 	ref                ref       // on the service's proxy, if it has one
@@ -43,7 +43,8 @@ func newCall(t *transports, w http.ResponseWriter, r *http.Request) *call {
 	return c
 }
 
-// Pick implements [upstream.Picker].
+// Pick implements [upstream.Picker]. It remembers the cookie that a sticky policy sets, so that a retry can take it
+// back.
 func (c *call) Pick(eligible []*upstream.Target) *upstream.Target {
 	c.dropStickyCookie()
 	cookiesBefore := len(c.w.Header()["Set-Cookie"])
@@ -80,6 +81,7 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	res, err := c.exchange.RoundTrip(r, &c.via)
 	c.ref.markResponded()
 
+	// The Outcome tail.Upstream means that the failure is the upstream's fault.
 	upstreamFailed := err != nil && c.exchange.Attempts.Outcome == tail.Upstream
 	upstreamDeclined := err == nil && slices.Contains(c.exchange.Service.Resource.RetryOn, res.StatusCode)
 	if upstreamFailed || upstreamDeclined {

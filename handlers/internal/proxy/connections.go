@@ -107,8 +107,9 @@ func (t *transports) poolFor(key upstream.TransportKey) (*connPool, error) {
 	t.byKey[key] = pool
 	pool.fallback.Transport.HTTP2 = pings
 
-	// Without renewal, the pool of a certificate that has been replaced would stay for ever. A pool with a limit on its
-	// connections is never renewed, because the old and the new one together could exceed the limit.
+	// Pools are renewed so that host names (Named) are resolved again, and so that the pool of a replaced certificate
+	// goes away. For gRPC, see pingGRPCAfter. A pool with a limit on its connections is never renewed, because the old
+	// and the new one together could exceed the limit.
 	needsRenewal := key.Named || key.GRPC || key.Certificate != nil
 	if needsRenewal && pool.fallback.MaxConnsPerHost == 0 {
 		time.AfterFunc(t.dnsRefresh, func() { t.retirePool(key, pool, cancel) })
@@ -138,7 +139,8 @@ func (t *transports) close() {
 	}
 }
 
-// newConnPool creates the pool for key. Settings in base take precedence.
+// newConnPool creates the connection pool for key, with its HTTP versions, TLS settings and egress filter. base is the
+// JSON of the service's proxy.transport, whose settings take precedence.
 func newConnPool(
 	ctx caddy.Context, base json.RawMessage, key upstream.TransportKey, filter egress.Filter,
 ) (*connPool, error) {
@@ -161,6 +163,8 @@ func newConnPool(
 		rt.TLS.HandshakeTimeout = rt.DialTimeout
 	}
 
+	// Choose the HTTP versions. Those in base take precedence over key.HTTP2, except for a target with a scheme of its
+	// own. An upgrade, as to a WebSocket, uses HTTP/1.1 if that is allowed.
 	if key.OwnScheme {
 		rt.Versions = nil
 	}
@@ -211,7 +215,7 @@ func newHTTP1(fallback *reverseproxy.HTTPTransport) *http1.Transport {
 	t := http1.New(fallback.Transport, fallback)
 	t.ReadTimeout = time.Duration(fallback.ReadTimeout)
 	if slices.Contains(fallback.Versions, "3") {
-		t.LeaveTLS()
+		t.LeaveTLS() // leave TLS connections to fallback, which may use HTTP/3
 	}
 	return t
 }

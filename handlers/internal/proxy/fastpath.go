@@ -35,7 +35,7 @@ func (f *fastPath) acceptsClientRequest(r *http.Request) bool {
 	return err == nil && f.supports(r)
 }
 
-// supports reports whether the fast path can send r.
+// supports reports whether the fast path can send r. A nil fast path, which is disabled, supports nothing.
 func (f *fastPath) supports(r *http.Request) bool {
 	if f == nil || r.ProtoMajor > 2 || r.Method == http.MethodConnect {
 		return false
@@ -87,6 +87,7 @@ func (f *fastPath) forward(c *call) error {
 	if r.ContentLength == 0 {
 		r.Body = nil
 	} else {
+		// Gather lets the transport read the body first, and send it together with the header.
 		c.via.Gather = r.GetBody != nil || isHalfDuplex(r)
 	}
 	r.Header = UpstreamHeader(r)
@@ -118,8 +119,7 @@ func (f *fastPath) forward(c *call) error {
 	return nil
 }
 
-// isHalfDuplex reports whether the client of a small request cannot be expecting a response before it has sent the
-// body.
+// isHalfDuplex reports whether the client must send its whole body before it can get a response.
 func isHalfDuplex(r *http.Request) bool {
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	return r.ProtoMajor == 1 && server != nil && !server.EnableFullDuplex

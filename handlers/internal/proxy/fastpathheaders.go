@@ -40,7 +40,8 @@ func UpstreamHeader(r *http.Request) http.Header {
 	return h
 }
 
-// setForwarded sets the X-Forwarded-* headers. It keeps the values from a trusted proxy.
+// setForwarded sets the X-Forwarded-* headers in h for the client's request r. It keeps the values from a trusted
+// proxy. A request from this process adds no address.
 func setForwarded(h http.Header, r *http.Request) {
 	client, _, _ := net.SplitHostPort(r.RemoteAddr)
 	client, _, _ = strings.Cut(client, "%") // drops an IPv6 zone
@@ -93,9 +94,10 @@ func isHopByHop(name string) bool {
 	return false
 }
 
-// copyEndToEnd adds the end-to-end headers of a response to another header.
+// copyEndToEnd adds the headers of a response to another header, except those that concern only one connection.
 func copyEndToEnd(to, from http.Header) {
-	// The values are copied into one slice, so that later edits do not change the placeholders.
+	// The values are copied, into one slice, so that later edits do not change the upstream's header, which
+	// placeholders read.
 	copied := make([]string, 0, len(from))
 
 	var skip []string

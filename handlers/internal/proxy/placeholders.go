@@ -25,7 +25,7 @@ type proxyPlaceholders struct {
 
 const proxyPrefix = "http.reverse_proxy."
 
-// Placeholder implements [request.Placeholders].
+// Placeholder implements [request.Placeholders]. A value counts as unset until it is known.
 func (p *proxyPlaceholders) Placeholder(key string) (any, bool) {
 	key, ok := strings.CutPrefix(key, proxyPrefix)
 	if !ok {

@@ -68,6 +68,7 @@ func New(ctx caddy.Context, filter egress.Filter) (*Proxy, error) {
 		)
 	}
 
+	// A gateway in memory must leave the process's metric of healthy upstreams as it is.
 	if egress.Offline(filter) {
 		defer caddycompat.SaveHealth()()
 	} else {
@@ -167,7 +168,8 @@ func (p *Proxy) syncServiceProxies(services []*upstream.Proxied) {
 	}
 }
 
-// Try implements [upstream.Proxies]. It opens no connection.
+// Try implements [upstream.Proxies]. It checks the `proxy` object of a service by building its connection pools and its
+// proxy, and discarding them. It opens no connection.
 func (p *Proxy) Try(service *upstream.Proxied) error {
 	for _, target := range service.Targets {
 		var base struct {

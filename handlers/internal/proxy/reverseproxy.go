@@ -34,20 +34,21 @@ func (c *call) serveWith(h *reverseproxy.Handler, r *http.Request) error {
 		// Caddy's values for these placeholders count all attempts as one.
 		if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 			repl.Delete(proxyPrefix + "retries")
-			repl.DeleteByPrefix(proxyPrefix + "upstream.latency")
+			repl.DeleteByPrefix(proxyPrefix + "upstream.latency") // the prefix includes latency_ms
 		}
 		c.recordDuration()
 	}()
 	return request.WithStatus(allProxies.serve(h, c.w, r.WithContext(context.WithValue(ctx, callKey{}, c))))
 }
 
-// Select implements [reverseproxy.Selector].
+// Select implements [reverseproxy.Selector]. It saves the header that the reverse proxy has prepared, and returns the
+// dummy upstream.
 func (viaExchange) Select(_ reverseproxy.UpstreamPool, r *http.Request, _ http.ResponseWriter) *reverseproxy.Upstream {
 	r.Context().Value(callKey{}).(*call).out.Header = r.Header
 	return &reverseproxy.Upstream{Dial: upstream.Placeholder, Host: new(reverseproxy.Host)}
 }
 
-// RoundTrip implements [http.RoundTripper].
+// RoundTrip implements [http.RoundTripper]. It hands the request to the exchange, which makes the real attempts.
 func (viaExchange) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx := r.Context()
 	c := ctx.Value(callKey{}).(*call)

@@ -65,7 +65,8 @@ func (s scriptForwarder) CanSend(r *http.Request) bool {
 	return onlyReads && bodyless && s.fastPath.supports(r)
 }
 
-// Send implements [upstream.Sender] with the fast path.
+// Send implements [upstream.Sender] with the fast path. After a success, it calls done once the body is closed or the
+// request's context ends.
 func (s scriptForwarder) Send(r *http.Request, done func()) (*http.Response, error) {
 	r = prepareScriptRequest(nil, r)
 	r.Header = UpstreamHeader(r)
@@ -87,7 +88,7 @@ func (s scriptForwarder) Send(r *http.Request, done func()) (*http.Response, err
 	return res, nil
 }
 
-// Probe implements [upstream.Prober].
+// Probe implements [upstream.Prober]. It sends the request of an active health check.
 func (s scriptForwarder) Probe(
 	service *upstream.Proxied, key upstream.TransportKey, r *http.Request,
 ) (res *http.Response, err error) {

@@ -45,9 +45,9 @@ func newSelector(policy selectionPolicy, service *upstream.Proxied, counter *cad
 	return s
 }
 
-// substituteForIneligible returns the upstream that fills the positions of ineligible targets in the pool. With
-// weights, it is an eligible upstream, drawn by weight, which keeps the proportions even if there is no counter to mark
-// one as full.
+// substituteForIneligible returns the upstream that fills the positions of ineligible targets in the pool, or nil if
+// there is none. Without weights, that is s.unavailable. With weights, it is an eligible upstream, drawn at random by
+// weight, so that the eligible ones keep their proportions.
 func (s *selector) substituteForIneligible(eligible []*upstream.Target) *reverseproxy.Upstream {
 	chosen := s.unavailable
 	weights := s.policy.lastFallback.Weights
@@ -85,6 +85,7 @@ func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.Res
 		rand.Shuffle(len(pool), func(i, j int) { pool[i], pool[j] = pool[j], pool[i] })
 	}
 
+	// Policies such as least_conn read the load of an upstream from Caddy's counter.
 	if s.counter != nil {
 		for _, t := range eligible {
 			s.counter.Set(s.pool[t.Index].Host, t.Requests())

@@ -65,7 +65,8 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	h.ResponseBuffers = 0
 	s.streamHandler = h
 	if h.RequestBuffers != 0 {
-		s.streamHandler = new(*h) // it shares the list of open connections
+		// The copy shares the list of open connections.
+		s.streamHandler = new(*h)
 		s.streamHandler.RequestBuffers = 0
 	}
 
@@ -80,7 +81,8 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	return s, nil
 }
 
-// loadPolicy returns the selection policy of lb, which may be nil.
+// loadPolicy loads the selection policy of a service's load_balancing options. If lb is nil or names none, it is round
+// robin.
 func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing, service *resource.Service) (selectionPolicy, error) {
 	if lb == nil || lb.SelectionPolicyRaw == nil {
 		return selectionPolicy{Selector: new(reverseproxy.RoundRobinSelection)}, nil
@@ -137,7 +139,7 @@ func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request
 	c.via.OwnHost = s.ownHost
 	defer c.ref.release()
 
-	if service := c.exchange.Proxied(); c.selector.service != service { // discovery changes the targets
+	if service := c.exchange.Proxied(); c.selector.service != service { // discovery has changed the targets
 		c.selector = newSelector(c.selector.policy, service, c.selector.counter)
 		s.selector.Store(c.selector)
 	}

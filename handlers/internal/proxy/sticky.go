@@ -57,6 +57,7 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 		}
 	}
 
+	// Only the policies query and header, with a fallback, need the wrapper.
 	if s.key == nil || !fallback.IsObject() {
 		return s.keyed, nil
 	}

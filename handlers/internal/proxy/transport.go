@@ -73,6 +73,7 @@ var (
 // type it returns the filter, which the caller must then check itself.
 func Protect(p *Proxy, rt http.RoundTripper) egress.Filter {
 	filter := p.transports.filter
+	// false: these upstreams come from a service, and are not chosen by a script.
 	switch rt := rt.(type) {
 	case *reverseproxy.HTTPTransport:
 		egress.Protect(rt.Transport, filter, false)
