@@ -42,16 +42,16 @@ type unsetRecorder struct {
 // isRunningTopLevel reports whether the top level is running, which is a VM's first call.
 func (vm *VM) isRunningTopLevel() bool { return vm.callNumber == 1 && vm.active }
 
-// recordUnset records the names that are not found in env, until the top level ends.
-func (vm *VM) recordUnset(env *goja.Object) {
+// recordUnsetEnvReads records the names that are not found in env, until the top level ends.
+func (vm *VM) recordUnsetEnvReads(env *goja.Object) {
 	r := &unsetRecorder{vm: vm, env: env}
 	r.self = vm.rt.NewDynamicObject(r)
 	vm.recorder = r
 	_ = env.SetPrototype(r.self) // cannot fail on a new object
 }
 
-// stopRecording makes process.env a plain object again, and keeps the result of a program's first run.
-func (vm *VM) stopRecording() {
+// stopRecordingEnvReads makes process.env a plain object again, and keeps the result of a program's first run.
+func (vm *VM) stopRecordingEnvReads() {
 	if r := vm.recorder; r != nil && r.env.Prototype() == r.self {
 		_ = r.env.SetPrototype(r.self.Prototype()) // if the script has frozen it, the recorder stays and does nothing
 	}

@@ -168,7 +168,7 @@ func newProcess(vm *VM) goja.Value {
 		}
 	}
 	if vm.isRunningTopLevel() {
-		vm.recordUnset(env)
+		vm.recordUnsetEnvReads(env)
 	}
 
 	_ = p.Set("env", env)

@@ -15,7 +15,7 @@ import (
 // other value that is not a function is an error.
 //
 // A method of the default export is bound to that export. For other hooks, "this" is undefined.
-func (b *bundleArg) extractHooks() ([]goja.Callable, *Error) {
+func (b *bundleObject) extractHooks() ([]goja.Callable, *Error) {
 	vm := b.vm
 	hooks := make([]goja.Callable, len(vm.engine.hooks))
 	var failed *Error
@@ -34,7 +34,7 @@ func (b *bundleArg) extractHooks() ([]goja.Callable, *Error) {
 }
 
 // findHook returns the function for the hook h at index i of Options.Hooks, or nil if the module does not define it.
-func (b *bundleArg) findHook(i int, h hookName) (goja.Callable, *Error) {
+func (b *bundleObject) findHook(i int, h hookName) (goja.Callable, *Error) {
 	if h.explicit {
 		fn, _ := goja.AssertFunction(presentProperty(objectAt(b.obj, "exported"), h.name))
 		return fn, nil
@@ -52,30 +52,30 @@ func (b *bundleArg) findHook(i int, h hookName) (goja.Callable, *Error) {
 		// If the default export also has a method for this hook, such as fetch, warn that the method is ignored. Skip
 		// the warning if the module used a placeholder for an unresolved import (see Engine.Check), because a
 		// placeholder appears to have every method.
-		if b.member(h) != nil && !b.usedStub() {
-			b.warn(
+		if b.workerMethod(h) != nil && !b.usedStub() {
+			b.warnAmbiguousHook(
 				"", "%s is the hook, so the gateway does not call %s of the default export; rename %[1]s if it should",
 				name, h.member,
 			)
 		}
 
-		fn, err := b.callable(name, v, this)
+		fn, err := b.toHookFunction(name, v, this)
 		if err != nil && h.lenient {
 			return nil, nil
 		}
 		return fn, err
 	}
 
-	if v := b.member(h); v != nil {
+	if v := b.workerMethod(h); v != nil {
 		b.vm.memberMask |= 1 << i
-		return b.callable(h.member, v, b.defaultExport())
+		return b.toHookFunction(h.member, v, b.defaultExport())
 	}
 	return nil, nil
 }
 
-// callable converts v, the value found under the given name, to a hook function. If a "this" object is given, the hook
-// is bound to it.
-func (b *bundleArg) callable(name string, v goja.Value, this *goja.Object) (goja.Callable, *Error) {
+// toHookFunction converts v, the value found under the given name, to a hook function. If a "this" object is given, the
+// hook is bound to it.
+func (b *bundleObject) toHookFunction(name string, v goja.Value, this *goja.Object) (goja.Callable, *Error) {
 	fn, ok := goja.AssertFunction(v)
 	switch {
 	case !ok:
@@ -88,12 +88,12 @@ func (b *bundleArg) callable(name string, v goja.Value, this *goja.Object) (goja
 
 // findExport returns the exported value with the given name, or nil. The value may be a named export, a member of the
 // default export, or a default-exported function of that name. For a member, the second result is the default export.
-func (b *bundleArg) findExport(name string) (v goja.Value, this *goja.Object) {
+func (b *bundleObject) findExport(name string) (v goja.Value, this *goja.Object) {
 	if v := presentProperty(objectAt(b.obj, "exported"), name); v != nil && !b.vm.prog.Unexported[name].Bundled {
 		return v, nil
 	}
 	if def := b.defaultExport(); def != nil {
-		if v := presentProperty(def, name); v != nil && !b.isHelper(name) {
+		if v := presentProperty(def, name); v != nil && !b.warnIfWorkerHelper(name) {
 			return v, def
 		}
 		if _, ok := goja.AssertFunction(def); ok && def.Get("name").String() == name {
@@ -103,39 +103,39 @@ func (b *bundleArg) findExport(name string) (v goja.Value, this *goja.Object) {
 	return presentProperty(objectAt(objectAt(b.obj, "declared"), "exports"), name), nil
 }
 
-// isHelper reports whether the default export's method with this name only happens to be named like a hook. That is the
-// case if the export is a Worker (an object with a fetch method) that calls the method itself, as a Hono application
-// calls its errorHandler.
-func (b *bundleArg) isHelper(name string) bool {
-	found, helper := b.vm.prog.Helpers[name]
+// warnIfWorkerHelper reports whether the default export's method with this name only happens to be named like a hook.
+// That is the case if the export is a Worker (an object with a fetch method) that calls the method itself, as a Hono
+// application calls its errorHandler.
+func (b *bundleObject) warnIfWorkerHelper(name string) bool {
+	declaration, isHelper := b.vm.prog.Helpers[name]
 	for _, h := range b.vm.engine.hooks {
 		// A hook in Options.Lenient, such as "scheduled", remains a hook even if the Worker also calls it itself.
-		helper = helper && !(h.name == name && h.lenient)
+		isHelper = isHelper && !(h.name == name && h.lenient)
 	}
-	helper = helper && b.isWorker()
+	isHelper = isHelper && b.isWorker()
 
 	// InLiteral means that a separate object literal also defines a method of this name. That literal might be the
 	// default export, and its method the real hook. So treat the member as a helper only if the default export is a
 	// class instance, which cannot be that literal.
-	if helper && found.InLiteral {
+	if isHelper && declaration.InLiteral {
 		proto := b.defaultExport().Prototype()
-		helper = proto != nil && proto.Prototype() != nil
+		isHelper = proto != nil && proto.Prototype() != nil
 	}
 
 	// Warn that the gateway will not call the method, because its author may rely on it for access control. Do not warn
 	// about an errorHandler from a third-party package, for which found.Position is empty.
-	if helper && (found.Position != "" || name != "errorHandler") {
-		b.warn(
-			found.Position,
+	if isHelper && (declaration.Position != "" || name != "errorHandler") {
+		b.warnAmbiguousHook(
+			declaration.Position,
 			"the member %s is not a hook, because the Worker calls it itself; rename it, or make it a named export",
 			name,
 		)
 	}
-	return helper
+	return isHelper
 }
 
 // findUnexported returns the unexported variable that serves as the named hook, or nil if there is none.
-func (b *bundleArg) findUnexported(name string) goja.Value {
+func (b *bundleObject) findUnexported(name string) goja.Value {
 	decl := b.vm.prog.Unexported[name]
 	from := "declared"
 	if decl.Bundled {
@@ -150,14 +150,14 @@ func (b *bundleArg) findUnexported(name string) goja.Value {
 	switch exportsHook := b.exportsHook(); {
 	case decl.Foreign:
 		if isFunc && !decl.Used {
-			b.warn(
+			b.warnAmbiguousHook(
 				"", "%s is not a hook, because another file declares it; to run it, export it from this module", name,
 			)
 		}
 		return nil
 	case exportsHook && (decl.Used || !isFunc):
 		if isFunc && decl.Position != "" {
-			b.warn(
+			b.warnAmbiguousHook(
 				decl.Position,
 				"%s is not a hook, because it is not exported and other code uses it; export or rename it",
 				name,
@@ -165,13 +165,13 @@ func (b *bundleArg) findUnexported(name string) goja.Value {
 		}
 		return nil
 	case exportsHook || (isFunc && b.vm.prog.ESModule):
-		b.warn(decl.Position, "%s runs as a hook although it is not exported; export or rename it", name)
+		b.warnAmbiguousHook(decl.Position, "%s runs as a hook although it is not exported; export or rename it", name)
 	}
 	return v
 }
 
 // exportsHook reports whether the module exports any hook. If it does not, its top-level functions are its hooks.
-func (b *bundleArg) exportsHook() bool {
+func (b *bundleObject) exportsHook() bool {
 	return b.isWorker() || slices.ContainsFunc(b.vm.engine.compilerOptions.Hooks, func(name string) bool {
 		v, _ := b.findExport(name)
 		_, ok := goja.AssertFunction(v)
@@ -181,21 +181,21 @@ func (b *bundleArg) exportsHook() bool {
 
 // isWorker reports whether the default export has a method that Options.Members lists, as a Cloudflare Worker has
 // fetch.
-func (b *bundleArg) isWorker() bool {
-	return slices.ContainsFunc(b.vm.engine.hooks, func(h hookName) bool { return b.member(h) != nil })
+func (b *bundleObject) isWorker() bool {
+	return slices.ContainsFunc(b.vm.engine.hooks, func(h hookName) bool { return b.workerMethod(h) != nil })
 }
 
-// member returns the default export's property that Options.Members names for the hook h, or nil.
-func (b *bundleArg) member(h hookName) goja.Value {
+// workerMethod returns the default export's property that Options.Members names for the hook h, or nil.
+func (b *bundleObject) workerMethod(h hookName) goja.Value {
 	if h.member == "" {
 		return nil
 	}
 	return presentProperty(b.defaultExport(), h.member)
 }
 
-// warn adds a message to [Program.Warnings], without duplicates. It does nothing once the program has been validated,
-// so the VMs that a pool creates later never modify the shared program.
-func (b *bundleArg) warn(position, format string, args ...any) {
+// warnAmbiguousHook adds a message to [Program.Warnings], without duplicates. It does nothing once the program has been
+// validated, so the VMs that a pool creates later never modify the shared program.
+func (b *bundleObject) warnAmbiguousHook(position, format string, args ...any) {
 	if p := b.vm.prog; p.inTrialRun {
 		found := lint.AmbiguousHook.New("%s: %s", cmp.Or(position, p.entryFile), fmt.Sprintf(format, args...))
 		if !slices.Contains(p.warnings, found) {
@@ -205,7 +205,7 @@ func (b *bundleArg) warn(position, format string, args ...any) {
 }
 
 // defaultExport returns the default export if it is an object or a function, else nil.
-func (b *bundleArg) defaultExport() *goja.Object {
+func (b *bundleObject) defaultExport() *goja.Object {
 	return objectAt(objectAt(b.obj, "exported"), "default")
 }
 

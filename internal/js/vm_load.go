@@ -45,9 +45,9 @@ const warnAbandonedWork = "top-level code sets a timer or starts asynchronous wo
 func (vm *VM) load(ctx context.Context) error {
 	r := vm.beginCall(ctx, "", nil)
 	defer r.End()
-	defer vm.stopRecording()
+	defer vm.stopRecordingEnvReads()
 
-	b := &bundleArg{vm: vm}
+	b := &bundleObject{vm: vm}
 	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) { return b.run() }, nil)
 	if !r.done || (r.err != nil && r.err.Kind == NeverSettles) {
 		r.fail(&Error{
@@ -109,15 +109,15 @@ func (vm *VM) refuseParsing() parser.Option {
 	}).Interface().(parser.Option)
 }
 
-// bundleArg wraps the object through which Go and a compiled program communicate. The program is one JavaScript
+// bundleObject wraps the object through which Go and a compiled program communicate. The program is one JavaScript
 // function that takes obj as its argument, reads the host modules from it, and stores its exports on it.
-type bundleArg struct {
+type bundleObject struct {
 	vm  *VM
 	obj *goja.Object
 }
 
 // run runs the top level and returns the bundle's result, which is a promise if it uses top-level await.
-func (b *bundleArg) run() (goja.Value, error) {
+func (b *bundleObject) run() (goja.Value, error) {
 	vm := b.vm
 	if err := vm.prepare(); err != nil {
 		return nil, err
@@ -164,7 +164,7 @@ func (b *bundleArg) run() (goja.Value, error) {
 
 // usedStub reports whether the script used one of the placeholders that [Engine.Check] substitutes for imports of other
 // modules.
-func (b *bundleArg) usedStub() bool {
+func (b *bundleObject) usedStub() bool {
 	if b.obj == nil {
 		return false
 	}
@@ -174,7 +174,7 @@ func (b *bundleArg) usedStub() bool {
 
 // serializeData serializes an export that [Program.Data] returns. This may run the script's toJSON methods, which can
 // cause r to fail.
-func (b *bundleArg) serializeData(r *Run, name string) (data []byte) {
+func (b *bundleObject) serializeData(r *Run, name string) (data []byte) {
 	_ = r.Do(func() error {
 		v, _ := b.findExport(name)
 		if v == nil {

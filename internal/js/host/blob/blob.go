@@ -22,10 +22,10 @@ var script = native.NewScript("Blob", source, native.Needs(
 	native.Function("bytes", 1, toBytes),
 	native.Function("join", 1, join),
 	native.Function("text", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-		return vm.Runtime().ToValue(native.UTF8(dataArg(vm, call.Argument(0))))
+		return vm.Runtime().ToValue(native.UTF8(bytesOrNil(vm, call.Argument(0))))
 	}),
 	native.Function("stream", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-		return stream.New(vm, io.NopCloser(bytes.NewReader(dataArg(vm, call.Argument(0)))), nil)
+		return stream.New(vm, io.NopCloser(bytes.NewReader(bytesOrNil(vm, call.Argument(0)))), nil)
 	}),
 ))
 
@@ -48,7 +48,7 @@ func join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	var parts [][]byte
 	size := 0
 	vm.Runtime().ForOf(call.Argument(0), func(item goja.Value) bool {
-		data := dataArg(vm, item)
+		data := bytesOrNil(vm, item)
 		size += len(data)
 		if limit := vm.Limits().Heap; uint64(size) > limit {
 			vm.Throw(errors.New("the parts of a Blob are larger than the memory that a script may use"))
@@ -62,7 +62,7 @@ func join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return native.Uint8Array(vm, joined)
 }
 
-func dataArg(vm *js.VM, v goja.Value) []byte {
+func bytesOrNil(vm *js.VM, v goja.Value) []byte {
 	data, _ := vm.Bytes(v)
 	return data
 }
@@ -73,7 +73,7 @@ func Body(vm *js.VM, v goja.Value) (data []byte, contentType string, ok bool) {
 	switch {
 	case script.Is(vm, "isBlob", v):
 		obj, _ := v.(*goja.Object)
-		return bytes.Clone(dataArg(vm, script.Call(vm, "data", v))), obj.Get("type").String(), true
+		return bytes.Clone(bytesOrNil(vm, script.Call(vm, "data", v))), obj.Get("type").String(), true
 	case script.Is(vm, "isForm", v):
 		data, contentType = encodeMultipart(vm, v)
 		return data, contentType, true

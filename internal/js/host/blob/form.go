@@ -41,7 +41,7 @@ func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType strin
 
 		part, err := w.CreatePart(header)
 		vm.Must(err)
-		value := dataArg(vm, entry.Get("1"))
+		value := bytesOrNil(vm, entry.Get("1"))
 		vm.Work(len(value), func() { _, err = part.Write(value) })
 		vm.Must(err)
 		return true

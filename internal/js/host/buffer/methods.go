@@ -145,13 +145,13 @@ func (c *class) fill(call goja.FunctionCall) goja.Value {
 
 // fillWith fills b with a repeated string, buffer or number.
 func (c *class) fillWith(b []byte, v, encodingName goja.Value) {
-	pattern := c.pattern(v, encodingName)
-	if len(pattern) == 0 {
+	valueToBytes := c.pattern(v, encodingName)
+	if len(valueToBytes) == 0 {
 		clear(b)
 		return
 	}
 	// Each round doubles the filled part.
-	for n := copy(b, pattern); n > 0 && n < len(b); n *= 2 {
+	for n := copy(b, valueToBytes); n > 0 && n < len(b); n *= 2 {
 		copy(b[n:], b[:n])
 	}
 }
@@ -176,7 +176,7 @@ func (c *class) slice(call goja.FunctionCall) goja.Value {
 }
 
 // indexMethod returns the implementation of indexOf(value, from, encoding), or of lastIndexOf if last is true.
-func indexMethod(last bool) func(*class, goja.FunctionCall) goja.Value {
+func indexMethod(fromEnd bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b := c.thisBytes(call)
 		from := call.Argument(1)
@@ -187,7 +187,7 @@ func indexMethod(last bool) func(*class, goja.FunctionCall) goja.Value {
 
 		want := c.pattern(call.Argument(0), encodingName)
 		at := 0
-		if last {
+		if fromEnd {
 			at = len(b)
 		}
 
@@ -195,13 +195,13 @@ func indexMethod(last bool) func(*class, goja.FunctionCall) goja.Value {
 			if f < 0 {
 				f += float64(len(b))
 			}
-			if f < 0 && last {
+			if f < 0 && fromEnd {
 				return c.vm.Runtime().ToValue(-1)
 			}
 			at = int(max(0, min(f, float64(len(b)))))
 		}
 
-		if last {
+		if fromEnd {
 			return c.vm.Runtime().ToValue(bytes.LastIndex(b[:min(at+len(want), len(b))], want))
 		}
 		found := bytes.Index(b[at:], want)

@@ -81,12 +81,12 @@ func numberMethods() map[string]native.Method[*class] {
 func readMethod(name string, format *numberFormat, bigEndian bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b, _ := c.numberBytes(name, c.thisBytes(call), format.size, call.Argument(0), call.Argument(1))
-		var full [8]byte
-		copy(full[:], b)
+		var littleEndian [8]byte
+		copy(littleEndian[:], b)
 		if bigEndian {
-			slices.Reverse(full[:len(b)])
+			slices.Reverse(littleEndian[:len(b)])
 		}
-		return c.vm.Runtime().ToValue(format.read(binary.LittleEndian.Uint64(full[:]), len(b)))
+		return c.vm.Runtime().ToValue(format.read(binary.LittleEndian.Uint64(littleEndian[:]), len(b)))
 	}
 }
 
@@ -109,12 +109,12 @@ func writeMethod(name string, format *numberFormat, bigEndian bool) func(*class,
 			}
 		}
 
-		var full [8]byte
-		binary.LittleEndian.PutUint64(full[:], format.write(f))
+		var littleEndian [8]byte
+		binary.LittleEndian.PutUint64(littleEndian[:], format.write(f))
 		if bigEndian {
-			slices.Reverse(full[:len(b)])
+			slices.Reverse(littleEndian[:len(b)])
 		}
-		copy(b, full[:])
+		copy(b, littleEndian[:])
 		return c.vm.Runtime().ToValue(end)
 	}
 }
