@@ -65,6 +65,8 @@ type lazyGlobals struct {
 	created  []string // globals created so far; they are not created again if the script deletes them
 }
 
+// Get creates the named global, and moves it to the script's global object. It returns nil if there is no such global,
+// or if the script has deleted it.
 func (g *lazyGlobals) Get(key string) goja.Value {
 	if slices.Contains(g.created, key) {
 		return nil

@@ -35,6 +35,8 @@ func (b *bundleObject) extractHooks() ([]goja.Callable, *Error) {
 
 // findHook returns the function for the hook h at index i of Options.Hooks, or nil if the module does not define it.
 func (b *bundleObject) findHook(i int, h hookName) (goja.Callable, *Error) {
+	// An explicit hook counts only as a named export. The bundle stores its exports under "exported", and its other
+	// top-level names under "declared".
 	if h.explicit {
 		fn, _ := goja.AssertFunction(presentProperty(objectAt(b.obj, "exported"), h.name))
 		return fn, nil
@@ -61,7 +63,7 @@ func (b *bundleObject) findHook(i int, h hookName) (goja.Callable, *Error) {
 
 		fn, err := b.toHookFunction(name, v, this)
 		if err != nil && h.lenient {
-			return nil, nil
+			return nil, nil // a lenient hook that is not a function is ignored
 		}
 		return fn, err
 	}
@@ -103,9 +105,9 @@ func (b *bundleObject) findExport(name string) (v goja.Value, this *goja.Object)
 	return presentProperty(objectAt(objectAt(b.obj, "declared"), "exports"), name), nil
 }
 
-// warnIfWorkerHelper reports whether the default export's method with this name only happens to be named like a hook.
-// That is the case if the export is a Worker (an object with a fetch method) that calls the method itself, as a Hono
-// application calls its errorHandler.
+// warnIfWorkerHelper reports whether the default export's method with this name only happens to be named like a hook,
+// and warns if so. That is the case if the export is a Worker (an object with a fetch method) that calls the method
+// itself, as a Hono application calls its errorHandler.
 func (b *bundleObject) warnIfWorkerHelper(name string) bool {
 	declaration, isHelper := b.vm.prog.Helpers[name]
 	for _, h := range b.vm.engine.hooks {
@@ -123,7 +125,7 @@ func (b *bundleObject) warnIfWorkerHelper(name string) bool {
 	}
 
 	// Warn that the gateway will not call the method, because its author may rely on it for access control. Do not warn
-	// about an errorHandler from a third-party package, for which found.Position is empty.
+	// about an errorHandler from a third-party package, for which declaration.Position is empty.
 	if isHelper && (declaration.Position != "" || name != "errorHandler") {
 		b.warnAmbiguousHook(
 			declaration.Position,
@@ -134,7 +136,8 @@ func (b *bundleObject) warnIfWorkerHelper(name string) bool {
 	return isHelper
 }
 
-// findUnexported returns the unexported variable that serves as the named hook, or nil if there is none.
+// findUnexported returns the unexported variable that serves as the named hook, or nil if there is none. It warns if
+// the module's intention is unclear.
 func (b *bundleObject) findUnexported(name string) goja.Value {
 	decl := b.vm.prog.Unexported[name]
 	from := "declared"
@@ -148,14 +151,14 @@ func (b *bundleObject) findUnexported(name string) goja.Value {
 
 	_, isFunc := goja.AssertFunction(v)
 	switch exportsHook := b.exportsHook(); {
-	case decl.Foreign:
+	case decl.Foreign: // declared by a file other than the entry
 		if isFunc && !decl.Used {
 			b.warnAmbiguousHook(
 				"", "%s is not a hook, because another file declares it; to run it, export it from this module", name,
 			)
 		}
 		return nil
-	case exportsHook && (decl.Used || !isFunc):
+	case exportsHook && (decl.Used || !isFunc): // probably a helper with a hook's name
 		if isFunc && decl.Position != "" {
 			b.warnAmbiguousHook(
 				decl.Position,

@@ -41,7 +41,8 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 // warnAbandonedWork is the warning for a module that starts asynchronous work, such as setInterval, outside its hooks.
 const warnAbandonedWork = "top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded; move it into a hook"
 
-// load prepares the runtime and runs the program.
+// load prepares the runtime, runs the program's top level, and finds its hooks. A trial run also serializes the exports
+// that hold data.
 func (vm *VM) load(ctx context.Context) error {
 	r := vm.beginCall(ctx, "", nil)
 	defer r.End()
@@ -168,7 +169,7 @@ func (b *bundleObject) usedStub() bool {
 	if b.obj == nil {
 		return false
 	}
-	v := b.obj.Get("touched")
+	v := b.obj.Get("touched") // a placeholder sets this when it is used
 	return v != nil && v.ToBoolean()
 }
 

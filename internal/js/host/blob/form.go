@@ -55,7 +55,8 @@ func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType strin
 // mime.
 var bareBoundary = regexp.MustCompile(`(?i)(;\s*boundary=)([^";\s]+)`)
 
-// Form parses a body into a FormData, according to its Content-Type.
+// Form parses a body into a FormData, according to its Content-Type: URL-encoded or multipart. It throws a TypeError
+// for any other type and for a malformed multipart body.
 func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 	form := native.Rethrow(vm.Runtime().New(script.Object(vm).Get("FormData")))
 	add := native.Callback(vm, "append", form.Get("append"))

@@ -109,7 +109,7 @@ func lowBytes(s goja.String) []byte {
 	return b
 }
 
-// maskedUnits returns an encoder that converts each byte b to the UTF-16 code unit b&mask.
+// maskedUnits returns a toString function that converts each byte b to the UTF-16 code unit b&mask.
 func maskedUnits(mask byte) func(*js.VM, []byte) goja.Value {
 	return func(_ *js.VM, b []byte) goja.Value {
 		units := make([]uint16, len(b))

@@ -51,7 +51,7 @@ func (c *class) toString(call goja.FunctionCall) goja.Value {
 	return e.toString(c.vm, b)
 }
 
-// toJSON returns {type: "Buffer", data: [numberFormats]}.
+// toJSON returns {type: "Buffer", data: [one number per byte]}.
 func (c *class) toJSON(call goja.FunctionCall) goja.Value {
 	b := c.thisBytes(call)
 	if len(b) > maxItems {
@@ -175,7 +175,7 @@ func (c *class) slice(call goja.FunctionCall) goja.Value {
 	return native.Invoke(native.Callback(c.vm, "subarray", this.Get("subarray")), this, call.Arguments...)
 }
 
-// indexMethod returns the implementation of indexOf(value, from, encoding), or of lastIndexOf if last is true.
+// indexMethod returns the implementation of indexOf(value, from, encoding), or of lastIndexOf if fromEnd is true.
 func indexMethod(fromEnd bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b := c.thisBytes(call)
@@ -192,7 +192,7 @@ func indexMethod(fromEnd bool) func(*class, goja.FunctionCall) goja.Value {
 		}
 
 		if f := from.ToFloat(); !native.Missing(from) && f == f { // f == f excludes NaN
-			if f < 0 {
+			if f < 0 { // a negative position counts from the end
 				f += float64(len(b))
 			}
 			if f < 0 && fromEnd {
