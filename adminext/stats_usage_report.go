@@ -58,9 +58,9 @@ func usageReport(c *call) (*reply, error) {
 		return nil, err
 	}
 
-	var span ratelimit.Span
+	var period ratelimit.Span
 	if query.Has("period") {
-		if span, err = ratelimit.ParseSpan(query.Get("period"), clock.Now()); err != nil {
+		if period, err = ratelimit.ParseSpan(query.Get("period"), clock.Now()); err != nil {
 			return nil, badParam("%v", err)
 		}
 	}
@@ -68,7 +68,7 @@ func usageReport(c *call) (*reply, error) {
 	// The report of a given month does not follow the stored consumers, because deleting one would then reorder a
 	// closed month.
 	var page []resource.Consumer
-	if span.Month.IsZero() {
+	if period.Month.IsZero() {
 		if page, err = c.consumersAfter(namespace, ""); err != nil {
 			return nil, err
 		}
@@ -78,7 +78,7 @@ func usageReport(c *call) (*reply, error) {
 	if !ok {
 		return nil, errorWithStatus(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
 	}
-	report := app.GatherUsageIn(c.r.Context(), namespace, span)
+	report := app.GatherUsageIn(c.r.Context(), namespace, period)
 	// Stored totals outlive their namespace, so the namespace must exist only if the report has none.
 	if report.Rest == nil {
 		if err := c.db.View(func(r *state.Reader) error { return checkNamespaceExists(r, namespace) }); err != nil {
@@ -94,10 +94,10 @@ func usageReport(c *call) (*reply, error) {
 // list. If the report cannot be completed, it aborts the connection.
 func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, page []resource.Consumer) {
 	query := c.r.URL.Query()
-	newEncoder := usageJSON
+	newEncoder := newUsageJSONEncoder
 	mediaType := "application/json"
 	if query.Get("format") == "csv" {
-		newEncoder = usageCSV
+		newEncoder = newUsageCSVEncoder
 		mediaType = "text/csv; charset=utf-8"
 	}
 
@@ -175,9 +175,9 @@ func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer,
 	return page, err
 }
 
-// usageJSON writes rows inside the standard JSON envelope. Like usageCSV, it ignores write errors; the caller gets them
-// when it flushes w.
-func usageJSON(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
+// newUsageJSONEncoder writes rows inside the standard JSON envelope. Like newUsageCSVEncoder, it ignores write errors;
+// the caller gets them when it flushes w.
+func newUsageJSONEncoder(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
 	fmt.Fprint(w, `{"data":[`)
 	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false)
@@ -192,8 +192,8 @@ func usageJSON(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
 	return write, end
 }
 
-// usageCSV writes a header line, and returns the functions that write a row and finish the output.
-func usageCSV(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
+// newUsageCSVEncoder writes a header line, and returns the functions that write a row and finish the output.
+func newUsageCSVEncoder(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
 	rows := csv.NewWriter(w)
 	_ = rows.Write(adminapi.UsageColumns)
 

@@ -29,7 +29,7 @@ import (
 // State implements [adminext.App].
 func (a *App) State(ctx context.Context) (*state.DB, error) {
 	if !a.node.Open() {
-		if !a.requiresStore {
+		if !a.opensStoreAtStart {
 			return nil, adminext.ErrNoStore
 		}
 		if err := a.node.Start(ctx); err != nil {

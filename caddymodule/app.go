@@ -126,27 +126,27 @@ type App struct {
 	ctx    caddy.Context
 	logger *zap.Logger
 
-	requiresStore bool // whether Start opens the store
-	nodeKey       node.Key
-	acquired      bool // whether Cleanup must release the node
-	node          *node.Node
-	config        *node.Config // applied to the node by Start
+	opensStoreAtStart bool // whether Start opens the store
+	nodeKey           node.Key
+	holdsNode         bool // whether Cleanup must release the node
+	node              *node.Node
+	config            *node.Config // applied to the node by Start
 
 	proxy    *handlers.Proxy
 	policies *handlers.Policies
 	headers  handlers.GlobalHeaders
 
-	tags         []string               // Tags with placeholders expanded
-	keks         []*keyring.KEK         // key-encryption keys, from EncryptionKey and the cluster secrets
-	cluster      *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
-	allowedHosts []resource.HostPattern // parsed from AllowedDomains
+	tags           []string               // Tags with placeholders expanded
+	encryptionKeys []*keyring.KEK         // key-encryption keys, from EncryptionKey and the cluster secrets
+	cluster        *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
+	allowedHosts   []resource.HostPattern // parsed from AllowedDomains
 
-	objects      manifest.Resources  // read from the resource files
-	files        change.Files        // the project of those files; load adds the objects
-	projectFiles map[string][]string // see [manifest.Files.Projects]
-	bundles      *npm.Cache          // caches the bundled code of the modules in objects
-	modules      *change.ModuleCache // reused across reloads
-	recheck      bool                // whether to validate objects again even if they are unchanged
+	objects        manifest.Resources  // read from the resource files
+	files          change.Files        // the project of those files; load adds the objects
+	projectFiles   map[string][]string // see [manifest.Files.Projects]
+	bundles        *npm.Cache          // caches the bundled code of the modules in objects
+	modules        *change.ModuleCache // reused across reloads
+	mustRevalidate bool                // whether to validate objects again even if they are unchanged
 
 	background     sync.WaitGroup
 	stopBackground context.CancelFunc // cancels the background work; nil if there is none
@@ -165,10 +165,10 @@ func (*App) CaddyModule() caddy.ModuleInfo {
 
 // UnmarshalJSON implements [json.Unmarshaler]. Caddy calls it only if the app is configured explicitly, not if the app
 // is loaded just for a handler. An explicitly configured app opens its store at startup, so UnmarshalJSON sets
-// a.requiresStore.
+// a.opensStoreAtStart.
 func (a *App) UnmarshalJSON(data []byte) error {
 	type fields App // has no UnmarshalJSON, which avoids recursion
-	a.requiresStore = true
+	a.opensStoreAtStart = true
 	return resource.StrictJSON(data, (*fields)(a))
 }
 
@@ -194,7 +194,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 
-	if a.keks, err = a.parseKEKs(a.EncryptionKey); err != nil {
+	if a.encryptionKeys, err = a.parseEncryptionKeys(a.EncryptionKey); err != nil {
 		return err
 	}
 	if err = a.provisionCluster(); err != nil {
@@ -208,7 +208,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if !a.requiresStore {
+	if !a.opensStoreAtStart {
 		key = node.RunningKey(key)
 	}
 
@@ -217,7 +217,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		a.modules = running.modules
 	}
 	a.bundles = a.bundleCache()
-	a.recheck = a.changesValidationOptions()
+	a.mustRevalidate = a.changesValidationOptions()
 	if err = a.provisionResources(); err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 	a.nodeKey = key
-	a.acquired = true
+	a.holdsNode = true
 	if a.config, err = a.node.NewConfigFor(ctx, a); err != nil {
 		return err
 	}
@@ -247,7 +247,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if err = a.node.Prepare(a.config); err != nil || !node.IsValidating() {
 		return err
 	}
-	return a.tryResources()
+	return a.validateResourceFiles()
 }
 
 // storeKey returns the location of the configured store.
@@ -265,7 +265,7 @@ func (a *App) storeKey() (node.Key, error) {
 func (a *App) settings() node.Settings {
 	s := node.Settings{
 		Logger:       a.logger,
-		KEKs:         a.keks,
+		KEKs:         a.encryptionKeys,
 		Certificates: a.Certificates,
 		Cluster:      a.cluster,
 		Purge:        a.policies.Purge,
@@ -296,16 +296,16 @@ func (a *App) settings() node.Settings {
 // RequireStore implements [handlers.App].
 func (a *App) RequireStore() error {
 	key, err := a.storeKey()
-	if err == nil && a.acquired && key != a.nodeKey {
+	if err == nil && a.holdsNode && key != a.nodeKey {
 		err = node.CannotChange(a.nodeKey, key)
 	}
-	a.requiresStore = true
+	a.opensStoreAtStart = true
 	return err
 }
 
 // Start implements [caddy.App]. When it returns, the previously stored resources are being served.
 func (a *App) Start() error {
-	gcBallast()
+	allocateGCBallast()
 	handlers.WarnOfSkippedRules(a.ctx, a.logger)
 	if _, err := adminguard.Addresses(a.ctx); err != nil {
 		return err
@@ -316,7 +316,7 @@ func (a *App) Start() error {
 	}
 
 	wasOpen := a.node.Open()
-	if !a.requiresStore && !wasOpen {
+	if !a.opensStoreAtStart && !wasOpen {
 		return nil
 	}
 
@@ -333,7 +333,7 @@ func (a *App) Start() error {
 
 	a.saveBundles()
 	a.warnOfUnusedKey()
-	a.endFirstLoadEarly()
+	a.releaseRequestsIfRoutable()
 
 	// Set no overall timeout, because compiling modules can be slow. Each store operation has its own timeout.
 	return a.applyResourceFiles(a.ctx)
@@ -358,10 +358,10 @@ func (a *App) Cleanup() error {
 		a.policies.Close()
 	}
 
-	if !a.acquired {
+	if !a.holdsNode {
 		return nil
 	}
-	a.acquired = false
+	a.holdsNode = false
 	if a.config != nil {
 		a.node.Unconfigure(a.config)
 	}

@@ -24,7 +24,7 @@ func TestClusterKeys(t *testing.T) {
 		want string
 	}{
 		"the secrets' keys":         {app(func(*App) {}), 2, ""},
-		"after those of the option": {app(func(a *App) { a.keks = []*keyring.KEK{keyring.NewKEK()} }), 3, ""},
+		"after those of the option": {app(func(a *App) { a.encryptionKeys = []*keyring.KEK{keyring.NewKEK()} }), 3, ""},
 		"no secret, no key":         {app(func(a *App) { a.Cluster = &cluster.Cluster{} }), 0, ""},
 		"own certificates need a key": {
 			app(func(a *App) { a.Cluster = &cluster.Cluster{TLS: certificatesOfOwn(t)} }),
@@ -33,7 +33,7 @@ func TestClusterKeys(t *testing.T) {
 		},
 		"own certificates with a key": {app(func(a *App) {
 			a.Cluster = &cluster.Cluster{TLS: certificatesOfOwn(t)}
-			a.keks = []*keyring.KEK{keyring.NewKEK()}
+			a.encryptionKeys = []*keyring.KEK{keyring.NewKEK()}
 		}), 1, ""},
 		"own certificates and a secret": {app(func(a *App) { a.Cluster.TLS = certificatesOfOwn(t) }), 2, ""},
 	}
@@ -41,8 +41,8 @@ func TestClusterKeys(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			err := tt.app.provisionCluster()
-			if tt.want == "" && (err != nil || len(tt.app.keks) != tt.keys) {
-				t.Errorf("%d keys, want %d; error %v", len(tt.app.keks), tt.keys, err)
+			if tt.want == "" && (err != nil || len(tt.app.encryptionKeys) != tt.keys) {
+				t.Errorf("%d keys, want %d; error %v", len(tt.app.encryptionKeys), tt.keys, err)
 			}
 			if tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
 				t.Errorf("error %v, want %s", err, tt.want)

@@ -14,9 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
 
-// parseKEKs parses the values of the encryption_key option into key-encryption keys. An error may name a placeholder
-// that expanded to nothing, but never includes a key.
-func (a *App) parseKEKs(texts []string) ([]*keyring.KEK, error) {
+// parseEncryptionKeys parses the values of the encryption_key option into key-encryption keys. An error may name a
+// placeholder that expanded to nothing, but never includes a key.
+func (a *App) parseEncryptionKeys(texts []string) ([]*keyring.KEK, error) {
 	repl := caddy.NewReplacer()
 	keks := make([]*keyring.KEK, len(texts))
 	for i, text := range texts {
@@ -61,7 +61,7 @@ func (a *App) provisionCluster() (err error) {
 		return err
 	}
 
-	if a.cluster.Files != nil && a.cluster.Secret == nil && len(a.keks) == 0 {
+	if a.cluster.Files != nil && a.cluster.Secret == nil && len(a.encryptionKeys) == 0 {
 		return errors.New(
 			"cluster: tls without a secret needs the option encryption_key, the same on all nodes: otherwise " +
 				"each node would generate its own key and could not decrypt the others' secrets",
@@ -81,6 +81,6 @@ func (a *App) provisionCluster() (err error) {
 	}
 
 	keks, err := cluster.KEKs(a.cluster)
-	a.keks = append(a.keks, keks...)
+	a.encryptionKeys = append(a.encryptionKeys, keks...)
 	return err
 }

@@ -27,7 +27,7 @@ func TestEncryptionKeys(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			keks, err := new(App).parseKEKs(tt.keys)
+			keks, err := new(App).parseEncryptionKeys(tt.keys)
 			switch {
 			case tt.want == "" && (err != nil || len(keks) != len(tt.keys)):
 				t.Errorf("%d keys, error %v", len(keks), err)

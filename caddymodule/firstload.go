@@ -14,9 +14,9 @@ func (a *App) FirstLoadDone() <-chan struct{} {
 	return a.node.FirstLoad.Done()
 }
 
-// endFirstLoadEarly stops holding back requests if the node already has routes, or expects none from files. Storing the
-// files needs a leader, and the existing routes must be served without one.
-func (a *App) endFirstLoadEarly() {
+// releaseRequestsIfRoutable stops holding back requests if the node already has routes, or expects none from files.
+// Storing the files needs a leader, and the existing routes must be served without one.
+func (a *App) releaseRequestsIfRoutable() {
 	if len(a.objects) == 0 || a.hasRoutes() {
 		a.node.FirstLoad.End()
 	}

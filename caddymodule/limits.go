@@ -102,11 +102,11 @@ func parseFetchPolicy(name string) (fetch.Policy, error) {
 	return fetch.ParsePolicy(name)
 }
 
-// gcBallast allocates a buffer that makes garbage collections rarer. The buffer counts as live heap, but is never
-// accessed and so takes no physical memory. A gateway has a small heap and a high allocation rate: without ballast, the
-// collector takes a fifth of its CPU time or more. There is no ballast if GOGC is not the default or the memory limit
-// is low.
-var gcBallast = sync.OnceValue(func() []byte {
+// allocateGCBallast allocates a buffer that makes garbage collections rarer. The buffer counts as live heap, but is
+// never accessed and so takes no physical memory. A gateway has a small heap and a high allocation rate: without
+// ballast, the collector takes a fifth of its CPU time or more. There is no ballast if GOGC is not the default or the
+// memory limit is low.
+var allocateGCBallast = sync.OnceValue(func() []byte {
 	const size = 32 << 20
 	gogc := []metrics.Sample{{Name: "/gc/gogc:percent"}}
 	metrics.Read(gogc)

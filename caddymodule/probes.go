@@ -91,7 +91,7 @@ func (a *App) checkCaughtUp(ctx context.Context, wait time.Duration) error {
 // ReadyForTraffic implements [adminext.TrafficReporter]. A node is not ready if it no longer receives changes that
 // other nodes have, because it would keep accepting revoked credentials.
 func (a *App) ReadyForTraffic(ctx context.Context) error {
-	if !a.requiresStore && !a.node.Open() {
+	if !a.opensStoreAtStart && !a.node.Open() {
 		return nil // the configuration has only scripts, which open the store on demand
 	}
 	if err := a.node.CheckServing(ctx); err != nil {
@@ -123,7 +123,7 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 
 // Started is the startup probe. It returns nil if a rolling restart may continue with the next node.
 func (a *App) Started(ctx context.Context) error {
-	if !a.requiresStore && !a.node.Open() {
+	if !a.opensStoreAtStart && !a.node.Open() {
 		return nil
 	}
 	if err := a.ReadyForTraffic(ctx); err != nil {

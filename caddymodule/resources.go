@@ -180,7 +180,7 @@ func (a *App) loadWithRetries(ctx context.Context, mode change.LoadMode) (record
 		if recorded, err = a.load(ctx, mode); !resource.IsTemporary(err) {
 			return recorded, err
 		}
-		a.endFirstLoadEarly() // a new node may have received its cluster's routes by now
+		a.releaseRequestsIfRoutable() // a new node may have received its cluster's routes by now
 
 		select {
 		case <-pause.C:
@@ -252,7 +252,7 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 	files := a.files
 	files.Listed = listedOf(a.objects)
 	for i := range files.Listed {
-		files.Listed[i].Recheck = a.recheck
+		files.Listed[i].Recheck = a.mustRevalidate
 	}
 
 	writer := a.Writer()

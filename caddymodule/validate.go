@@ -17,9 +17,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// tryResources returns the errors that the resource files would cause at startup. It is used when a configuration is
-// only validated. A reference to a resource that may already be stored is only a warning.
-func (a *App) tryResources() error {
+// validateResourceFiles returns the errors that the resource files would cause at startup. It is used when a
+// configuration is only validated. A reference to a resource that may already be stored is only a warning.
+func (a *App) validateResourceFiles() error {
 	if len(a.objects) == 0 {
 		return nil
 	}
