@@ -43,7 +43,8 @@ func checkUsageParams(query url.Values) error {
 	return nil
 }
 
-// usageReport streams the usage of all consumers of a namespace, and then that of deleted ones and of users.
+// usageReport streams the usage of all consumers of a namespace, and then that of deleted consumers and of users who
+// have no API key.
 func usageReport(c *call) (*reply, error) {
 	query := c.r.URL.Query()
 	if err := checkUsageParams(query); err != nil {
@@ -65,8 +66,8 @@ func usageReport(c *call) (*reply, error) {
 		}
 	}
 
-	// The report of a given month does not follow the stored consumers, because deleting one would then reorder a
-	// closed month.
+	// A report for a given month is not ordered by the stored consumers, because deleting one would then reorder the
+	// report of a month that has ended. All of its rows come from report.Rest.
 	var page []resource.Consumer
 	if period.Month.IsZero() {
 		if page, err = c.consumersAfter(namespace, ""); err != nil {
@@ -79,7 +80,8 @@ func usageReport(c *call) (*reply, error) {
 		return nil, errorWithStatus(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
 	}
 	report := app.GatherUsageIn(c.r.Context(), namespace, period)
-	// Stored totals outlive their namespace, so the namespace must exist only if the report has none.
+	// Stored totals outlive their namespace, so the namespace must exist only if nothing was used, in which case Rest
+	// is nil.
 	if report.Rest == nil {
 		if err := c.db.View(func(r *state.Reader) error { return checkNamespaceExists(r, namespace) }); err != nil {
 			return nil, err
@@ -106,10 +108,10 @@ func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, p
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("X-DGate-Index", strconv.FormatUint(c.indexForHeader(), 10))
-	for _, node := range report.Missing {
+	for _, node := range report.Missing { // nodes whose latest counts may be absent
 		header.Add(adminapi.MissingHeader, node)
 	}
-	for _, gap := range report.Gaps {
+	for _, gap := range report.Gaps { // other reasons why the report is incomplete
 		header.Add(adminapi.IncompleteHeader, gap)
 	}
 
@@ -133,6 +135,7 @@ func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, p
 		}
 	}
 
+	// Rest has the rows that belong to none of the consumers above.
 	if report.Rest != nil {
 		for row := range report.Rest {
 			write(&row)
@@ -156,7 +159,7 @@ func splitByPlan(write func(*ratelimit.PeriodUsage)) func(*ratelimit.PeriodUsage
 func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer, err error) {
 	const pageSize = 1000
 	err = c.db.View(func(r *state.Reader) error {
-		for record, err := range r.After(c.r.Context(), "consumer", namespace, "", name) {
+		for record, err := range r.After(c.r.Context(), "consumer", namespace, "", name) { // "" is the name prefix
 			if err != nil || len(page) == pageSize {
 				return err
 			}

@@ -71,7 +71,7 @@ type NameStatus struct {
 var domainStatusMethods = methods{http.MethodGet: {run: getDomainStatus, need: permReadAll}}
 
 func getDomainStatus(c *call) (*reply, error) {
-	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...)
+	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...) // without the segment "status"
 	if _, err := c.readRecord(key); err != nil {
 		return nil, err
 	}

@@ -59,7 +59,7 @@ var serviceHealthMethods = methods{http.MethodGet: {run: getServiceHealth, need:
 const healthSegment = "health"
 
 func getServiceHealth(c *call) (*reply, error) {
-	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...)
+	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...) // without the segment "health"
 	if _, err := c.readRecord(key); err != nil {
 		return nil, err
 	}

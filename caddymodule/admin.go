@@ -28,7 +28,7 @@ import (
 
 // State implements [adminext.App].
 func (a *App) State(ctx context.Context) (*state.DB, error) {
-	if !a.node.Open() {
+	if !a.node.Open() { // Open only reports whether the store is open
 		if !a.opensStoreAtStart {
 			return nil, adminext.ErrNoStore
 		}
@@ -56,6 +56,8 @@ func (a *App) Writer() *change.Writer {
 func (a *App) Barrier(ctx context.Context) error { return a.node.Store.Barrier(ctx) }
 
 // Status implements [adminext.App].
+//
+// It combines the store's status with the problems of the routing table, policies, secrets and services.
 func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 	s := a.node.Store.Status()
 	tableIndex, tableErr := a.node.Gateway.Progress()
@@ -83,7 +85,7 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 		Apart:      s.Apart,
 		Diverged:   s.Diverged,
 		Halted:     s.Halted,
-		Secrets:    a.node.Keys.Locked(),
+		Secrets:    a.node.Keys.Locked(), // says which secrets cannot be decrypted, or is ""
 		Rebuilt:    s.Rebuilt,
 		Backup:     a.backupStatus(),
 		Clustered:  a.cluster != nil && (a.cluster.Secret != nil || a.cluster.Files != nil),

@@ -177,6 +177,7 @@ func (a *App) UnmarshalJSON(data []byte) error {
 func (a *App) Provision(ctx caddy.Context) (err error) {
 	a.ctx = ctx
 	a.logger = ctx.Logger()
+	// private.Check verifies that Caddy has the unexported fields that DGate reads.
 	if err := errors.Join(
 		private.Check(), a.Limits.check(), certs.Check(a.Certificates), checkEnv(a.Env), checkResolvers(a.Resolvers),
 		handlers.Directives(a.Directives).Check(), checkSockets(a.Sockets),
@@ -208,10 +209,12 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	// An app that was loaded only for a handler shares the store that is already open, if there is one.
 	if !a.opensStoreAtStart {
 		key = node.RunningKey(key)
 	}
 
+	// After a reload, keep the modules that the running configuration has already checked.
 	a.modules = new(change.ModuleCache)
 	if running := runningApp(); running != nil {
 		a.modules = running.modules
@@ -231,8 +234,9 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 
+	// The node outlives this configuration, but the policies and the proxy belong to it.
 	a.policies = handlers.NewPolicies(ctx, a.node.Fetch, a.node.Data, a.node.Data)
-	a.policies.Announce = a.node.Purge
+	a.policies.Announce = a.node.Purge // tells the other nodes of a cache purge
 	a.policies.Directives = a.Directives
 	a.policies.Values = &a.node.PolicyValues
 	if a.proxy, err = handlers.NewProxy(ctx, egressGuard{a.node.Fetch, a.Sockets}); err != nil {
@@ -244,6 +248,8 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 
+	// Prepare lets other Caddy modules use the store while they are provisioned. "caddy validate" never calls Start, so
+	// it checks the resource files here.
 	if err = a.node.Prepare(a.config); err != nil || !node.IsValidating() {
 		return err
 	}
@@ -283,7 +289,7 @@ func (a *App) settings() node.Settings {
 			AllowedDomains: a.allowedHosts,
 			NoDefault:      a.DefaultNamespace() == "",
 			Proxies:        a.proxy,
-			Scripted:       a.proxy.Scripted(),
+			Scripted:       a.proxy.Scripted(), // forwards the requests of scripts, mirrors and health checks
 			Policies:       a.policies,
 		},
 	}
@@ -307,6 +313,7 @@ func (a *App) RequireStore() error {
 func (a *App) Start() error {
 	allocateGCBallast()
 	handlers.WarnOfSkippedRules(a.ctx, a.logger)
+	// Refuse to start if the admin endpoint's addresses are unknown, because they could then not be protected.
 	if _, err := adminguard.Addresses(a.ctx); err != nil {
 		return err
 	}
@@ -315,7 +322,7 @@ func (a *App) Start() error {
 		return err
 	}
 
-	wasOpen := a.node.Open()
+	wasOpen := a.node.Open() // Open only reports whether the store is open
 	if !a.opensStoreAtStart && !wasOpen {
 		return nil
 	}
