@@ -57,7 +57,7 @@ func (c *responseCounts) read(doc gjson.Result) {
 
 	c.stored.read(doc)
 	if c.model == "" {
-		if name := firstOf(doc, "model", "response.model", "message.model").Str; validModel(name) {
+		if name := firstOf(doc, "model", "response.model", "message.model").Str; isValidModelName(name) {
 			c.model = strings.Clone(name)
 		}
 	}
@@ -67,7 +67,7 @@ func (c *responseCounts) read(doc gjson.Result) {
 	}
 
 	// Use the reader of the first API that the document looks like.
-	for _, api := range readers {
+	for _, api := range usageReaders {
 		if firstOf(doc, api.markers...).Type != gjson.Null {
 			api.read(c, doc)
 			return

@@ -44,9 +44,9 @@ type exchange struct {
 	releaseReservation func() // ends its reservation; may be nil
 }
 
-// serve tries the entries of a call until one does not fail, and charges for the call. Entries that are being skipped
-// for their health come last.
-func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c *call) error {
+// serveCall tries the entries of a call until one does not fail, and charges for the call. Entries that are being
+// skipped for their health come last.
+func (l *LLM) serveCall(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c *call) error {
 	x := &exchange{LLM: l, call: c, state: request.StateOf(r), provider: providerResponse{call: c}}
 	extra := x.state.Extra()
 	if extra.RouteService != nil {
@@ -67,7 +67,7 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	defer x.chargeCall(r)               // also if the response breaks off
 
 	extra.BeforeProxy = x.reserveBudgets
-	extra.Priced = x.checkPriced
+	extra.Priced = x.recordModelIfPriced
 
 	// Health matters only if there is a choice, and a rehearsal must not affect it.
 	tracksHealth := len(entries) > 1 && rehearsal.Of(ctx) == nil
@@ -93,8 +93,8 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 }
 
 // healthKey returns the key under which the health of an entry is tracked.
-func (x *exchange) healthKey(r *http.Request, entry Entry) target {
-	return target{
+func (x *exchange) healthKey(r *http.Request, entry Entry) entryKey {
+	return entryKey{
 		namespace: x.state.Namespace,
 		service:   cmp.Or(entry.Service, x.service),
 		model:     entry.Model,
@@ -163,7 +163,7 @@ func (x *exchange) tryEntry(
 }
 
 // reportEntryHealth records whether an entry works, because a failover hides its failure from clients.
-func (x *exchange) reportEntryHealth(ctx context.Context, t target, err error) {
+func (x *exchange) reportEntryHealth(ctx context.Context, t entryKey, err error) {
 	if !t.canary { // a canary has its own report
 		subject := event.Subject{Namespace: t.namespace, Task: "llm", Name: t.model + " of " + t.service}
 		x.events.Attempted(ctx, subject, err)
@@ -195,7 +195,7 @@ func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
 func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	if body := x.call.original.Load(); body != nil && !x.allowsStored() {
 		if err := cmp.Or(
-			x.checkPath(r, x.call.kind), x.checkReferences(gjson.ParseBytes(*body), x.objectOwnerOf(r), 0),
+			x.rejectForeignPath(r, x.call.kind), x.rejectForeignReferences(gjson.ParseBytes(*body), x.objectOwnerOf(r), 0),
 		); err != nil {
 			return err
 		}
@@ -256,7 +256,7 @@ func replacedBody(r *http.Request) []byte {
 
 // modelIn returns the model in a request body, or else that of the entry. body may be nil.
 func (x *exchange) modelIn(body []byte) string {
-	if name := gjson.GetBytes(body, "model").Str; validModel(name) {
+	if name := gjson.GetBytes(body, "model").Str; isValidModelName(name) {
 		return name
 	}
 	return x.entry.Model

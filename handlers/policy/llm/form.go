@@ -33,7 +33,7 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 			return nil, badRequest("The request body has model twice.")
 		case name == "model":
 			c.model = string(value)
-			if !validModel(c.model) {
+			if !isValidModelName(c.model) {
 				return nil, badRequest("model must be a string of %s.", modelSyntax)
 			}
 		case name == "stream":
@@ -46,7 +46,7 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 	}
 
 	c.inputEstimate = max(estimateTokens(size), 1)
-	c.reservation = c.maxTokens(0, 0) // a form has no options that limit the output
+	c.reservation = c.tokensToReserve(0, 0) // a form has no options that limit the output
 	c.original.Store(&body)
 	return c, nil
 }

@@ -13,8 +13,8 @@ const (
 	maxSkip   = 30 * time.Second
 )
 
-// target identifies an entry across routes. A canary has its own, because it may change the service.
-type target struct {
+// entryKey identifies an entry across routes. A canary has its own, because it may change the service.
+type entryKey struct {
 	namespace, service, model string
 	canary                    bool
 }
@@ -23,36 +23,36 @@ type target struct {
 // hang while others at the same URL respond.
 type health struct {
 	mu      sync.Mutex
-	entries map[target]failures
+	entries map[entryKey]failures
 }
 
 // failures describes the failures of an entry since its last response.
 type failures struct {
-	since    time.Time // the time of the last response
-	count    int
-	interval time.Duration // between probes; 0 until the entry is skipped
-	until    time.Time     // when the next probe is due
-	probe    *call         // the request that is trying the skipped entry, or nil
+	lastResponse time.Time // the time of the last response
+	count        int
+	interval     time.Duration // between probes; 0 until the entry is skipped
+	nextProbe    time.Time     // when the next probe is due
+	probe        *call         // the request that is trying the skipped entry, or nil
 }
 
-func (f *failures) isDue() bool { return f.probe == nil && !time.Now().Before(f.until) }
+func (f *failures) mayBeTried() bool { return f.probe == nil && !time.Now().Before(f.nextProbe) }
 
 // isAvailable reports whether claim would now return true.
-func (h *health) isAvailable(t target) bool {
+func (h *health) isAvailable(t entryKey) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	f := h.entries[t]
-	return f.isDue()
+	return f.mayBeTried()
 }
 
 // claimAttempt reports whether a call may try an entry before the others. If the entry is being skipped and a probe is
 // due, the call becomes that probe. After true, the caller must call recordAttempt.
-func (h *health) claimAttempt(t target, c *call) bool {
+func (h *health) claimAttempt(t entryKey, c *call) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
 	f := h.entries[t]
-	if f.interval > 0 && f.isDue() {
+	if f.interval > 0 && f.mayBeTried() {
 		f.probe = c
 		h.entries[t] = f
 	}
@@ -60,24 +60,24 @@ func (h *health) claimAttempt(t target, c *call) bool {
 }
 
 // recordResponse records that an entry has responded, so that it is no longer skipped.
-func (h *health) recordResponse(t target) {
+func (h *health) recordResponse(t entryKey) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.entries[t] = failures{since: time.Now()}
+	h.entries[t] = failures{lastResponse: time.Now()}
 }
 
 // recordAttempt records the end of an attempt. A failure does not count against the entry if it has responded to other
 // requests since the attempt began.
-func (h *health) recordAttempt(t target, c *call, began time.Time, failed bool) {
+func (h *health) recordAttempt(t entryKey, c *call, began time.Time, failed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
 	f := h.entries[t]
-	if failed && !began.Before(f.since) {
+	if failed && !began.Before(f.lastResponse) {
 		f.count++
 		if f.count == maxFails || f.probe == c {
 			f.interval = min(max(2*f.interval, firstSkip), maxSkip)
-			f.until = time.Now().Add(f.interval)
+			f.nextProbe = time.Now().Add(f.interval)
 		}
 	}
 	if f.probe == c {

@@ -18,13 +18,13 @@ const tokensPerImage = 6000
 // imageToolModel returns the model that a request body names for the tool. It is "" if there is none, or if the
 // provider could read the body in another way.
 func imageToolModel(body []byte) string {
-	top, err := uniqueMembers(gjson.ParseBytes(body), "tools")
+	members, err := uniqueMembers(gjson.ParseBytes(body), "tools")
 	if err != nil {
 		return ""
 	}
 
 	var models []string
-	for _, tool := range top[0].Array() {
+	for _, tool := range members[0].Array() {
 		values, err := uniqueMembers(tool, "type", "model")
 		if err != nil {
 			return ""

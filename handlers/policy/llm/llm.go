@@ -101,7 +101,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 
 	kind := kindOf(r)
 	extra := request.StateOf(r).Extra()
-	ids, err := l.storedIDs(r, kind)
+	ids, err := l.requestedStoredIDs(r, kind)
 	if err != nil {
 		return err
 	}
@@ -113,10 +113,10 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	defer func() { extra.BeforeProxy, extra.Priced = nil, nil }()
 	r = gateway.Prepare(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })
 	if c != nil && ids != nil { // only serveRead checks their owner
-		return storedError()
+		return storedDataForbidden()
 	}
 	if c != nil {
-		return l.serve(w, r, next, c)
+		return l.serveCall(w, r, next, c)
 	}
 
 	extra.BeforeProxy = func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
@@ -129,8 +129,8 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 // stored responses that it named before those steps.
 func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, ids []string) error {
 	kind := kindOf(r)
-	rewritten, err := l.storedIDs(r, kind)
-	if err := cmp.Or(err, l.checkPath(r, kind), l.requireOwnership(r, append(ids, rewritten...))); err != nil {
+	rewritten, err := l.requestedStoredIDs(r, kind)
+	if err := cmp.Or(err, l.rejectForeignPath(r, kind), l.requireOwnership(r, append(ids, rewritten...))); err != nil {
 		return err
 	}
 	if kind == llmapi.Models && l.Models != nil {

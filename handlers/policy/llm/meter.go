@@ -18,9 +18,9 @@ const statusClientClosed = 499
 // meter reads the token counts of a response while it passes to the client.
 type meter struct {
 	httpwriter.Interceptor
-	call    *call
-	counts  responseCounts
-	proxied func() bool // reports whether another meter has read the provider's response; may be nil
+	call             *call
+	counts           responseCounts
+	meteredElsewhere func() bool // reports whether another meter has read the provider's response; may be nil
 
 	status      int
 	size        int            // the bytes of the body so far
@@ -28,8 +28,8 @@ type meter struct {
 	filtersBody bool           // whether reader writes to the client, instead of getting a copy
 }
 
-func newMeter(w http.ResponseWriter, c *call, proxied func() bool) *meter {
-	m := &meter{call: c, proxied: proxied, counts: responseCounts{hasPrices: c.hasPrices}}
+func newMeter(w http.ResponseWriter, c *call, meteredElsewhere func() bool) *meter {
+	m := &meter{call: c, meteredElsewhere: meteredElsewhere, counts: responseCounts{hasPrices: c.hasPrices}}
 	m.ResponseWriter = w
 	m.Hook = m
 	m.Body = (*meteredBody)(m)
@@ -42,7 +42,7 @@ func (m *meter) BeforeHeader(status int) {
 		m.call.original.Store(nil)
 		m.call.body.Store(nil)
 		m.status = status
-		if status < http.StatusMultipleChoices && (m.proxied == nil || !m.proxied()) {
+		if status < http.StatusMultipleChoices && (m.meteredElsewhere == nil || !m.meteredElsewhere()) {
 			m.chooseReader(m.Header())
 		}
 	}

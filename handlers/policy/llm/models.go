@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 )
 
-// mention is a string in a request body that names a model.
-type mention struct {
+// modelMention is a string in a request body that names a model.
+type modelMention struct {
 	name       string
 	start, end int
 }
@@ -25,19 +25,19 @@ const (
 	maxDepth    = 12
 )
 
-// clientData lists the members that hold the client's data or schemas, in which a name selects nothing.
-var clientData = []string{
+// clientDataMembers lists the members that hold the client's data or schemas, in which a name selects nothing.
+var clientDataMembers = []string{
 	"prompt", "system", "contents", "documents", "metadata", "client_metadata", "headers", "function", "functions",
 	"input_schema", "output_schema", "input_examples", "schema", "json_schema", "guided_json", "format", "properties",
 	"$defs",
 }
 
-// findModels appends the mentions in a value to c.mentions, in their order. They are the strings of all members whose
-// names end in model or models. isModelMember says whether the value belongs to such a member. It reports whether the
-// search was complete, and did not stop at one of its bounds.
-func (c *call) findModels(value gjson.Result, isModelMember bool, depth int) (complete bool) {
+// collectMentions appends the mentions in a value to c.mentions, in their order. They are the strings of all members
+// whose names end in model or models. isModelMember says whether the value belongs to such a member. It reports whether
+// the search was complete, and did not stop at one of its bounds.
+func (c *call) collectMentions(value gjson.Result, isModelMember bool, depth int) (complete bool) {
 	if isModelMember && value.Type == gjson.String {
-		c.mentions = append(c.mentions, mention{
+		c.mentions = append(c.mentions, modelMention{
 			name: strings.Clone(value.Str), start: value.Index, end: value.Index + len(value.Raw),
 		})
 	}
@@ -51,18 +51,18 @@ func (c *call) findModels(value gjson.Result, isModelMember bool, depth int) (co
 	value.ForEach(func(key, member gjson.Result) bool {
 		switch name := strings.ToLower(strings.ToUpper(key.Str)); {
 		case value.IsArray():
-			complete = c.findModels(member, isModelMember, depth+1)
-		case slices.Contains(clientData, name), inFunction && name == "parameters":
+			complete = c.collectMentions(member, isModelMember, depth+1)
+		case slices.Contains(clientDataMembers, name), inFunction && name == "parameters":
 		case name == "messages", name == "input": // an item can add tools
 			member.ForEach(func(_, item gjson.Result) bool {
 				item.ForEach(func(key, tools gjson.Result) bool {
-					complete = !strings.EqualFold(key.Str, "tools") || c.findModels(tools, false, depth+1)
+					complete = !strings.EqualFold(key.Str, "tools") || c.collectMentions(tools, false, depth+1)
 					return complete
 				})
 				return complete
 			})
 		default:
-			complete = c.findModels(member, strings.HasSuffix(strings.TrimSuffix(name, "s"), "model"), depth+1)
+			complete = c.collectMentions(member, strings.HasSuffix(strings.TrimSuffix(name, "s"), "model"), depth+1)
 		}
 		return complete
 	})
@@ -88,19 +88,19 @@ func (l *LLM) eligibleEntries(c *call, routeService string) (all []Entry, _ erro
 			"This gateway cannot restrict the model of an upload. It needs an llm step without models.",
 		)
 	case c.model == "":
-		return nil, modelRequired()
+		return nil, modelRequiredError()
 	case c.modelSelector != "":
 		return nil, badRequest("This gateway selects the model by the member model only. Remove %s.", c.modelSelector)
 	}
 
 	for _, m := range c.mentions {
 		if l.Models[m.name] == nil {
-			return nil, l.unknownModel(m.name)
+			return nil, l.unknownModelError(m.name)
 		}
 	}
 
 	for _, entry := range l.Models[c.model] {
-		if !slices.ContainsFunc(c.mentions, func(m mention) bool {
+		if !slices.ContainsFunc(c.mentions, func(m modelMention) bool {
 			return l.resolveModel(m.name, entry, routeService) == ""
 		}) {
 			all = append(all, entry)
@@ -112,7 +112,7 @@ func (l *LLM) eligibleEntries(c *call, routeService string) (all []Entry, _ erro
 		)
 	}
 
-	return l.withTier(c, all)
+	return l.entriesAllowingTier(c, all)
 }
 
 // resolveModel returns the name under which the service of the selected entry has a model, or "" if it does not serve
@@ -129,7 +129,7 @@ func (l *LLM) resolveModel(name string, selected Entry, routeService string) str
 	return ""
 }
 
-func (l *LLM) unknownModel(name string) error {
+func (l *LLM) unknownModelError(name string) error {
 	return policy.Reject(http.StatusNotFound, "The model %.200q is not available. Use one of: %s.", name, l.modelNames)
 }
 
@@ -144,7 +144,7 @@ func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	var body object
-	if _, name, namesModel := strings.Cut(r.URL.Path, "/models/"); !namesModel || endpoint(r) == "models" {
+	if _, name, namesModel := strings.Cut(r.URL.Path, "/models/"); !namesModel || lastPathSegment(r) == "models" {
 		var data []object
 		for _, name := range slices.Sorted(maps.Keys(l.Models)) {
 			data = append(data, describe(name))
@@ -159,7 +159,7 @@ func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
 	} else {
 		body = describe(name)
 		if l.Models[name] == nil {
-			return l.unknownModel(name)
+			return l.unknownModelError(name)
 		}
 	}
 

@@ -58,7 +58,7 @@ func (e *Entry) prepare(field, name string) (err error) {
 	}
 
 	e.Model = cmp.Or(e.Model, name)
-	if !validModel(e.Model) {
+	if !isValidModelName(e.Model) {
 		return policy.OptionError(field+".model", "must be %s", modelSyntax)
 	}
 
@@ -81,7 +81,7 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 	names := slices.Sorted(maps.Keys(l.Models))
 	for _, name := range names {
 		entries := l.Models[name]
-		if !validModel(name) {
+		if !isValidModelName(name) {
 			return policy.OptionError("models", "has the name %.50q, which must be %s", name, modelSyntax)
 		}
 		if len(entries) == 0 || len(entries) > maxEntries {
@@ -110,7 +110,7 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 		l.events = request.NewReporter(ctx, l.env.Site, l.env.Values)
 	}
 	l.modelNames = strings.Join(names, ", ")
-	l.health.entries = map[target]failures{}
+	l.health.entries = map[entryKey]failures{}
 	return nil
 }
 
@@ -121,13 +121,13 @@ func (l *LLM) AdjustTraits(t *policy.Traits) {
 	}
 	for _, entries := range l.Models {
 		for _, e := range entries {
-			t.Level = max(t.Level, e.level())
+			t.Level = max(t.Level, e.featureLevel())
 		}
 	}
 }
 
-// level returns the feature level that the members of an entry need, or 0.
-func (e Entry) level() int {
+// featureLevel returns the feature level that the members of an entry need, or 0.
+func (e Entry) featureLevel() int {
 	switch {
 	case gjson.GetBytes(e.Price, "tiers").Exists():
 		return state.LevelTiers

@@ -117,9 +117,9 @@ func (x *exchange) usesServiceOf(e Entry) bool {
 	return cmp.Or(e.Service, x.service) == cmp.Or(x.entry.Service, x.service)
 }
 
-// checkPriced reports whether all models of an outgoing request have a price. If so, it records the request's model as
-// the one to charge.
-func (x *exchange) checkPriced(r *http.Request) bool {
+// recordModelIfPriced reports whether all models of an outgoing request have a price. If so, it records the request's
+// model as the one to charge.
+func (x *exchange) recordModelIfPriced(r *http.Request) bool {
 	model := x.modelIn(replacedBody(r))
 	unpriced := func(name string) bool { return x.priceOf(name) == nil }
 	if r.GetBody == nil || unpriced(model) || slices.ContainsFunc(x.call.toolModels, unpriced) {

@@ -6,9 +6,9 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// readers has one reader for each API. A response or an event goes to the first reader one of whose markers it has. The
-// request's path does not decide, because rewrites and hooks can send a request to another API.
-var readers = []struct {
+// usageReaders has one reader for each API. A response or an event goes to the first reader one of whose markers it
+// has. The request's path does not decide, because rewrites and hooks can send a request to another API.
+var usageReaders = []struct {
 	markers []string
 	read    func(*responseCounts, gjson.Result)
 }{

@@ -29,10 +29,10 @@ type call struct {
 	original, body atomic.Pointer[[]byte]
 
 	kind          llmapi.Kind
-	isForm        bool      // whether the body is multipart/form-data instead of JSON
-	model         string    // "" if the provider chooses
-	mentions      []mention // the model names in original
-	modelSelector string    // what else in the request may select a model, or ""
+	isForm        bool           // whether the body is multipart/form-data instead of JSON
+	model         string         // "" if the provider chooses
+	mentions      []modelMention // the model names in original
+	modelSelector string         // what else in the request may select a model, or ""
 	stream        bool
 	lacksUsage    bool // whether the stream has usage only if the gateway asks for it
 
@@ -48,7 +48,7 @@ type call struct {
 
 const modelSyntax = "1 to 200 bytes without control characters"
 
-func validModel(name string) bool {
+func isValidModelName(name string) bool {
 	return name != "" && len(name) <= 200 &&
 		!strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) || c == unicode.ReplacementChar })
 }
@@ -57,12 +57,12 @@ func badRequest(format string, args ...any) error {
 	return policy.Reject(http.StatusBadRequest, format, args...)
 }
 
-func modelRequired() error {
+func modelRequiredError() error {
 	return badRequest("model is required, and must be a string of %s.", modelSyntax)
 }
 
-// endpoint returns the last segment of the path, such as completions.
-func endpoint(r *http.Request) string {
+// lastPathSegment returns the last segment of the path, such as completions.
+func lastPathSegment(r *http.Request) string {
 	path := strings.TrimRight(r.URL.Path, "/")
 	return strings.ToLower(path[strings.LastIndexByte(path, '/')+1:])
 }
@@ -70,7 +70,7 @@ func endpoint(r *http.Request) string {
 // isAnthropic reports whether a request is for Anthropic's API. The path comes first, because the client could add the
 // header to keep a stream from reporting its usage.
 func isAnthropic(r *http.Request) bool {
-	switch endpoint(r) {
+	switch lastPathSegment(r) {
 	case "messages", "count_tokens":
 		return true
 	case "completions", "responses", "embeddings":
@@ -79,15 +79,15 @@ func isAnthropic(r *http.Request) bool {
 	return r.Header["Anthropic-Version"] != nil
 }
 
-// hasStreamOptions reports whether a request is for an API with stream_options. Anthropic and Cohere reject that
+// acceptsStreamOptions reports whether a request is for an API with stream_options. Anthropic and Cohere reject that
 // member.
-func hasStreamOptions(r *http.Request, root gjson.Result, hasMessages bool) bool {
+func acceptsStreamOptions(r *http.Request, root gjson.Result, hasMessages bool) bool {
 	pathEndsWith := func(end string) bool {
 		return slices.ContainsFunc(upstreamPaths(r), func(path string) bool { return strings.HasSuffix(path, end) })
 	}
 
 	switch {
-	case endpoint(r) == "completions":
+	case lastPathSegment(r) == "completions":
 		return true
 	case hasMessages:
 		return !isAnthropic(r) && !pathEndsWith("/messages") && !pathEndsWith("/v2/chat")
@@ -116,29 +116,29 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 		return nil, badRequest("The request body must be a JSON object.")
 	}
 
-	top, err := uniqueMembers(root,
+	members, err := uniqueMembers(root,
 		"model", "stream", "stream_options", "background", "messages", "models", "fallbacks",
 		"n", "max_tokens", "max_completion_tokens", "max_output_tokens")
 	if err != nil {
 		return nil, err
 	}
 
-	model := top[0]
-	stream := top[1]
-	options := top[2]
-	background := top[3]
-	messages := top[4]
-	models := top[5]
-	fallbacks := top[6]
-	choices := top[7]
-	outputLimit := max(top[8].Float(), top[9].Float(), top[10].Float())
-	omitted := model.Type == gjson.Null
+	model := members[0]
+	stream := members[1]
+	streamOptions := members[2]
+	background := members[3]
+	messages := members[4]
+	models := members[5]
+	fallbacks := members[6]
+	choices := members[7]
+	outputLimit := max(members[8].Float(), members[9].Float(), members[10].Float())
+	modelOmitted := model.Type == gjson.Null
 	switch {
-	case omitted && kind == llmapi.Other: // it may start work whose tokens no response reports, such as a batch
+	case modelOmitted && kind == llmapi.Other: // it may start work whose tokens no response reports, such as a batch
 		return nil, badRequest("model is required, because this gateway does not know what this endpoint costs. " +
 			"Endpoints without a model, such as batches, need a route without llm.")
-	case !omitted && !validModel(model.Str):
-		return nil, modelRequired()
+	case !modelOmitted && !isValidModelName(model.Str):
+		return nil, modelRequiredError()
 	case stream.Type != gjson.Null && !stream.IsBool():
 		return nil, badRequest("stream must be true or false.")
 	case background.Type != gjson.Null && background.Type != gjson.False:
@@ -148,11 +148,11 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	c := &call{
 		kind: kind, model: strings.Clone(model.Str), stream: stream.Bool(), inputEstimate: estimateInput(body, root),
 	}
-	c.reservation = c.maxTokens(choices.Float(), outputLimit)
+	c.reservation = c.tokensToReserve(choices.Float(), outputLimit)
 
 	// Note anything besides the member model that may select a model. A step with models rejects such a call.
 	switch {
-	case !c.findModels(root, false, 0):
+	case !c.collectMentions(root, false, 0):
 		c.modelSelector = fmt.Sprintf(
 			"options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth,
 		)
@@ -166,8 +166,8 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 		c.modelSelector = "the model from the path"
 	}
 
-	if c.stream && hasStreamOptions(r, root, messages.Exists()) {
-		if c.lacksUsage, err = lacksUsage(options); err != nil {
+	if c.stream && acceptsStreamOptions(r, root, messages.Exists()) {
+		if c.lacksUsage, err = lacksUsage(streamOptions); err != nil {
 			return nil, err
 		}
 	}
@@ -183,9 +183,9 @@ const (
 	maxChoices    = 128
 )
 
-// maxTokens returns how many tokens to reserve for a number of choices with a limit on the output of each. Either is 0
-// if the request does not give it.
-func (c *call) maxTokens(choices, output float64) int {
+// tokensToReserve returns how many tokens to reserve for a number of choices with a limit on the output of each. Either
+// is 0 if the request does not give it.
+func (c *call) tokensToReserve(choices, output float64) int {
 	switch c.kind {
 	case llmapi.Counts:
 		return 0
@@ -285,7 +285,7 @@ func (c *call) renameModels(resolve func(name string) string) (body []byte) {
 			body = gjson.AppendJSONString(append(body, original[copied:m.start]...), name)
 			copied = m.end
 		}
-		if m.name != c.model && validModel(name) {
+		if m.name != c.model && isValidModelName(name) {
 			c.toolModels = append(c.toolModels, name)
 		}
 	}

@@ -8,16 +8,16 @@ import (
 
 // sniffer reads a body that may be server-sent events under another media type. The providers' SDKs accept those.
 type sniffer struct {
-	events            *eventReader
-	other             io.WriteCloser // the reader for the media type; it does not write to the client
-	decided, isEvents bool
+	events                *eventReader
+	other                 io.WriteCloser // the reader for the media type; it does not write to the client
+	formatKnown, isEvents bool
 }
 
 // Write implements [io.Writer].
 func (s *sniffer) Write(p []byte) (int, error) {
-	if start := skipPreamble(p); !s.decided && len(start) > 0 {
+	if start := skipPreamble(p); !s.formatKnown && len(start) > 0 {
 		// An event stream begins with a comment, or with the field data, event, id or retry.
-		s.decided = true
+		s.formatKnown = true
 		s.isEvents = strings.ContainsRune(":deir", rune(start[0]))
 		// The preamble is passed on and not counted, whether or not it came in an earlier write.
 		if s.isEvents {

@@ -73,7 +73,7 @@ func appendID(ids []string, id string) []string {
 
 // owner identifies the user of stored data. name is the name under which the user's IDs are recorded now, and alias is
 // the other form of it, under which there may be some too. Both are "" for an anonymous client.
-type owner struct{ name, alias string }
+type owner struct{ name, otherName string }
 
 func (l *LLM) objectOwnerOf(r *http.Request) owner {
 	id := request.IdentityOf(r)
@@ -81,12 +81,12 @@ func (l *LLM) objectOwnerOf(r *http.Request) owner {
 	case id.Subject == "":
 		return owner{}
 	case l.env.Limiter.UsesFormerNames():
-		return owner{name: id.FormerOwner(), alias: id.Key().String()}
+		return owner{name: id.FormerOwner(), otherName: id.Key().String()}
 	}
-	return owner{name: id.Key().String(), alias: id.FormerOwner()}
+	return owner{name: id.Key().String(), otherName: id.FormerOwner()}
 }
 
-func storedError() error {
+func storedDataForbidden() error {
 	return policy.Reject(http.StatusForbidden,
 		"Stored completions, responses and models are shared by all clients of this gateway. "+
 			"You can read and delete your own responses; other access needs its option allow_stored.")
@@ -95,14 +95,14 @@ func storedError() error {
 // storedResponsePath matches the path of a stored response, with its prefix and its ID.
 var storedResponsePath = regexp.MustCompile(`^(.*)/(?:responses|interactions)/([^/]+)(?:/input_items)?$`)
 
-// storedIDs returns the IDs of the responses that a request reads or deletes, which its user must own. It rejects all
-// other requests for stored data.
-func (l *LLM) storedIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ error) {
+// requestedStoredIDs returns the IDs of the responses that a request reads or deletes, which its user must own. It
+// rejects all other requests for stored data.
+func (l *LLM) requestedStoredIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ error) {
 	if kind != llmapi.Stored || l.allowsStored() {
 		return nil, nil
 	}
 	if r.Method != http.MethodGet && r.Method != http.MethodDelete {
-		return nil, storedError()
+		return nil, storedDataForbidden()
 	}
 
 	for _, path := range append(upstreamPaths(r), r.URL.Path) {
@@ -111,7 +111,7 @@ func (l *LLM) storedIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ erro
 		}
 		match := storedResponsePath.FindStringSubmatch(path)
 		if match == nil || llmapi.KindOf(r.Method, match[1]) == llmapi.Stored {
-			return nil, storedError()
+			return nil, storedDataForbidden()
 		}
 		ids = append(ids, match[2])
 	}
@@ -125,14 +125,14 @@ func (l *LLM) requireOwnership(r *http.Request, ids []string) error {
 	user := l.objectOwnerOf(r)
 	deadline := time.Now().Add(time.Second)
 	for _, id := range ids {
-		for !l.env.Limiter.Owns(namespace, id, user.name) && !l.env.Limiter.Owns(namespace, id, user.alias) {
+		for !l.env.Limiter.Owns(namespace, id, user.name) && !l.env.Limiter.Owns(namespace, id, user.otherName) {
 			if user.name == "" || time.Now().After(deadline) {
-				return storedError()
+				return storedDataForbidden()
 			}
 			select {
 			case <-time.After(50 * time.Millisecond):
 			case <-r.Context().Done():
-				return storedError()
+				return storedDataForbidden()
 			}
 		}
 	}
@@ -142,7 +142,7 @@ func (l *LLM) requireOwnership(r *http.Request, ids []string) error {
 // rejectForeignID returns an error if id is that of another user's stored data. name says where the request has it.
 func (l *LLM) rejectForeignID(namespace, name, id string, user owner) error {
 	if id == "" || !l.env.Limiter.OwnedByOther(namespace, id, user.name) ||
-		l.env.Limiter.Owns(namespace, id, user.alias) {
+		l.env.Limiter.Owns(namespace, id, user.otherName) {
 		return nil
 	}
 	return policy.Reject(
@@ -151,8 +151,8 @@ func (l *LLM) rejectForeignID(namespace, name, id string, user owner) error {
 	)
 }
 
-// checkPath rejects a request for another user's conversation or container. Only unknown endpoints have those.
-func (l *LLM) checkPath(r *http.Request, kind llmapi.Kind) error {
+// rejectForeignPath rejects a request for another user's conversation or container. Only unknown endpoints have those.
+func (l *LLM) rejectForeignPath(r *http.Request, kind llmapi.Kind) error {
 	if kind != llmapi.Other || l.allowsStored() {
 		return nil
 	}
@@ -167,8 +167,8 @@ func (l *LLM) checkPath(r *http.Request, kind llmapi.Kind) error {
 	return nil
 }
 
-// checkReferences rejects a request body, or a value in it, that has the ID of another user's stored data.
-func (x *exchange) checkReferences(value gjson.Result, user owner, depth int) (err error) {
+// rejectForeignReferences rejects a request body, or a value in it, that has the ID of another user's stored data.
+func (x *exchange) rejectForeignReferences(value gjson.Result, user owner, depth int) (err error) {
 	const maxReferenceDepth = 3 // the container of a tool
 	value.ForEach(func(key, member gjson.Result) bool {
 		switch strings.ToLower(strings.ToUpper(key.Str)) {
@@ -177,7 +177,7 @@ func (x *exchange) checkReferences(value gjson.Result, user owner, depth int) (e
 			fallthrough
 		case "input", "tools", "environment", "": // an element of an array has no name
 			if member.Type == gjson.JSON && depth < maxReferenceDepth {
-				err = x.checkReferences(member, user, depth+1)
+				err = x.rejectForeignReferences(member, user, depth+1)
 			}
 		}
 		return err == nil

@@ -106,9 +106,10 @@ func (p *price) factorOf(requested, served string) float64 {
 	return max(p.tiers[requested], 1)
 }
 
-// withTier reads the tier of a call, and returns the entries that allow it. Once one entry of a name declares tiers, a
-// price without any allows only the default. Otherwise a client could get a more expensive tier from a fallback.
-func (l *LLM) withTier(c *call, entries []Entry) ([]Entry, error) {
+// entriesAllowingTier reads the tier of a call, and returns the entries that allow it. Once one entry of a name
+// declares tiers, a price without any allows only the default. Otherwise a client could get a more expensive tier from
+// a fallback.
+func (l *LLM) entriesAllowingTier(c *call, entries []Entry) ([]Entry, error) {
 	if !slices.ContainsFunc(entries, Entry.hasTiers) {
 		return entries, nil
 	}
