@@ -13,7 +13,8 @@ const (
 	maxSkip   = 30 * time.Second
 )
 
-// entryKey identifies an entry across routes. A canary has its own, because it may change the service.
+// entryKey identifies an entry, a provider's model and service, across routes. A canary has its own, because it may
+// change the service.
 type entryKey struct {
 	namespace, service, model string
 	canary                    bool
@@ -37,7 +38,7 @@ type failures struct {
 
 func (f *failures) mayBeTried() bool { return f.probe == nil && !time.Now().Before(f.nextProbe) }
 
-// isAvailable reports whether claim would now return true.
+// isAvailable reports whether claimAttempt would now return true.
 func (h *health) isAvailable(t entryKey) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -75,6 +76,7 @@ func (h *health) recordAttempt(t entryKey, c *call, began time.Time, failed bool
 	f := h.entries[t]
 	if failed && !began.Before(f.lastResponse) {
 		f.count++
+		// Start skipping the entry, or skip it for longer after a failed probe.
 		if f.count == maxFails || f.probe == c {
 			f.interval = min(max(2*f.interval, firstSkip), maxSkip)
 			f.nextProbe = time.Now().Add(f.interval)

@@ -24,12 +24,12 @@ func imageToolModel(body []byte) string {
 	}
 
 	var models []string
-	for _, tool := range members[0].Array() {
+	for _, tool := range members[0].Array() { // members[0] is tools
 		values, err := uniqueMembers(tool, "type", "model")
 		if err != nil {
 			return ""
 		}
-		if values[0].Str == "image_generation" {
+		if values[0].Str == "image_generation" { // values are in the order of the names above
 			models = append(models, values[1].Str)
 		}
 	}

@@ -1,15 +1,22 @@
 // Package llm implements the policy llm, for the APIs of language models.
 //
+// A call is a client's request to a model. An entry is a provider's model and service that can serve it.
+//
 // The files are:
 //
 //   - llm.go and options.go: the policy and its options
-//   - request.go, form.go and models.go: reading a request, and finding the entries for its model
-//   - exchange.go and health.go: trying those entries, and charging for the call
+//   - request.go, form.go and models.go: reading a request, restricting and renaming its models, and listing them
+//   - exchange.go: failing over between entries, reserving budgets, and what is charged, also after a timeout or
+//     if the client leaves
+//   - health.go: skipping entries that do not respond
 //   - upstream.go, meter.go, sniff.go, events.go and object.go: scanning a response while it passes
 //   - readers.go, counts.go and estimate.go: the token counts of each API, and estimates where there are none
 //   - price.go, tiers.go and imagetool.go: the cost
 //   - stored.go: who may use what the provider has stored
 //   - errors.go: error responses in the providers' formats
+//
+// Which user pays for the tokens is decided in handlers/policy/usage.go. Budgets are enforced by the policy
+// rate-limit, and counted in internal/ratelimit.
 package llm
 
 import (
@@ -92,7 +99,8 @@ func Spec() policy.Spec {
 	}
 }
 
-// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+// ServeHTTP implements [caddyhttp.MiddlewareHandler]. A call to a model goes to serveCall, which counts its tokens. A
+// request without a body only reads, and is checked by serveRead just before it is proxied.
 func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	isUpgrade := r.Header["Upgrade"] != nil && !strings.EqualFold(r.Header.Get("Upgrade"), "h2c")
 	if isUpgrade || r.Method == http.MethodConnect {
@@ -111,8 +119,9 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	}
 
 	defer func() { extra.BeforeProxy, extra.Priced = nil, nil }()
+	// The client's credentials for the gateway must not reach the provider.
 	r = gateway.Prepare(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })
-	if c != nil && ids != nil { // only serveRead checks their owner
+	if c != nil && ids != nil { // only serveRead checks who owns stored responses
 		return storedDataForbidden()
 	}
 	if c != nil {
@@ -141,7 +150,8 @@ func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 
 func (l *LLM) allowsStored() bool { return l.AllowStored != nil && *l.AllowStored }
 
-// kindOf classifies a request by its path, and by the paths that its route and service turn that into.
+// kindOf classifies a request by its path, and by the paths that its route and service turn that into. If any of them
+// is for stored data, so is the request.
 func kindOf(r *http.Request) llmapi.Kind {
 	kind := llmapi.KindOf(r.Method, r.URL.Path)
 	for _, path := range upstreamPaths(r) {

@@ -39,6 +39,7 @@ func newMeter(w http.ResponseWriter, c *call, meteredElsewhere func() bool) *met
 // BeforeHeader starts to meter a successful response.
 func (m *meter) BeforeHeader(status int) {
 	if status >= http.StatusOK {
+		// The request will not be sent again, so its body can be freed.
 		m.call.original.Store(nil)
 		m.call.body.Store(nil)
 		m.status = status
@@ -69,10 +70,12 @@ func (m *meter) chooseReader(h http.Header) {
 		m.reader = &objectReader{counts: &m.counts} // it estimates what it cannot parse
 	}
 
+	// A requested stream may be server-sent events whatever its media type says.
 	if readable && m.call.stream && media != "text/event-stream" {
 		m.reader = &sniffer{events: events, other: m.reader}
 	}
 
+	// To hide the usage chunk that the gateway has asked for, the reader writes the body to the client, uncompressed.
 	m.filtersBody = readable && m.call.stream && m.call.hideUsage
 	if m.filtersBody {
 		h.Del("Content-Length")

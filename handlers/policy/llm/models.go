@@ -32,7 +32,7 @@ var clientDataMembers = []string{
 	"$defs",
 }
 
-// collectMentions appends the mentions in a value to c.mentions, in their order. They are the strings of all members
+// collectMentions appends the model names in a value to c.mentions, in their order. They are the strings of all members
 // whose names end in model or models. isModelMember says whether the value belongs to such a member. It reports whether
 // the search was complete, and did not stop at one of its bounds.
 func (c *call) collectMentions(value gjson.Result, isModelMember bool, depth int) (complete bool) {
@@ -49,11 +49,12 @@ func (c *call) collectMentions(value gjson.Result, isModelMember bool, depth int
 
 	inFunction := depth > 0 && isFunction(value)
 	value.ForEach(func(key, member gjson.Result) bool {
+		// Converting to upper case first also folds letters such as ſ, which some JSON decoders read as s.
 		switch name := strings.ToLower(strings.ToUpper(key.Str)); {
 		case value.IsArray():
 			complete = c.collectMentions(member, isModelMember, depth+1)
-		case slices.Contains(clientDataMembers, name), inFunction && name == "parameters":
-		case name == "messages", name == "input": // an item can add tools
+		case slices.Contains(clientDataMembers, name), inFunction && name == "parameters": // the client's own data: not searched
+		case name == "messages", name == "input": // only the tools that their items add are searched
 			member.ForEach(func(_, item gjson.Result) bool {
 				item.ForEach(func(key, tools gjson.Result) bool {
 					complete = !strings.EqualFold(key.Str, "tools") || c.collectMentions(tools, false, depth+1)
@@ -76,7 +77,8 @@ func isFunction(value gjson.Result) bool {
 }
 
 // eligibleEntries returns the entries that can serve a call: those of its model whose service has all models that the
-// call mentions, and whose price allows its tier.
+// call mentions, and whose price allows the service tier that it asks for. Without the option models, there is one
+// entry for the call's own model.
 func (l *LLM) eligibleEntries(c *call, routeService string) (all []Entry, _ error) {
 	if l.Models == nil {
 		return []Entry{{Model: c.model}}, nil
@@ -133,7 +135,7 @@ func (l *LLM) unknownModelError(name string) error {
 	return policy.Reject(http.StatusNotFound, "The model %.200q is not available. Use one of: %s.", name, l.modelNames)
 }
 
-// serveModels responds with the list of Models, or with the one that the path names.
+// serveModels responds with the list of Models, or with the one that the path names, in the format of the client's API.
 func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
 	type object = map[string]any
 	describe := func(name string) object {

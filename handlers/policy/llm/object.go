@@ -11,7 +11,8 @@ import (
 // maxMember is the size of the largest member that is parsed.
 const maxMember = 64 << 10
 
-// objectReader reads the reportMembers of a JSON object in constant memory. Embeddings can have hundreds of megabytes.
+// objectReader reads the members of a JSON object that report usage (reportMembers) in constant memory. Embeddings can
+// have hundreds of megabytes.
 type objectReader struct {
 	counts    *responseCounts
 	estimator estimator
@@ -24,10 +25,10 @@ type objectReader struct {
 	ended     bool
 }
 
-// Write implements [io.Writer].
+// Write implements [io.Writer]. It tracks strings and nesting, in order to split the outer object into its members.
 func (o *objectReader) Write(p []byte) (int, error) {
 	o.counts.outputEstimate = o.estimator.add(p)
-	start := 0
+	start := 0 // where the bytes of p begin that are not yet in o.member
 	for i := 0; i < len(p) && !o.ended; i++ {
 		switch c := p[i]; {
 		case o.escaped:

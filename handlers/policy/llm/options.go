@@ -68,7 +68,7 @@ func (e *Entry) prepare(field, name string) (err error) {
 	return err
 }
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. It validates the models and their entries, and fills in defaults.
 func (l *LLM) Provision(ctx caddy.Context) error {
 	l.MaxBody = cmp.Or(l.MaxBody, defaultMaxBody)
 	if l.MaxBody < 0 {
@@ -126,7 +126,8 @@ func (l *LLM) AdjustTraits(t *policy.Traits) {
 	}
 }
 
-// featureLevel returns the feature level that the members of an entry need, or 0.
+// featureLevel returns the feature level that the members of an entry need, or 0. The level numbers what a version of
+// DGate understands, so that older nodes are not sent newer options.
 func (e Entry) featureLevel() int {
 	switch {
 	case gjson.GetBytes(e.Price, "tiers").Exists():

@@ -32,7 +32,8 @@ const (
 
 const maxPrice = 1_000_000
 
-// parsePrice validates the option at field, and fills in its defaults.
+// parsePrice validates the option at field, and fills in its defaults: an omitted kind of token costs the same as its
+// fallback.
 func parsePrice(field string, data json.RawMessage) (*price, error) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(data, &members) != nil || members[inputPrice] == nil || members[outputPrice] == nil {
@@ -58,7 +59,7 @@ func parsePrice(field string, data json.RawMessage) (*price, error) {
 		default:
 			return nil, policy.OptionError(field+"."+kind.name, "must be a number from 0 to %d", maxPrice)
 		}
-		delete(members, kind.name)
+		delete(members, kind.name) // so that only unknown members remain
 	}
 
 	if value := members["tiers"]; value != nil {

@@ -39,7 +39,7 @@ type call struct {
 	inputEstimate int  // estimated number of input tokens
 	reservation   int  // the most tokens that the call may use
 	hasPrices     bool // whether an entry of the step has a price
-	tier          tier // the one that the client asks for; read only if a price declares tiers
+	tier          tier // the provider's service tier that the client asks for; read only if a price declares tiers
 
 	// These belong to the current attempt.
 	hideUsage  bool     // whether the stream has a usage chunk that the client did not ask for
@@ -95,7 +95,8 @@ func acceptsStreamOptions(r *http.Request, root gjson.Result, hasMessages bool) 
 	return pathEndsWith("/completions") && root.Get("prompt").Exists()
 }
 
-// readCall reads and validates a request. It returns nil for one that cannot use tokens.
+// readCall reads and validates a request's body, and works out its model, the other models that it names, and how many
+// tokens to reserve. It returns nil for a request that cannot use tokens.
 func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	body, err := readBody(r, limit)
 	if err != nil || (len(body) == 0 && r.Method != http.MethodPost) {
@@ -123,6 +124,7 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 		return nil, err
 	}
 
+	// The values are in the order of the names above.
 	model := members[0]
 	stream := members[1]
 	streamOptions := members[2]
@@ -152,7 +154,7 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 
 	// Note anything besides the member model that may select a model. A step with models rejects such a call.
 	switch {
-	case !c.collectMentions(root, false, 0):
+	case !c.collectMentions(root, false, 0): // not within a model member, at depth 0
 		c.modelSelector = fmt.Sprintf(
 			"options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth,
 		)
@@ -239,7 +241,7 @@ func uniqueMembers(object gjson.Result, names ...string) (values []gjson.Result,
 	values = make([]gjson.Result, len(names))
 	object.ForEach(func(key, value gjson.Result) bool {
 		switch i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, key.Str) }); {
-		case i < 0:
+		case i < 0: // not one of names
 		case values[i].Exists():
 			err = badRequest("The request body has %s twice.", names[i])
 		case key.Str != names[i]:
@@ -296,7 +298,8 @@ func (c *call) renameModels(resolve func(name string) string) (body []byte) {
 	return append(body, original[copied:]...)
 }
 
-// prepareRequest turns a copy of the client's request into that of an attempt.
+// prepareRequest turns a copy of the client's request into that of an attempt. It sets the body, and asks for an
+// encoding in which the response's tokens can be read.
 func (c *call) prepareRequest(out *http.Request, body []byte) {
 	c.body.Store(&body)
 	out.GetBody = func() (io.ReadCloser, error) {

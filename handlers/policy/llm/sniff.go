@@ -13,7 +13,7 @@ type sniffer struct {
 	formatKnown, isEvents bool
 }
 
-// Write implements [io.Writer].
+// Write implements [io.Writer]. The first byte after the preamble decides which reader gets the body.
 func (s *sniffer) Write(p []byte) (int, error) {
 	if start := skipPreamble(p); !s.formatKnown && len(start) > 0 {
 		// An event stream begins with a comment, or with the field data, event, id or retry.

@@ -71,10 +71,11 @@ func appendID(ids []string, id string) []string {
 	return append(ids, strings.Clone(id))
 }
 
-// owner identifies the user of stored data. name is the name under which the user's IDs are recorded now, and alias is
-// the other form of it, under which there may be some too. Both are "" for an anonymous client.
+// owner identifies the user of stored data. name is the name under which the user's IDs are recorded now, and otherName
+// is the other form of it, former or current, under which there may be some too. Both are "" for an anonymous client.
 type owner struct{ name, otherName string }
 
+// objectOwnerOf returns the request's user as an owner of the objects that a provider stores.
 func (l *LLM) objectOwnerOf(r *http.Request) owner {
 	id := request.IdentityOf(r)
 	switch {
@@ -110,10 +111,11 @@ func (l *LLM) requestedStoredIDs(r *http.Request, kind llmapi.Kind) (ids []strin
 			continue
 		}
 		match := storedResponsePath.FindStringSubmatch(path)
+		// Only a plain path of one response is allowed: its prefix, match[1], must not name stored data itself.
 		if match == nil || llmapi.KindOf(r.Method, match[1]) == llmapi.Stored {
 			return nil, storedDataForbidden()
 		}
-		ids = append(ids, match[2])
+		ids = append(ids, match[2]) // the response's ID
 	}
 	return ids, nil
 }
@@ -174,7 +176,7 @@ func (x *exchange) rejectForeignReferences(value gjson.Result, user owner, depth
 		switch strings.ToLower(strings.ToUpper(key.Str)) {
 		case "previous_response_id", "previous_interaction_id", "conversation", "container", "container_id", "id":
 			err = x.rejectForeignID(x.state.Namespace, key.Str, member.Str, user)
-			fallthrough
+			fallthrough // its value may be an object with further IDs
 		case "input", "tools", "environment", "": // an element of an array has no name
 			if member.Type == gjson.JSON && depth < maxReferenceDepth {
 				err = x.rejectForeignReferences(member, user, depth+1)
