@@ -51,15 +51,15 @@ nothing could be read or stored.`
 
 // importer holds the flags and the state of one import command.
 type importer struct {
-	session *commands
-	from    string
-	auth    string
-	headers []string
-	dir     string
-	service string
-	yes     bool
-	dryRun  bool
-	prune   bool
+	session     *commands
+	fromAddress string
+	fromAuth    string
+	fromHeaders []string
+	dir         string
+	service     string
+	yes         bool
+	dryRun      bool
+	prune       bool
 
 	project, projectID string // the value of --project, and its [resource.ProjectID]
 	adopt              bool
@@ -91,11 +91,11 @@ func (s *commands) importCommand() *cobra.Command {
 	s.ShowValuesFlag(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(
-		&im.from, "from", "", "admin `address` of the original: a URL, which may have credentials and a query",
+		&im.fromAddress, "from", "", "admin `address` of the original: a URL, which may have credentials and a query",
 	)
-	flags.StringVar(&im.auth, "from-auth", "", "`user:password` for --from; prompts if the password is omitted")
+	flags.StringVar(&im.fromAuth, "from-auth", "", "`user:password` for --from; prompts if the password is omitted")
 	flags.StringArrayVar(
-		&im.headers, "from-header", nil, "`header` to send to --from, such as 'X-DGate-Key: key'; may be repeated",
+		&im.fromHeaders, "from-header", nil, "`header` to send to --from, such as 'X-DGate-Key: key'; may be repeated",
 	)
 	flags.StringVar(&im.dir, "dir", "", "write resource files to this `directory`, and store nothing")
 	flags.StringVar(&im.service, "service", "", "`name` of the service for the routes of an OpenAPI document")
@@ -120,7 +120,7 @@ func (s *commands) importCommand() *cobra.Command {
 
 // run checks the flags, and imports the files in args or the original DGate at --from.
 func (im *importer) run(cmd *cobra.Command, args []string) error {
-	if im.from != "" && im.session.Flags.Namespace == session.AllNamespaces {
+	if im.fromAddress != "" && im.session.Flags.Namespace == session.AllNamespaces {
 		im.session.Flags.Namespace = ""
 	}
 	if cmd.Flags().Changed("project") {
@@ -133,14 +133,14 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	switch {
 	case im.adopt && (im.project == "" || im.dir != ""):
 		return errors.New("input error: --adopt needs --project, and cannot be combined with --dir")
-	case len(args) > 0 && im.from != "":
+	case len(args) > 0 && im.fromAddress != "":
 		return errors.New("input error: import takes a file or --from, not both")
 	case im.prune && (len(args) == 0 || im.dir != ""):
 		return errors.New("input error: --prune needs a file, and cannot be combined with --dir")
 	case len(args) > 0:
 		im.source = args[0]
 		return im.importFiles(cmd, args)
-	case im.from == "":
+	case im.fromAddress == "":
 		return errors.New("input error: no server to import from; specify it with --from <url>")
 	}
 
@@ -167,9 +167,9 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	case im.dir != "":
 		err = im.writeOriginal(found.Objects)
 	case im.project != "":
-		err = im.store(cmd, im.withoutInvalid(found.Objects))
+		err = im.planAndStore(cmd, im.skipInvalid(found.Objects))
 	default:
-		err = im.store(cmd, found.Objects)
+		err = im.planAndStore(cmd, found.Objects)
 	}
 	if err == nil {
 		err = im.reportSkipped()
@@ -180,7 +180,7 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 // readOriginal reads the resources of the original DGate at --from.
 func (im *importer) readOriginal(ctx context.Context) (*original.Found, error) {
 	header := http.Header{}
-	for _, text := range im.headers {
+	for _, text := range im.fromHeaders {
 		name, value, ok := strings.Cut(text, ":")
 		if !ok || name == "" {
 			return nil, errors.New("--from-header must be 'Name: value'")
@@ -189,12 +189,12 @@ func (im *importer) readOriginal(ctx context.Context) (*original.Found, error) {
 	}
 
 	options := adminclient.Options{
-		Address: im.from, Original: true, Follow: im.session.Flags.Follow, Version: im.session.Version.Version,
+		Address: im.fromAddress, Original: true, Follow: im.session.Flags.Follow, Version: im.session.Version.Version,
 		Trace: im.session.Trace(),
 	}
-	if im.auth != "" {
+	if im.fromAuth != "" {
 		var err error
-		if options.User, options.Password, err = im.session.UserInfo(im.auth); err != nil {
+		if options.User, options.Password, err = im.session.UserInfo(im.fromAuth); err != nil {
 			return nil, err
 		}
 	}
@@ -214,14 +214,14 @@ func (im *importer) writeOriginal(objs []resource.Object) error {
 	for _, obj := range objs {
 		key := obj.Key()
 		if err := resource.MustKind(key.Kind).CheckKey(key); err != nil {
-			im.skip(key, err.Error())
+			im.recordSkipped(key, err.Error())
 			continue
 		}
 
 		writable = append(writable, obj)
 		for _, f := range resource.SecretFields(obj) {
 			if *f.Value != "" {
-				im.skip(key, f.Name+" is not written to files; put it there by hand")
+				im.recordSkipped(key, f.Name+" is not written to files; put it there by hand")
 			}
 		}
 	}
@@ -239,32 +239,32 @@ func (im *importer) reportSkipped() error {
 		return nil
 	}
 	fmt.Fprintln(im.session.Stderr, "not imported:")
-	eachGroup(im.skipped, skipGroup, func(u original.Unread, more string) {
+	forFirstOfEachGroup(im.skipped, skippedGroupKey, func(u original.Unread, more string) {
 		fmt.Fprintf(im.session.Stderr, "  %s\n", display.Line(u.Key.String()+": "+u.Why+more))
 	})
 	return session.Exit(exitIncomplete, "")
 }
 
-// eachGroup calls show with the first item of each group, and a suffix that counts the others.
-func eachGroup[T any, K comparable](items []T, group func(T) K, show func(first T, more string)) {
+// forFirstOfEachGroup calls show with the first item of each group, and a suffix that counts the others.
+func forFirstOfEachGroup[T any, K comparable](items []T, groupKey func(T) K, show func(first T, more string)) {
 	count := map[K]int{}
 	for _, item := range items {
-		count[group(item)]++
+		count[groupKey(item)]++
 	}
 
 	for _, item := range items {
-		switch n := count[group(item)]; {
+		switch n := count[groupKey(item)]; {
 		case n == 1:
 			show(item, "")
 		case n > 1:
 			show(item, fmt.Sprintf(" (and %d more)", n-1))
 		}
-		delete(count, group(item))
+		delete(count, groupKey(item))
 	}
 }
 
-// skipGroup returns a key that is equal for the documents of a collection that are skipped for the same reason.
-func skipGroup(u original.Unread) original.Unread {
+// skippedGroupKey returns a key that is equal for the documents of a collection that are skipped for the same reason.
+func skippedGroupKey(u original.Unread) original.Unread {
 	if kind := resource.MustKind(u.Key.Kind); kind.Scope == resource.InCollection {
 		u.Key.Name = resource.DocumentNamePrefix(kind.KeyValues(u.Key)[1])
 	}

@@ -34,8 +34,8 @@ var (
 
 // generatedDir describes the directory that import --dir writes.
 type generatedDir struct {
-	command  []string          // the arguments that a later import must repeat
-	previous map[string][]byte // the files of the last import, by name
+	arguments     []string          // the arguments that a later import must repeat
+	previousFiles map[string][]byte // the files of the last import, by name
 }
 
 // checksum ignores line endings, which Git may convert.
@@ -43,9 +43,9 @@ func checksum(content []byte) string {
 	return fmt.Sprintf("%.6x", sha256.Sum256(bytes.ReplaceAll(content, []byte("\r\n"), []byte("\n"))))
 }
 
-// readGenerated reads what the last import has written. It fails if an import of source must not replace that.
-func (im *importer) readGenerated(source string) (*generatedDir, error) {
-	g := &generatedDir{command: im.recordedArguments(source), previous: map[string][]byte{}}
+// readPreviousImport reads what the last import has written. It fails if an import of source must not replace that.
+func (im *importer) readPreviousImport(source string) (*generatedDir, error) {
+	g := &generatedDir{arguments: im.recordedArguments(source), previousFiles: map[string][]byte{}}
 	target := filepath.Join(im.dir, kong.ResourceFile)
 	if _, err := os.Stat(target); errors.Is(err, fs.ErrNotExist) {
 		return g, nil
@@ -65,7 +65,7 @@ func (im *importer) readGenerated(source string) (*generatedDir, error) {
 	}
 
 	for argument := range strings.FieldsSeq(string(header[1])) {
-		if !slices.Contains(g.command, argument) {
+		if !slices.Contains(g.arguments, argument) {
 			return nil, refuse(target, "was generated with "+display.Line(argument)+", which this command lacks")
 		}
 	}
@@ -89,7 +89,7 @@ func (im *importer) readGenerated(source string) (*generatedDir, error) {
 		if checksum(content) != sum {
 			return nil, refuse(file, "was edited")
 		}
-		g.previous[name] = content
+		g.previousFiles[name] = content
 	}
 	return g, nil
 }
@@ -123,7 +123,7 @@ func (im *importer) writeGenerated(g *generatedDir, files []kong.File, count int
 		return nil
 	}
 
-	header := fmt.Appendf(nil, commandComment, strings.Join(g.command, " "))
+	header := fmt.Appendf(nil, commandComment, strings.Join(g.arguments, " "))
 	for _, f := range files {
 		if path.Dir(f.Name) != "secrets" {
 			header = fmt.Appendf(header, checksumComment, checksum(f.Content), f.Name)
@@ -132,7 +132,7 @@ func (im *importer) writeGenerated(g *generatedDir, files []kong.File, count int
 
 	last := &files[len(files)-1]
 	last.Content = append(header, last.Content...)
-	if err := g.replace(im.dir, files); err != nil {
+	if err := g.replaceFiles(im.dir, files); err != nil {
 		return err
 	}
 
@@ -146,8 +146,8 @@ func (im *importer) writeGenerated(g *generatedDir, files []kong.File, count int
 	return nil
 }
 
-// replace writes files, and removes those that only the last import had.
-func (g *generatedDir) replace(dir string, files []kong.File) error {
+// replaceFiles writes files, and removes those that only the last import had.
+func (g *generatedDir) replaceFiles(dir string, files []kong.File) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
@@ -169,10 +169,10 @@ func (g *generatedDir) replace(dir string, files []kong.File) error {
 		if err != nil {
 			return err
 		}
-		delete(g.previous, f.Name)
+		delete(g.previousFiles, f.Name)
 	}
 
-	for name := range g.previous {
+	for name := range g.previousFiles {
 		if err := root.Remove(name); err != nil {
 			return err
 		}

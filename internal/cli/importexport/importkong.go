@@ -50,8 +50,8 @@ func (im *importer) importFiles(cmd *cobra.Command, args []string) error {
 		}
 		files[i] = kong.File{Name: name, Content: text}
 		size += len(text)
-		if size > maxReferenced {
-			return fmt.Errorf("the files exceed %d bytes", maxReferenced)
+		if size > maxTotalInputSize {
+			return fmt.Errorf("the files exceed %d bytes", maxTotalInputSize)
 		}
 	}
 
@@ -77,7 +77,7 @@ func expandDirectories(args []string) (names []string, _ error) {
 			continue
 		}
 
-		before := len(names)
+		countBefore := len(names)
 		// The trailing separator makes WalkDir follow arg if it is a symbolic link.
 		err := filepath.WalkDir(arg+string(filepath.Separator), func(name string, entry fs.DirEntry, err error) error {
 			if err == nil && !entry.IsDir() &&
@@ -86,7 +86,7 @@ func expandDirectories(args []string) (names []string, _ error) {
 			}
 			return err
 		})
-		if err != nil || len(names) == before {
+		if err != nil || len(names) == countBefore {
 			return nil, cmp.Or(err, fmt.Errorf("%s has no .yaml, .yml or .json files", arg))
 		}
 	}
@@ -142,18 +142,18 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 	}
 
 	const maxShown = 10
-	lines := map[string][]string{}
+	linesByGroup := map[string][]string{}
 	group := func(f *kong.Finding) string { return f.File + ": " + f.String() }
 	for _, f := range result.Findings {
-		lines[group(f)] = append(lines[group(f)], fmt.Sprint(f.Line))
+		linesByGroup[group(f)] = append(linesByGroup[group(f)], fmt.Sprint(f.Line))
 	}
 
-	eachGroup(result.Findings, group, func(f *kong.Finding, _ string) {
+	forFirstOfEachGroup(result.Findings, group, func(f *kong.Finding, _ string) {
 		warning := f.Warning()
-		if others := lines[group(f)][1:]; len(others) > 0 {
-			warning.Message += " (also at " + strings.Join(others[:min(len(others), maxShown)], ", ")
-			if len(others) > maxShown {
-				warning.Message += fmt.Sprintf(" and %d more", len(others)-maxShown)
+		if otherLines := linesByGroup[group(f)][1:]; len(otherLines) > 0 {
+			warning.Message += " (also at " + strings.Join(otherLines[:min(len(otherLines), maxShown)], ", ")
+			if len(otherLines) > maxShown {
+				warning.Message += fmt.Sprintf(" and %d more", len(otherLines)-maxShown)
 			}
 			warning.Message += ")"
 		}
@@ -173,7 +173,7 @@ func (im *importer) storeKong(
 	}
 	defer client.Close()
 
-	target, err := readTarget(cmd.Context(), client, options.Namespace, reimport.Kinds...)
+	target, err := readTargetNamespace(cmd.Context(), client, options.Namespace, reimport.Kinds...)
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +199,7 @@ func (im *importer) storeKong(
 			return nil, fmt.Errorf("%s: %w", source, err)
 		}
 	}
-	if err := target.identify(reimport.Kong, source, result.Objects); err != nil {
+	if err := target.identifyEarlierImport(reimport.Kong, source, result.Objects); err != nil {
 		return nil, err
 	}
 
@@ -221,15 +221,15 @@ func (im *importer) storeKong(
 		return nil, err
 	}
 
-	if err := checkKong(cmd.Context(), client, operations(change.Put, change.Delete), result); err != nil {
+	if err := checkKongOperations(cmd.Context(), client, putAndDeleteOperations(change.Put, change.Delete), result); err != nil {
 		return nil, err
 	}
-	if err := im.store(cmd, change.Put, change.Delete...); err != nil {
+	if err := im.planAndStore(cmd, change.Put, change.Delete...); err != nil {
 		return nil, err
 	}
 
 	if target.namespace.Errors == "" {
-		im.suggestNamespace(options.Namespace)
+		im.suggestJSONErrors(options.Namespace)
 	}
 	if err := im.reportSkipped(); err != nil || !change.Closes || result.Incomplete() > 0 {
 		return result, err
@@ -246,13 +246,13 @@ func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
 	}
 
 	for _, k := range reimport.All[*resource.APIKey](t.stored) {
-		if name := result.UnsetKeys[k.Consumer]; name != "" && t.Owns(k.Key()) && !k.ExpiresAt.Passed(time.Now()) {
+		if unsetVariable := result.UnsetKeys[k.Consumer]; unsetVariable != "" && t.Owns(k.Key()) && !k.ExpiresAt.Passed(time.Now()) {
 			keyBalance[k.Consumer]--
 			if keyBalance[k.Consumer] < 0 {
 				return fmt.Errorf(
 					"consumer %s would lose a key, and the environment variable %s is not set; export it, or remove it from the file",
 					k.Consumer,
-					name,
+					unsetVariable,
 				)
 			}
 		}
@@ -260,8 +260,9 @@ func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
 	return nil
 }
 
-// checkKong has the server plan the operations, and returns its objections with their lines in the Kong files.
-func checkKong(
+// checkKongOperations has the server plan the operations, and returns its objections with their lines in the Kong
+// files.
+func checkKongOperations(
 	ctx context.Context, client *adminclient.Client, ops []adminclient.Operation, result *kong.Result,
 ) error {
 	if ops == nil {
@@ -275,7 +276,7 @@ func checkKong(
 	}
 
 	reasons := rejectionReasons(err)
-	if len(reasons) == 0 || isDivided(trial) { // the server numbers the operations of one part
+	if len(reasons) == 0 || wasPlannedInParts(trial) { // the server numbers the operations of one part
 		return fmt.Errorf("%w; nothing was stored", err)
 	}
 
@@ -296,8 +297,8 @@ func checkKong(
 	return errors.Join(append(errs, errors.New("nothing was stored"))...)
 }
 
-// suggestNamespace tells the user how to make a namespace respond with JSON errors, as Kong does.
-func (im *importer) suggestNamespace(name string) {
+// suggestJSONErrors tells the user how to make a namespace respond with JSON errors, as Kong does.
+func (im *importer) suggestJSONErrors(name string) {
 	fmt.Fprintf(
 		im.session.Stderr, "note: for JSON error responses like Kong's, run: %s namespace set %s errors=json\n",
 		im.session.Name, name,
@@ -306,12 +307,12 @@ func (im *importer) suggestNamespace(name string) {
 
 // writeKong writes resource files. They do not list the namespace, because applying them would reset its settings.
 func (im *importer) writeKong(source string, files []kong.File, options kong.Options) (*kong.Result, error) {
-	dir, err := im.readGenerated(source)
+	dir, err := im.readPreviousImport(source)
 	if err != nil {
 		return nil, err
 	}
 
-	options.AddPasswordHashes(dir.previous[kong.ResourceFile])
+	options.AddPasswordHashes(dir.previousFiles[kong.ResourceFile])
 	// The files may be applied to any namespace, so they must suit one that has these settings.
 	options.DenyByDefault = true
 	options.PreserveHost = true
@@ -323,16 +324,16 @@ func (im *importer) writeKong(source string, files []kong.File, options kong.Opt
 		return nil, fmt.Errorf("%s has no services, routes or consumers", source)
 	}
 
-	written, err := result.Files(im.fileWriter(result.Workspace == options.Namespace))
+	outputFiles, err := result.Files(im.fileWriter(result.Workspace == options.Namespace))
 	if err != nil {
 		return nil, err
 	}
-	if err := im.writeGenerated(dir, written, len(result.Objects)); err != nil {
+	if err := im.writeGenerated(dir, outputFiles, len(result.Objects)); err != nil {
 		return nil, err
 	}
 
 	if options.Namespace == resource.DefaultNamespace && !im.dryRun {
-		im.suggestNamespace(options.Namespace)
+		im.suggestJSONErrors(options.Namespace)
 	}
 	return result, nil
 }

@@ -17,8 +17,8 @@ type projectNames struct {
 	adopt   bool
 }
 
-// assign renames the imported services and routes whose names are used by something else.
-func (n projectNames) assign(services []*resource.Service, routes []*resource.Route) {
+// renameClashing renames the imported services and routes whose names are used by something else.
+func (n projectNames) renameClashing(services []*resource.Service, routes []*resource.Route) {
 	// A route's claim identifies the requests that it matches, whatever its name.
 	storedByClaim := map[string]*resource.Route{}
 	taken := map[resource.Key]bool{}
@@ -44,7 +44,7 @@ func (n projectNames) assign(services []*resource.Service, routes []*resource.Ro
 		stored := n.target.Stored(service.Key())
 		// Users create a service named after the API's title so that the import takes it over.
 		unowned := stored != nil && stored.Metadata().Project == "" && !n.target.Foreign(service.Key())
-		service.Name = n.choose(service.Key(), previousService[name], unowned || n.adopt, taken)
+		service.Name = n.claimName(service.Key(), previousService[name], unowned || n.adopt, taken)
 		renamed[name] = service.Name
 	}
 
@@ -54,21 +54,21 @@ func (n projectNames) assign(services []*resource.Service, routes []*resource.Ro
 		}
 
 		previousName := ""
-		isSame := false
+		isSameRoute := false
 		if old := storedByClaim[claimOf(route)]; old != nil {
 			previousName = old.Name
 		}
 		if stored, ok := n.target.Stored(route.Key()).(*resource.Route); ok {
-			isSame = slices.Equal(stored.Paths, route.Paths) || (n.adopt && stored.Service == route.Service)
+			isSameRoute = slices.Equal(stored.Paths, route.Paths) || (n.adopt && stored.Service == route.Service)
 		}
-		route.Name = n.choose(route.Key(), previousName, isSame, taken)
+		route.Name = n.claimName(route.Key(), previousName, isSameRoute, taken)
 	}
 }
 
-// choose returns the name for an imported resource, and marks it as taken. previousName names the stored resource that
-// now serves its requests, if any. isSame is true if the stored resource with its key is a version of it, whoever owns
-// that.
-func (n projectNames) choose(key resource.Key, previousName string, isSame bool, taken map[resource.Key]bool) string {
+// claimName returns the name for an imported resource, and marks it as taken. previousName names the stored resource
+// that now serves its requests, if any. isSame is true if the stored resource with its key is a version of it, whoever
+// owns that.
+func (n projectNames) claimName(key resource.Key, previousName string, mayTakeOver bool, taken map[resource.Key]bool) string {
 	prefixed := key
 	prefixed.Name = path.Base(n.project) + "-" + key.Name
 	prefixed.Name = prefixed.Name[:min(len(prefixed.Name), resource.MaxNameLength)]
@@ -76,14 +76,14 @@ func (n projectNames) choose(key resource.Key, previousName string, isSame bool,
 	previous.Name = previousName
 
 	hasFormerPrefix := n.adopt && strings.HasSuffix(previousName, "-"+key.Name) // the project is being renamed
-	free := n.target.Stored(key) == nil || n.owns(key)
+	plainNameIsFree := n.target.Stored(key) == nil || n.owns(key)
 	switch {
 	case !n.owns(key) && n.owns(prefixed) && !taken[prefixed]: // keep the prefix even if the clash is gone
 		key = prefixed
-	case free || previousName == key.Name: // keep the plain name
+	case plainNameIsFree || previousName == key.Name: // keep the plain name
 	case (n.owns(previous) || hasFormerPrefix) && !taken[previous]:
 		key = previous
-	case !isSame && !taken[prefixed]:
+	case !mayTakeOver && !taken[prefixed]:
 		key = prefixed
 	}
 

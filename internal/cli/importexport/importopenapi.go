@@ -62,11 +62,11 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	}
 	defer client.Close()
 
-	target, err := readTarget(cmd.Context(), client, found.Service.Namespace, "route", "service")
+	target, err := readTargetNamespace(cmd.Context(), client, found.Service.Namespace, "route", "service")
 	if err != nil {
 		return err
 	}
-	if err := target.identify(reimport.OpenAPI, file, servicesAndRoutes(found.Services(), found)); err != nil {
+	if err := target.identifyEarlierImport(reimport.OpenAPI, file, servicesAndRoutes(found.Services(), found)); err != nil {
 		return err
 	}
 
@@ -74,7 +74,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		return im.storeOpenAPIProject(cmd, target, found)
 	}
 
-	routes := reimport.All[*resource.Route](target.stored)
+	storedRoutes := reimport.All[*resource.Route](target.stored)
 	followsDescription := func(key resource.Key) bool {
 		if !im.prune || !target.Owns(key) {
 			return false
@@ -82,11 +82,11 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		service, isService := target.Stored(key).(*resource.Service)
 		return !isService || !found.Edited(service)
 	}
-	found.SkipForeign(routes, target.Foreign)
-	isReimport := found.Merge(routes, followsDescription)
+	found.SkipForeign(storedRoutes, target.Foreign)
+	isReimport := found.Merge(storedRoutes, followsDescription)
 
-	if !target.namespace.DenyByDefault { // denyByDefault would close such routes anyway
-		if err := found.CheckSecurity(routes, target.Owns); err != nil {
+	if !target.namespace.DenyByDefault { // applyDenyByDefault would close such routes anyway
+		if err := found.CheckSecurity(storedRoutes, target.Owns); err != nil {
 			return err
 		}
 	}
@@ -100,16 +100,16 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	}
 
 	if im.preflight {
-		found.AddPreflights(routes)
+		found.AddPreflights(storedRoutes)
 	}
-	target.denyByDefault(found, services)
+	target.applyDenyByDefault(found, services)
 	im.printWarnings(file, found.Warnings)
 
 	change, err := im.reconcile(cmd.Context(), target, servicesAndRoutes(services, found))
 	if err != nil {
 		return err
 	}
-	if err := im.store(cmd, change.Put, change.Delete...); err != nil {
+	if err := im.planAndStore(cmd, change.Put, change.Delete...); err != nil {
 		return err
 	}
 	found.Incomplete = found.Incomplete || change.Closes
@@ -120,9 +120,9 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	return im.reportSkipped()
 }
 
-// denyByDefault prepares the routes for the namespace's denyByDefault setting, if it is on. services are those to be
-// stored, and take precedence over the stored ones.
-func (t *importTarget) denyByDefault(found *openapi.Found, services []*resource.Service) {
+// applyDenyByDefault prepares the routes for the namespace's applyDenyByDefault setting, if it is on. services are
+// those to be stored, and take precedence over the stored ones.
+func (t *importTarget) applyDenyByDefault(found *openapi.Found, services []*resource.Service) {
 	if !t.namespace.DenyByDefault {
 		return
 	}
@@ -150,18 +150,18 @@ func (im *importer) mergeServices(
 	target *importTarget, found *openapi.Found, isReimport bool,
 ) (services []*resource.Service, _ error) {
 	// A new server or title must not let requests bypass the steps that the user has put on the API's service.
-	withSteps := slices.DeleteFunc(reimport.All[*resource.Service](target.stored), func(s *resource.Service) bool {
+	servicesWithSteps := slices.DeleteFunc(reimport.All[*resource.Service](target.stored), func(s *resource.Service) bool {
 		return len(s.Steps()) == 0 || (s.Name != found.Service.Name && !target.Owns(s.Key()))
 	})
 
 	for _, service := range found.Services() {
-		old, exists := target.Stored(service.Key()).(*resource.Service)
-		if !exists && len(withSteps) > 0 {
-			service.Use = withSteps[0].Use
+		effective, exists := target.Stored(service.Key()).(*resource.Service)
+		if !exists && len(servicesWithSteps) > 0 {
+			service.Use = servicesWithSteps[0].Use
 			found.Warnings = append(found.Warnings, openapi.Warning{
 				Rule: lint.ImportChangesAccess, Resource: service.Key(), Place: "servers",
 				Problem: fmt.Sprintf(
-					"needs the new service %s, which gets the steps of %s", service.Name, withSteps[0].Name),
+					"needs the new service %s, which gets the steps of %s", service.Name, servicesWithSteps[0].Name),
 			})
 		}
 
@@ -169,12 +169,12 @@ func (im *importer) mergeServices(
 		case !exists && service.URLs == nil:
 			return nil, im.missingServiceError(service)
 		case !exists || target.Owns(service.Key()):
-			old = found.MergeService(old, service, im.prune)
-			services = append(services, old)
+			effective = found.MergeService(effective, service, im.prune)
+			services = append(services, effective)
 		}
 
 		// Generators give many APIs the same title. After a first import, other URLs are the user's edit.
-		if !isReimport && service.URLs != nil && !slices.Contains(old.URLs, service.URLs[0]) {
+		if !isReimport && service.URLs != nil && !slices.Contains(effective.URLs, service.URLs[0]) {
 			found.Warnings = append(found.Warnings, openapi.Warning{
 				Rule: lint.OpenAPIServer, Resource: service.Key(), Place: "info.title",
 				Problem: fmt.Sprintf(
@@ -206,8 +206,8 @@ func (im *importer) readDescription(file string) (json.RawMessage, error) {
 	return data, nil
 }
 
-// maxReferenced bounds the files that a description refers to, in bytes of their JSON.
-const maxReferenced = 4 * manifest.MaxFile
+// maxTotalInputSize bounds the files that a description refers to, in bytes of their JSON.
+const maxTotalInputSize = 4 * manifest.MaxFile
 
 // referenceLoader returns a function that reads the files that a description in dir refers to.
 func (im *importer) referenceLoader(dir string) func(string) (json.RawMessage, error) {
@@ -220,8 +220,8 @@ func (im *importer) referenceLoader(dir string) func(string) (json.RawMessage, e
 			return nil, err
 		case !info.Mode().IsRegular():
 			return nil, errors.New("it is not a regular file")
-		case size > maxReferenced:
-			return nil, fmt.Errorf("the referenced files exceed %d bytes", maxReferenced)
+		case size > maxTotalInputSize:
+			return nil, fmt.Errorf("the referenced files exceed %d bytes", maxTotalInputSize)
 		}
 
 		data, err := im.readDescription(file)
@@ -287,7 +287,7 @@ func (im *importer) describedServices(found *openapi.Found) ([]*resource.Service
 
 // writeOpenAPI writes a resource file.
 func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
-	dir, err := im.readGenerated(file)
+	dir, err := im.readPreviousImport(file)
 	if err != nil {
 		return err
 	}
@@ -327,7 +327,7 @@ func (im *importer) printWarnings(file string, warnings []openapi.Warning) {
 		return im.session.Flags.Findings.Accepts(w.Finding(""))
 	})
 
-	eachGroup(warnings, group, func(w openapi.Warning, more string) {
+	forFirstOfEachGroup(warnings, group, func(w openapi.Warning, more string) {
 		finding := w.Finding(file + ": ")
 		finding.Message = display.Line(finding.Message + more)
 		im.session.Warn(finding)

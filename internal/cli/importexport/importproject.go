@@ -25,12 +25,12 @@ func (im *importer) planProject(
 	files := manifest.Files{Project: im.projectID}
 	for _, obj := range inDependencyOrder(objs) {
 		place := cmp.Or(im.source, "--from")
-		if at, ok := im.positions[obj]; ok {
-			place = fmt.Sprintf("%s:%d", at.File, at.Line)
+		if position, ok := im.positions[obj]; ok {
+			place = fmt.Sprintf("%s:%d", position.File, position.Line)
 		}
 
 		// An imported file does not describe the namespace that is created for it, so that does not join the project.
-		if im.from != "" || obj.Key().Kind != "namespace" {
+		if im.fromAddress != "" || obj.Key().Kind != "namespace" {
 			obj = resource.InProject(obj, im.projectID)
 		}
 		files.Resources = append(files.Resources, manifest.Resource{Object: obj, Place: place})
@@ -45,7 +45,7 @@ func (im *importer) storeProject(cmd *cobra.Command, target *importTarget, objs 
 	if !target.exists {
 		objs = append(objs, target.namespace)
 	}
-	return im.store(cmd, objs)
+	return im.planAndStore(cmd, objs)
 }
 
 func (im *importer) storeKongProject(cmd *cobra.Command, target *importTarget, result *kong.Result) error {
@@ -66,28 +66,28 @@ func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget
 	isOwned := func(key resource.Key) bool {
 		return target.Owns(key) || target.Stored(key).Metadata().Project == im.projectID
 	}
-	routes := reimport.All[*resource.Route](target.stored)
+	storedRoutes := reimport.All[*resource.Route](target.stored)
 	names := projectNames{target: target, project: im.projectID, adopt: im.adopt}
-	names.assign(services, found.Routes)
+	names.renameClashing(services, found.Routes)
 	found.Merge(nil, nil) // records the authentication, for CheckSecurity in the next import
-	if err := found.CheckSecurity(routes, isOwned); err != nil {
+	if err := found.CheckSecurity(storedRoutes, isOwned); err != nil {
 		return err
 	}
 
 	if im.preflight {
 		found.AddPreflights(nil)
 	}
-	target.denyByDefault(found, services)
+	target.applyDenyByDefault(found, services)
 	im.printWarnings(im.source, found.Warnings)
 	return im.storeProject(cmd, target, servicesAndRoutes(services, found))
 }
 
-// withoutInvalid leaves out the resources of an original DGate that no server would store.
-func (im *importer) withoutInvalid(objs []resource.Object) []resource.Object {
+// skipInvalid leaves out the resources of an original DGate that no server would store.
+func (im *importer) skipInvalid(objs []resource.Object) []resource.Object {
 	return slices.DeleteFunc(objs, func(obj resource.Object) bool {
 		err := obj.Validate()
 		if err != nil {
-			im.skip(obj.Key(), err.Error())
+			im.recordSkipped(obj.Key(), err.Error())
 		}
 		return err != nil
 	})
@@ -95,8 +95,8 @@ func (im *importer) withoutInvalid(objs []resource.Object) []resource.Object {
 
 // fileWriter returns the writer for --dir. The files of a project leave their namespace to apply -n, unless they are
 // bound to one, as a Kong workspace is. Other files name their namespace, because they may be applied without -n.
-func (im *importer) fileWriter(bound bool) manifest.Writer {
-	if im.project == "" || bound {
+func (im *importer) fileWriter(boundToNamespace bool) manifest.Writer {
+	if im.project == "" || boundToNamespace {
 		return manifest.Writer{Project: im.projectID, Namespace: resource.DefaultNamespace}
 	}
 	return manifest.Writer{

@@ -19,9 +19,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// store plans the changes, shows them, and applies them once they are confirmed. The first plan has all resources
-// except documents, which follow in batches.
-func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ...resource.Key) error {
+// planAndStore plans the changes, shows them, and applies them once they are confirmed. The first plan has all
+// resources except documents, which follow in batches.
+func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, deleted ...resource.Key) error {
 	client, err := im.session.Client(cmd.Flags().Changed)
 	if err != nil {
 		return err
@@ -34,23 +34,23 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 	// Documents do not join the project, because a later import would delete them if it could not read their
 	// collection.
 	resources := slices.DeleteFunc(slices.Clone(objs), isDocument)
-	var first *plan.Plan
+	var resourcePlan *plan.Plan
 	if im.project != "" {
 		client = client.Via(adminclient.FromFile)
-		first, err = im.planProject(cmd.Context(), client, resources)
+		resourcePlan, err = im.planProject(cmd.Context(), client, resources)
 	} else {
-		first, err = im.planAccepted(cmd.Context(), client, resources, deleted...)
+		resourcePlan, err = im.planSkippingRejected(cmd.Context(), client, resources, deleted...)
 	}
 	if err != nil {
 		return err
 	}
-	if first.Effects.ReadOnly && !im.dryRun {
+	if resourcePlan.Effects.ReadOnly && !im.dryRun {
 		return plan.ErrReadOnly
 	}
 
-	plans := []*plan.Plan{first}
-	for _, part := range splitDocuments(im.documentsWithParents(objs, first)) {
-		p, err := im.planAccepted(cmd.Context(), client, part)
+	plans := []*plan.Plan{resourcePlan}
+	for _, batch := range splitDocuments(im.documentsWithParents(objs, resourcePlan)) {
+		p, err := im.planSkippingRejected(cmd.Context(), client, batch)
 		if err != nil {
 			return err
 		}
@@ -93,8 +93,8 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 
 // These limit one batch of documents, well below what a transaction may hold.
 const (
-	maxPartCount = 2000
-	maxPartSize  = 8 << 20
+	maxBatchCount = 2000
+	maxBatchBytes = 8 << 20
 )
 
 func isDocument(obj resource.Object) bool { return obj.Key().Kind == "document" }
@@ -125,7 +125,7 @@ func (im *importer) documentsWithParents(objs []resource.Object, accepted *plan.
 		namespace := planned[resource.Key{Kind: "namespace", Name: d.Namespace}]
 		collection := planned[resource.Key{Kind: "collection", Namespace: d.Namespace, Name: d.Collection}]
 		if namespace == nil || collection == nil {
-			im.skip(d.Key(), "its collection was skipped")
+			im.recordSkipped(d.Key(), "its collection was skipped")
 			continue
 		}
 		documents = append(documents, documentWithParents{
@@ -137,41 +137,41 @@ func (im *importer) documentsWithParents(objs []resource.Object, accepted *plan.
 
 // splitDocuments divides documents into batches. Each batch includes their namespaces and collections, so that it can
 // be planned before anything is stored.
-func splitDocuments(documents []documentWithParents) (parts [][]resource.Object) {
-	var part []resource.Object
+func splitDocuments(documents []documentWithParents) (batches [][]resource.Object) {
+	var batch []resource.Object
 	size := 0
-	added := map[resource.Object]bool{}
+	parentsInBatch := map[resource.Object]bool{}
 	for _, d := range documents {
-		if len(part) >= maxPartCount || (size+len(d.Data) > maxPartSize && size > 0) {
-			parts = append(parts, part)
-			part = nil
+		if len(batch) >= maxBatchCount || (size+len(d.Data) > maxBatchBytes && size > 0) {
+			batches = append(batches, batch)
+			batch = nil
 			size = 0
-			clear(added)
+			clear(parentsInBatch)
 		}
 
 		for _, obj := range d.parents {
-			if !added[obj] {
-				part = append(part, obj)
-				added[obj] = true
+			if !parentsInBatch[obj] {
+				batch = append(batch, obj)
+				parentsInBatch[obj] = true
 			}
 		}
 
-		part = append(part, d.Document)
+		batch = append(batch, d.Document)
 		size += len(d.Data)
 	}
 
-	if len(part) > 0 {
-		parts = append(parts, part)
+	if len(batch) > 0 {
+		batches = append(batches, batch)
 	}
-	return parts
+	return batches
 }
 
-// planAccepted returns a plan of the resources that the server accepts. It skips those that the server rejects and
-// plans again, which in turn rejects the resources that refer to them.
-func (im *importer) planAccepted(
+// planSkippingRejected returns a plan of the resources that the server accepts. It skips those that the server rejects
+// and plans again, which in turn rejects the resources that refer to them.
+func (im *importer) planSkippingRejected(
 	ctx context.Context, client *adminclient.Client, objs []resource.Object, deleted ...resource.Key,
 ) (*plan.Plan, error) {
-	p := &plan.Plan{Ops: operations(objs, deleted), Effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)}}
+	p := &plan.Plan{Ops: putAndDeleteOperations(objs, deleted), Effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)}}
 	for i := range p.Ops { // the collections of documents are planned before they are adopted
 		p.Ops[i].Adopt = im.adopt
 	}
@@ -187,14 +187,14 @@ func (im *importer) planAccepted(
 		reasons := rejectionReasons(err)
 		// Nothing can be skipped in a divided plan, because the server numbers the operations of each part anew. Nor
 		// with deletions: a deleted route may be the one that a skipped route replaces.
-		if len(reasons) == 0 || isDivided(trial) || deleted != nil {
+		if len(reasons) == 0 || wasPlannedInParts(trial) || deleted != nil {
 			return nil, err
 		}
 
 		var remaining []adminclient.Operation
 		for i, op := range p.Ops {
 			if why := reasons[i]; why != nil {
-				im.skip(op.Put.Key(), strings.Join(why, "; "))
+				im.recordSkipped(op.Put.Key(), strings.Join(why, "; "))
 			} else {
 				remaining = append(remaining, op)
 			}
@@ -207,7 +207,7 @@ func (im *importer) planAccepted(
 	return p, nil
 }
 
-func operations(objs []resource.Object, deleted []resource.Key) (ops []adminclient.Operation) {
+func putAndDeleteOperations(objs []resource.Object, deleted []resource.Key) (ops []adminclient.Operation) {
 	for _, obj := range objs {
 		ops = append(ops, adminclient.Operation{Put: obj})
 	}
@@ -217,8 +217,8 @@ func operations(objs []resource.Object, deleted []resource.Key) (ops []adminclie
 	return ops
 }
 
-// skip records that a resource is not imported, and why.
-func (im *importer) skip(key resource.Key, why string) {
+// recordSkipped records that a resource is not imported, and why.
+func (im *importer) recordSkipped(key resource.Key, why string) {
 	im.skipped = append(im.skipped, original.Unread{Key: key, Why: why})
 }
 
@@ -300,6 +300,6 @@ func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs
 	return nil
 }
 
-// isDivided reports whether the server got only some of the operations at a time, so that its errors number them
-// differently.
-func isDivided(p *plan.Plan) bool { return len(p.Parts) != 1 || len(p.Parts[0]) != len(p.Ops) }
+// wasPlannedInParts reports whether the server got only some of the operations at a time, so that its errors number
+// them differently.
+func wasPlannedInParts(p *plan.Plan) bool { return len(p.Parts) != 1 || len(p.Parts[0]) != len(p.Ops) }

@@ -32,8 +32,8 @@ func newNamespace(name string) *resource.Namespace {
 	return &resource.Namespace{Name: name, StrictPaths: true, Errors: resource.ErrorsJSON}
 }
 
-// readTarget reads a namespace, which may not exist, and its resources of some kinds.
-func readTarget(ctx context.Context, client *adminclient.Client, name string, kinds ...string) (*importTarget, error) {
+// readTargetNamespace reads a namespace, which may not exist, and its resources of some kinds.
+func readTargetNamespace(ctx context.Context, client *adminclient.Client, name string, kinds ...string) (*importTarget, error) {
 	t := &importTarget{client: client, namespace: newNamespace(name)}
 	data, err := client.Get(ctx, t.namespace.Key())
 	if resource.CodeOf(err) == resource.NotFound {
@@ -62,9 +62,9 @@ func readTarget(ctx context.Context, client *adminclient.Client, name string, ki
 	return t, nil
 }
 
-// identify works out which stored resources come from earlier imports of the same source. file is the command's first
-// argument.
-func (t *importTarget) identify(format, file string, imported []resource.Object) error {
+// identifyEarlierImport works out which stored resources come from earlier imports of the same source. file is the
+// command's first argument.
+func (t *importTarget) identifyEarlierImport(format, file string, imported []resource.Object) error {
 	path, err := filepath.Abs(file)
 	if err != nil {
 		return err
