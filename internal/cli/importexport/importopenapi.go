@@ -305,7 +305,8 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 
 	var text bytes.Buffer
 	objs := servicesAndRoutes(services, found)
-	if err := im.fileWriter(false).Write(&text, objs); err != nil {
+	const boundToNamespace = false
+	if err := im.fileWriter(boundToNamespace).Write(&text, objs); err != nil {
 		return err
 	}
 	return im.writeGenerated(dir, []kong.File{{Name: kong.ResourceFile, Content: text.Bytes()}}, len(objs))
