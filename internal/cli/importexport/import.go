@@ -64,8 +64,8 @@ type importer struct {
 	project, projectID string // the value of --project, and its [resource.ProjectID]
 	adopt              bool
 
-	source    string // the first argument
-	positions map[resource.Object]kong.Position
+	source    string                            // the first argument
+	positions map[resource.Object]kong.Position // where in the Kong files each resource is defined
 
 	security, preflight bool // for an OpenAPI document
 	issuer, audience    string
@@ -73,6 +73,7 @@ type importer struct {
 	skipped []original.Unread // what is not imported, with the reasons
 }
 
+// importCommand returns the command that imports an OpenAPI description, Kong files, or a running original DGate.
 func (s *commands) importCommand() *cobra.Command {
 	im := &importer{session: s}
 	cmd := &cobra.Command{
@@ -120,6 +121,7 @@ func (s *commands) importCommand() *cobra.Command {
 
 // run checks the flags, and imports the files in args or the original DGate at --from.
 func (im *importer) run(cmd *cobra.Command, args []string) error {
+	// The reader of an original DGate takes "" for all namespaces.
 	if im.fromAddress != "" && im.session.Flags.Namespace == session.AllNamespaces {
 		im.session.Flags.Namespace = ""
 	}
@@ -144,7 +146,7 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 		return errors.New("input error: no server to import from; specify it with --from <url>")
 	}
 
-	if err := im.session.CheckOutput(nil); err != nil {
+	if err := im.session.CheckOutput(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
 	found, err := im.readOriginal(cmd.Context())
@@ -167,6 +169,7 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	case im.dir != "":
 		err = im.writeOriginal(found.Objects)
 	case im.project != "":
+		// The plan of a project is all or nothing, so invalid resources are left out first.
 		err = im.planAndStore(cmd, im.skipInvalid(found.Objects))
 	default:
 		err = im.planAndStore(cmd, found.Objects)
@@ -259,14 +262,14 @@ func forFirstOfEachGroup[T any, K comparable](items []T, groupKey func(T) K, sho
 		case n > 1:
 			show(item, fmt.Sprintf(" (and %d more)", n-1))
 		}
-		delete(count, groupKey(item))
+		delete(count, groupKey(item)) // so that later items of the group are passed over
 	}
 }
 
 // skippedGroupKey returns a key that is equal for the documents of a collection that are skipped for the same reason.
 func skippedGroupKey(u original.Unread) original.Unread {
 	if kind := resource.MustKind(u.Key.Kind); kind.Scope == resource.InCollection {
-		u.Key.Name = resource.DocumentNamePrefix(kind.KeyValues(u.Key)[1])
+		u.Key.Name = resource.DocumentNamePrefix(kind.KeyValues(u.Key)[1]) // [1] is the collection
 	}
 	return u
 }

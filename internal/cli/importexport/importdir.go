@@ -43,7 +43,8 @@ func checksum(content []byte) string {
 	return fmt.Sprintf("%.6x", sha256.Sum256(bytes.ReplaceAll(content, []byte("\r\n"), []byte("\n"))))
 }
 
-// readPreviousImport reads what the last import has written. It fails if an import of source must not replace that.
+// readPreviousImport reads the files that the last import has written to --dir, if any. It fails if they must not be
+// replaced: if they were not generated, were generated with other arguments than these, or have been edited.
 func (im *importer) readPreviousImport(source string) (*generatedDir, error) {
 	g := &generatedDir{arguments: im.recordedArguments(source), previousFiles: map[string][]byte{}}
 	target := filepath.Join(im.dir, kong.ResourceFile)
@@ -64,6 +65,7 @@ func (im *importer) readPreviousImport(source string) (*generatedDir, error) {
 		return nil, refuse(target, "is not marked as generated")
 	}
 
+	// header[0] is the whole header, and header[1] the arguments that it records.
 	for argument := range strings.FieldsSeq(string(header[1])) {
 		if !slices.Contains(g.arguments, argument) {
 			return nil, refuse(target, "was generated with "+display.Line(argument)+", which this command lacks")
@@ -125,6 +127,7 @@ func (im *importer) writeGenerated(g *generatedDir, files []kong.File, count int
 
 	header := fmt.Appendf(nil, commandComment, strings.Join(g.arguments, " "))
 	for _, f := range files {
+		// Files with secrets get no checksum.
 		if path.Dir(f.Name) != "secrets" {
 			header = fmt.Appendf(header, checksumComment, checksum(f.Content), f.Name)
 		}
@@ -172,6 +175,7 @@ func (g *generatedDir) replaceFiles(dir string, files []kong.File) error {
 		delete(g.previousFiles, f.Name)
 	}
 
+	// What is left in previousFiles was not written again.
 	for name := range g.previousFiles {
 		if err := root.Remove(name); err != nil {
 			return err

@@ -69,7 +69,7 @@ func (im *importer) importFiles(cmd *cobra.Command, args []string) error {
 	return im.importOpenAPI(cmd, names[0])
 }
 
-// expandDirectories replaces each directory in args by the YAML and JSON files below it, as decK does.
+// expandDirectories replaces each directory in args by the YAML and JSON files below it, as Kong's tool decK does.
 func expandDirectories(args []string) (names []string, _ error) {
 	for _, arg := range args {
 		if info, err := os.Stat(arg); arg == "-" || err != nil || !info.IsDir() {
@@ -105,7 +105,7 @@ func (im *importer) importKong(cmd *cobra.Command, source string, files []kong.F
 	case im.preflight:
 		return errors.New("--preflight is only for OpenAPI documents; the routes of a Kong file have their own methods")
 	}
-	if err := s.CheckOutput(nil); err != nil {
+	if err := s.CheckOutput(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
 
@@ -123,6 +123,7 @@ func (im *importer) importKong(cmd *cobra.Command, source string, files []kong.F
 		result, err = im.storeKong(cmd, source, files, options)
 	}
 
+	// Incomplete counts the warnings about things that were not converted.
 	if err != nil || result.Incomplete() == 0 {
 		return err
 	}
@@ -163,7 +164,8 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 	return result, nil
 }
 
-// storeKong stores all resources or none: if a guarded route were skipped, a wider one would get its requests.
+// storeKong converts Kong files, reconciles the result with what earlier imports have stored, and stores it. It stores
+// all resources or none: if a guarded route were skipped, a wider one would get its requests.
 func (im *importer) storeKong(
 	cmd *cobra.Command, source string, files []kong.File, options kong.Options,
 ) (*kong.Result, error) {
@@ -180,6 +182,7 @@ func (im *importer) storeKong(
 
 	options.DenyByDefault = target.namespace.DenyByDefault
 	options.PreserveHost = target.namespace.PreserveHost == resource.On
+	// The converter gets the password hashes that an earlier import has stored, so that it can reuse them.
 	for _, holder := range reimport.All[resource.PolicyHolder](target.stored) {
 		for _, step := range holder.Steps() {
 			options.AddPasswordHashes(step.Options)
@@ -194,6 +197,7 @@ func (im *importer) storeKong(
 		return nil, fmt.Errorf("%s has no services, routes or consumers", source)
 	}
 
+	// A namespace must not mix the resources of several Kong workspaces.
 	for _, obj := range target.stored {
 		if err := result.CheckWorkspace(obj); err != nil {
 			return nil, fmt.Errorf("%s: %w", source, err)
@@ -206,6 +210,7 @@ func (im *importer) storeKong(
 	if im.project != "" {
 		return result, im.storeKongProject(cmd, target, result)
 	}
+	// Team is a project name made from the select_tags of the Kong files.
 	if result.Team != "" {
 		fmt.Fprintf(
 			im.session.Stderr, "note: to keep teams apart as select_tags does, import with --project %s\n", result.Team,
@@ -231,6 +236,8 @@ func (im *importer) storeKong(
 	if target.namespace.Errors == "" {
 		im.suggestJSONErrors(options.Namespace)
 	}
+	// Closes means that a route that is not imported begins to respond 501, which makes the import incomplete too. If
+	// the conversion itself is incomplete, the caller reports that.
 	if err := im.reportSkipped(); err != nil || !change.Closes || result.Incomplete() > 0 {
 		return result, err
 	}
@@ -246,6 +253,7 @@ func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
 	}
 
 	for _, k := range reimport.All[*resource.APIKey](t.stored) {
+		// Only keys that an earlier import of these files has made, and that are still valid, can be lost.
 		if unsetVariable := result.UnsetKeys[k.Consumer]; unsetVariable != "" && t.Owns(k.Key()) && !k.ExpiresAt.Passed(time.Now()) {
 			keyBalance[k.Consumer]--
 			if keyBalance[k.Consumer] < 0 {
@@ -276,7 +284,8 @@ func checkKongOperations(
 	}
 
 	reasons := rejectionReasons(err)
-	if len(reasons) == 0 || wasPlannedInParts(trial) { // the server numbers the operations of one part
+	// Reasons are by the operation's position, which is unknown if the operations were sent in several parts.
+	if len(reasons) == 0 || wasPlannedInParts(trial) {
 		return fmt.Errorf("%w; nothing was stored", err)
 	}
 

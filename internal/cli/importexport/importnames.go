@@ -17,7 +17,8 @@ type projectNames struct {
 	adopt   bool
 }
 
-// renameClashing renames the imported services and routes whose names are used by something else.
+// renameClashing renames the imported services and routes whose names are used by another API, and points the routes to
+// the renamed services.
 func (n projectNames) renameClashing(services []*resource.Service, routes []*resource.Route) {
 	// A route's claim identifies the requests that it matches, whatever its name.
 	storedByClaim := map[string]*resource.Route{}
@@ -42,7 +43,8 @@ func (n projectNames) renameClashing(services []*resource.Service, routes []*res
 	for _, service := range services {
 		name := service.Name
 		stored := n.target.Stored(service.Key())
-		// Users create a service named after the API's title so that the import takes it over.
+		// Users create a service named after the API's title so that the import takes it over. So a service that
+		// belongs to no project and to no other import is no clash.
 		unowned := stored != nil && stored.Metadata().Project == "" && !n.target.Foreign(service.Key())
 		service.Name = n.claimName(service.Key(), previousService[name], unowned || n.adopt, taken)
 		renamed[name] = service.Name
@@ -65,9 +67,9 @@ func (n projectNames) renameClashing(services []*resource.Service, routes []*res
 	}
 }
 
-// claimName returns the name for an imported resource, and marks it as taken. previousName names the stored resource
-// that now serves its requests, if any. isSame is true if the stored resource with its key is a version of it, whoever
-// owns that.
+// claimName returns the name for an imported resource, and marks it as taken. That is its plain name, the name with the
+// project's as a prefix, or previousName, the name of the stored resource that now serves its requests ("" if none).
+// mayTakeOver is true if the stored resource with the plain name is a version of this one, whoever owns it.
 func (n projectNames) claimName(key resource.Key, previousName string, mayTakeOver bool, taken map[resource.Key]bool) string {
 	prefixed := key
 	prefixed.Name = path.Base(n.project) + "-" + key.Name
@@ -81,9 +83,9 @@ func (n projectNames) claimName(key resource.Key, previousName string, mayTakeOv
 	case !n.owns(key) && n.owns(prefixed) && !taken[prefixed]: // keep the prefix even if the clash is gone
 		key = prefixed
 	case plainNameIsFree || previousName == key.Name: // keep the plain name
-	case (n.owns(previous) || hasFormerPrefix) && !taken[previous]:
+	case (n.owns(previous) || hasFormerPrefix) && !taken[previous]: // the plain name clashes: keep the earlier one
 		key = previous
-	case !mayTakeOver && !taken[prefixed]:
+	case !mayTakeOver && !taken[prefixed]: // the plain name clashes: add the prefix
 		key = prefixed
 	}
 

@@ -29,7 +29,7 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 	if s.Flags.Namespace == session.AllNamespaces {
 		return session.ErrAllNamespaces
 	}
-	if err := s.CheckOutput(nil); err != nil {
+	if err := s.CheckOutput(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
 	if !im.security && im.issuer+im.audience != "" {
@@ -53,7 +53,8 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 	return err
 }
 
-// storeOpenAPI updates the imported routes that already exist, and creates the others.
+// storeOpenAPI stores the routes and services of an OpenAPI description on the server. It merges them with those that
+// exist already, so that the user's edits are kept, and creates the others.
 func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi.Found) error {
 	s := im.session
 	client, err := s.Client(cmd.Flags().Changed)
@@ -75,6 +76,8 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	}
 
 	storedRoutes := reimport.All[*resource.Route](target.stored)
+	// With --prune, what an earlier import of this API has made follows the description, and can even lose its
+	// authentication. A service that the user has edited does not.
 	followsDescription := func(key resource.Key) bool {
 		if !im.prune || !target.Owns(key) {
 			return false
@@ -82,14 +85,17 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		service, isService := target.Stored(key).(*resource.Service)
 		return !isService || !found.Edited(service)
 	}
+	// Leave out the operations whose requests already belong to the import of another API.
 	found.SkipForeign(storedRoutes, target.Foreign)
 	isReimport := found.Merge(storedRoutes, followsDescription)
 
 	if !target.namespace.DenyByDefault { // applyDenyByDefault would close such routes anyway
+		// This fails if a forgotten --security would leave routes unguarded.
 		if err := found.CheckSecurity(storedRoutes, target.Owns); err != nil {
 			return err
 		}
 	}
+	// Kept are existing routes that the merge has left as they are. Once disowned, they do not count as leftovers.
 	for _, key := range found.Kept {
 		target.Disown(key)
 	}
@@ -112,7 +118,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	if err := im.planAndStore(cmd, change.Put, change.Delete...); err != nil {
 		return err
 	}
-	found.Incomplete = found.Incomplete || change.Closes
+	found.Incomplete = found.Incomplete || change.Closes // Closes: a route that is not imported begins to respond 501
 
 	if !isReimport {
 		im.suggestPreflight()
@@ -165,6 +171,7 @@ func (im *importer) mergeServices(
 			})
 		}
 
+		// A new service needs URLs. One that is new or from an earlier import of this API is stored; any other stays.
 		switch {
 		case !exists && service.URLs == nil:
 			return nil, im.missingServiceError(service)
@@ -206,7 +213,8 @@ func (im *importer) readDescription(file string) (json.RawMessage, error) {
 	return data, nil
 }
 
-// maxTotalInputSize bounds the files that a description refers to, in bytes of their JSON.
+// maxTotalInputSize bounds, in bytes, all files of a Kong configuration together, and the JSON of the files that an
+// OpenAPI description refers to.
 const maxTotalInputSize = 4 * manifest.MaxFile
 
 // referenceLoader returns a function that reads the files that a description in dir refers to.
@@ -296,6 +304,8 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 		return err
 	}
 
+	// Files are written without asking a server, so the nil arguments say that no stored routes and no guards are
+	// known.
 	if im.preflight {
 		found.AddPreflights(nil)
 	}
@@ -315,6 +325,7 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 // printWarnings prints the warnings of a conversion. A problem at several places gets one line, unless --verbose is set
 // or it is in an x-kong extension.
 func (im *importer) printWarnings(file string, warnings []openapi.Warning) {
+	// Warnings are in one group if they are equal after this, which clears where they occur.
 	group := func(w openapi.Warning) openapi.Warning {
 		if !im.session.Flags.Verbose && !strings.Contains(w.Place, "x-kong-") {
 			w.Place = ""
@@ -325,7 +336,7 @@ func (im *importer) printWarnings(file string, warnings []openapi.Warning) {
 
 	// Accepting the first warning of a group must not hide the others.
 	warnings = slices.DeleteFunc(slices.Clone(warnings), func(w openapi.Warning) bool {
-		return im.session.Flags.Findings.Accepts(w.Finding(""))
+		return im.session.Flags.Findings.Accepts(w.Finding("")) // "": no prefix for the message
 	})
 
 	forFirstOfEachGroup(warnings, group, func(w openapi.Warning, more string) {

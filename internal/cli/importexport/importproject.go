@@ -41,6 +41,7 @@ func (im *importer) planProject(
 
 // storeProject makes converted resources the members of the project.
 func (im *importer) storeProject(cmd *cobra.Command, target *importTarget, objs []resource.Object) error {
+	// Warn about resources of an earlier import that the project does not list, and so will never delete.
 	im.session.Warn(target.Unadopted(objs)...)
 	if !target.exists {
 		objs = append(objs, target.namespace)
@@ -54,6 +55,8 @@ func (im *importer) storeKongProject(cmd *cobra.Command, target *importTarget, r
 	return im.storeProject(cmd, target, result.Objects)
 }
 
+// storeOpenAPIProject makes the services and routes of an OpenAPI description the members of the project. Unlike
+// storeOpenAPI, it does not merge them with stored routes, so the user's edits are replaced.
 func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget, found *openapi.Found) error {
 	services, err := im.describedServices(found)
 	if err != nil {
@@ -69,13 +72,14 @@ func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget
 	storedRoutes := reimport.All[*resource.Route](target.stored)
 	names := projectNames{target: target, project: im.projectID, adopt: im.adopt}
 	names.renameClashing(services, found.Routes)
-	found.Merge(nil, nil) // records the authentication, for CheckSecurity in the next import
+	// There is nothing to merge with, but Merge also records the authentication, for CheckSecurity in the next import.
+	found.Merge(nil, nil)
 	if err := found.CheckSecurity(storedRoutes, isOwned); err != nil {
 		return err
 	}
 
 	if im.preflight {
-		found.AddPreflights(nil)
+		found.AddPreflights(nil) // nil: no stored routes to consider
 	}
 	target.applyDenyByDefault(found, services)
 	im.printWarnings(im.source, found.Warnings)

@@ -44,6 +44,7 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 	if err != nil {
 		return err
 	}
+	// ReadOnly means that the token may plan these changes, but not apply them.
 	if resourcePlan.Effects.ReadOnly && !im.dryRun {
 		return plan.ErrReadOnly
 	}
@@ -70,7 +71,7 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 		if !p.Differs() {
 			continue
 		}
-		if i == 0 {
+		if i == 0 { // resourcePlan; the other plans are batches of documents
 			if _, err := p.Apply(cmd.Context(), client, im.session.Warn); err != nil {
 				return err
 			}
@@ -78,7 +79,8 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 		}
 
 		status.Set("applying batch %d of %d", i+1, len(plans))
-		// The versions of the plan are not required, because the first part has changed the collections.
+		// Unlike p.Apply, this does not require the versions that the plan saw, because storing resourcePlan has
+		// changed the collections.
 		effects, err := client.Apply(cmd.Context(), p.Ops)
 		status.Clear()
 		if err != nil {
@@ -185,8 +187,8 @@ func (im *importer) planSkippingRejected(
 		}
 
 		reasons := rejectionReasons(err)
-		// Nothing can be skipped in a divided plan, because the server numbers the operations of each part anew. Nor
-		// with deletions: a deleted route may be the one that a skipped route replaces.
+		// Nothing can be skipped if the plan was sent in several parts, because the server numbers the operations of
+		// each part anew. Nor with deletions: a deleted route may be the one that a skipped route replaces.
 		if len(reasons) == 0 || wasPlannedInParts(trial) || deleted != nil {
 			return nil, err
 		}
@@ -199,7 +201,7 @@ func (im *importer) planSkippingRejected(
 				remaining = append(remaining, op)
 			}
 		}
-		if len(remaining) == len(p.Ops) {
+		if len(remaining) == len(p.Ops) { // nothing was skipped, so another try would fail too
 			return nil, err
 		}
 		p.Ops = remaining

@@ -23,9 +23,9 @@ type importTarget struct {
 	*reimport.Import
 	client    *adminclient.Client
 	namespace *resource.Namespace
-	exists    bool
+	exists    bool // whether the namespace exists on the server
 	stored    []resource.Object
-	usernames map[string]string
+	usernames map[string]string // of Kong's consumers, by the consumer's name here
 }
 
 func newNamespace(name string) *resource.Namespace {
@@ -53,6 +53,7 @@ func readTargetNamespace(ctx context.Context, client *adminclient.Client, name s
 				return err
 			}
 			t.stored = append(t.stored, obj)
+			// The metadata, such as the project that owns the resource, is decoded separately.
 			return json.Unmarshal(data, obj.Metadata())
 		})
 		if err != nil {
