@@ -37,10 +37,10 @@ func (k *APIKey) SetKey(key Key) { k.Namespace, k.Name = key.Namespace, key.Name
 
 // Validate implements [Object]. It replaces a plaintext value with its hash.
 func (k *APIKey) Validate() error {
-	k.Tags = unique(k.Tags)
-	errs := append(checkScoped(k.Name, k.Namespace, k.Tags), checkName("consumer", k.Consumer))
+	k.Tags = withoutDuplicates(k.Tags)
+	errs := append(checkNameNamespaceAndTags(k.Name, k.Namespace, k.Tags), checkName("consumer", k.Consumer))
 	k.Guessable = k.Guessable || Unexpanded(k.Value)
-	errs = append(errs, checkHash("key", &k.Hash, &k.Value)...)
+	errs = append(errs, hashValueAndCheck("key", &k.Hash, &k.Value)...)
 	return errors.Join(errs...)
 }
 

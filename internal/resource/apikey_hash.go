@@ -9,8 +9,8 @@ import (
 
 // The limits for the length of a key or token that DGate has not generated itself, in bytes.
 const (
-	minKeyText = 16
-	maxKeyText = 4 << 10
+	minKeyLength = 16
+	maxKeyLength = 4 << 10
 )
 
 // NewKeyText generates the plaintext of a key or token. It includes the name, so that whoever finds it in a log or a
@@ -33,9 +33,9 @@ func HashKey(text string) [sha256.Size]byte { return sha256.Sum256([]byte(text))
 // *[FieldError] if the text is easy to guess, or cannot be sent in a header.
 func HashValue(text string) (hash string, err error) {
 	switch {
-	case len(text) < minKeyText || len(text) > maxKeyText:
+	case len(text) < minKeyLength || len(text) > maxKeyLength:
 		err = Invalid(
-			"value", "", "must have %d to %d characters: a short one could be guessed", minKeyText, maxKeyText,
+			"value", "", "must have %d to %d characters: a short one could be guessed", minKeyLength, maxKeyLength,
 		)
 	case strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
 		err = Invalid("value", "", "may only contain printable ASCII without spaces")
@@ -45,9 +45,9 @@ func HashValue(text string) (hash string, err error) {
 	return hex.EncodeToString(sum[:]), err
 }
 
-// checkHash validates the fields hash and value of a key or token, whose kind is named for the messages. If there is a
-// value, it replaces that with its hash.
-func checkHash(kind string, hash, value *string) (errs []error) {
+// hashValueAndCheck validates the fields hash and value of a key or token, whose kind is named for the messages. If
+// there is a value, it replaces that with its hash.
+func hashValueAndCheck(kind string, hash, value *string) (errs []error) {
 	*hash = strings.ToLower(*hash)
 	if *value != "" {
 		var err error

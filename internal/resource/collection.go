@@ -56,17 +56,17 @@ func (c *Collection) SetKey(k Key) { c.Namespace, c.Name = k.Namespace, k.Name }
 
 // Validate implements [Object].
 func (c *Collection) Validate() error {
-	c.Tags = unique(c.Tags)
-	errs := checkScoped(c.Name, c.Namespace, c.Tags)
+	c.Tags = withoutDuplicates(c.Tags)
+	errs := checkNameNamespaceAndTags(c.Name, c.Namespace, c.Tags)
 	errs = append(errs, c.checkSchema()...)
-	errs = append(errs, checkEnum("visibility", &c.Visibility, "must be private or public", Private, Public))
-	errs = append(errs, checkEnum("type", &c.Type, "must be document", TypeDocument, TypeFetcher))
+	errs = append(errs, normalizeEnum("visibility", &c.Visibility, "must be private or public", Private, Public))
+	errs = append(errs, normalizeEnum("type", &c.Type, "must be document", TypeDocument, TypeFetcher))
 	return errors.Join(errs...)
 }
 
 // checkSchema brings the schema into canonical form, and returns its errors.
 func (c *Collection) checkSchema() []error {
-	if errs := checkOptionalJSON("schema", &c.Schema, MaxSchemaSize); errs != nil || c.Schema == nil {
+	if errs := normalizeOptionalJSON("schema", &c.Schema, MaxSchemaSize); errs != nil || c.Schema == nil {
 		return errs
 	}
 

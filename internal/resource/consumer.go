@@ -38,12 +38,12 @@ func (c *Consumer) SetKey(k Key) { c.Namespace, c.Name = k.Namespace, k.Name }
 
 // Validate implements [Object].
 func (c *Consumer) Validate() error {
-	c.Tags = unique(c.Tags)
-	errs := checkScoped(c.Name, c.Namespace, c.Tags)
+	c.Tags = withoutDuplicates(c.Tags)
+	errs := checkNameNamespaceAndTags(c.Name, c.Namespace, c.Tags)
 	if c.Plan != "" {
 		errs = append(errs, checkName("plan", c.Plan))
 	}
-	return errors.Join(append(errs, checkOptionalJSON("data", &c.Data, maxConsumerData)...)...)
+	return errors.Join(append(errs, normalizeOptionalJSON("data", &c.Data, maxConsumerData)...)...)
 }
 
 // References implements [Object].

@@ -39,7 +39,7 @@ func Differences(before, after Object) ([]Difference, error) {
 		}
 
 		if f.Name == "use" {
-			diffs = append(diffs, useDifferences(oldJSON, newJSON)...)
+			diffs = append(diffs, stepDifferences(oldJSON, newJSON)...)
 			continue
 		}
 		if f.Name == "split" { // no release has hidden its values
@@ -49,12 +49,12 @@ func Differences(before, after Object) ([]Difference, error) {
 
 		d := Difference{Field: f.Name}
 		_, isModule := after.(*Module)
-		oldText, isFile := oldValue.([]byte)
+		oldText, isFileContent := oldValue.([]byte)
 		switch {
 		case !f.Quiet, isModule && f.Name == "limits": // limits are only numbers
 			d.Old = oldJSON
 			d.New = newJSON
-		case isFile && !f.Secret && len(oldText) > 0 && len(newValue.([]byte)) > 0:
+		case isFileContent && !f.Secret && len(oldText) > 0 && len(newValue.([]byte)) > 0:
 			d.Lines = codeDifference(oldText, newValue.([]byte))
 		}
 		diffs = append(diffs, d)
@@ -90,8 +90,8 @@ var freeFormPath = regexp.MustCompile(`^use\[[0-9]+\]\.(caddy|options)\b`)
 // stepDepth is how many levels of a step are compared separately: the policy, and its options.
 const stepDepth = 2
 
-// useDifferences compares two lists of policies by step and option.
-func useDifferences(before, after json.RawMessage) []Difference {
+// stepDifferences compares two lists of policies by step and option.
+func stepDifferences(before, after json.RawMessage) []Difference {
 	var oldSteps, newSteps []json.RawMessage
 	if json.Unmarshal(before, &oldSteps) != nil || json.Unmarshal(after, &newSteps) != nil {
 		return []Difference{{Field: "use"}}
@@ -118,17 +118,17 @@ func useDifferences(before, after json.RawMessage) []Difference {
 // eachChangedItem calls visit for each pair of items with the same index in two lists of objects. It skips the equal
 // items at both ends, which may have moved. A missing item is passed as an empty object.
 func eachChangedItem(before, after []json.RawMessage, visit func(i int, a, b json.RawMessage)) {
-	first := 0
-	for len(before) > first && len(after) > first && bytes.Equal(before[first], after[first]) {
-		first++
+	firstChanged := 0
+	for len(before) > firstChanged && len(after) > firstChanged && bytes.Equal(before[firstChanged], after[firstChanged]) {
+		firstChanged++
 	}
 
-	for len(before) > first && len(after) > first && bytes.Equal(before[len(before)-1], after[len(after)-1]) {
+	for len(before) > firstChanged && len(after) > firstChanged && bytes.Equal(before[len(before)-1], after[len(after)-1]) {
 		before = before[:len(before)-1]
 		after = after[:len(after)-1]
 	}
 
-	for i := first; i < max(len(before), len(after)); i++ {
+	for i := firstChanged; i < max(len(before), len(after)); i++ {
 		a := json.RawMessage("{}")
 		b := json.RawMessage("{}")
 		if i < len(before) {
@@ -143,7 +143,7 @@ func eachChangedItem(before, after []json.RawMessage, visit func(i int, a, b jso
 
 // memberDifferences compares two values at the path at. If both are objects, it compares their members, down to the
 // given depth.
-func memberDifferences(at string, before, after json.RawMessage, depth int) (diffs []Difference) {
+func memberDifferences(path string, before, after json.RawMessage, depth int) (diffs []Difference) {
 	if bytes.Equal(before, after) {
 		return nil
 	}
@@ -153,18 +153,18 @@ func memberDifferences(at string, before, after json.RawMessage, depth int) (dif
 		return json.Unmarshal(value, members) == nil && *members != nil
 	}
 	if depth == 0 || !isObject(before, &oldMembers) || !isObject(after, &newMembers) {
-		return []Difference{{Field: at, Old: orNull(before), New: orNull(after)}}
+		return []Difference{{Field: path, Old: orNull(before), New: orNull(after)}}
 	}
 
 	names := maps.Clone(oldMembers)
 	maps.Copy(names, newMembers)
 	for _, name := range sortedKeys(names) {
-		path := at + memberSelector(name)
+		memberPath := path + memberSelector(name)
 		if name == "headers" && depth == stepDepth { // this policy can set a credential
-			diffs = append(diffs, valueDetails(path, []string{name}, oldMembers[name], newMembers[name])...)
+			diffs = append(diffs, valueDetails(memberPath, []string{name}, oldMembers[name], newMembers[name])...)
 			continue
 		}
-		diffs = append(diffs, memberDifferences(path, oldMembers[name], newMembers[name], depth-1)...)
+		diffs = append(diffs, memberDifferences(memberPath, oldMembers[name], newMembers[name], depth-1)...)
 	}
 	return diffs
 }
@@ -176,8 +176,8 @@ func orNull(value json.RawMessage) json.RawMessage {
 	return value
 }
 
-// maxLines is how many lines of a diff are shown.
-const maxLines = 200
+// maxDiffLines is how many lines of a diff are shown.
+const maxDiffLines = 200
 
 // codeDifference compares two payloads. For bundles it compares their sources, or if those are equal, the scripts
 // without their source maps.
@@ -209,8 +209,8 @@ func lineDifference(before, after []byte) string {
 	}
 
 	lines := strings.SplitAfter("@@"+string(text), "\n")
-	if more := len(lines) - maxLines; more > 0 {
-		lines = append(lines[:maxLines], fmt.Sprintf("… and %d more lines\n", more))
+	if more := len(lines) - maxDiffLines; more > 0 {
+		lines = append(lines[:maxDiffLines], fmt.Sprintf("… and %d more lines\n", more))
 	}
 	return strings.Join(lines, "")
 }

@@ -12,8 +12,8 @@ import (
 // Comparer is [Differences] or [Details].
 type Comparer func(before, after Object) ([]Difference, error)
 
-// maxDetail is the size in bytes of the largest value that [Details] shows.
-const maxDetail = 16 << 10
+// maxDetailBytes is the size in bytes of the largest value that [Details] shows.
+const maxDetailBytes = 16 << 10
 
 // Details is like [Differences], but shows more, for a review: what changes within JSON fields, and the code of a new
 // module. Anything that may be a credential is replaced with [Redacted].
@@ -43,15 +43,15 @@ func fieldDetails(name string, before, after json.RawMessage) []Difference {
 	if diffs == nil { // only the order of members has changed
 		return []Difference{{Field: name}}
 	}
-	if more := len(diffs) - maxLines; more > 0 {
-		diffs = append(diffs[:maxLines], Difference{Field: name, Lines: fmt.Sprintf("… and %d more changes\n", more)})
+	if more := len(diffs) - maxDiffLines; more > 0 {
+		diffs = append(diffs[:maxDiffLines], Difference{Field: name, Lines: fmt.Sprintf("… and %d more changes\n", more)})
 	}
 	return diffs
 }
 
 // valueDetails compares objects by member, and lists of objects by item. at is the path of the values as it is shown,
 // and path has the member names in it, which decide what is masked.
-func valueDetails(at string, path []string, before, after json.RawMessage) (diffs []Difference) {
+func valueDetails(shownPath string, memberNames []string, before, after json.RawMessage) (diffs []Difference) {
 	before = orNull(before)
 	after = orNull(after)
 	if bytes.Equal(before, after) {
@@ -64,12 +64,12 @@ func valueDetails(at string, path []string, before, after json.RawMessage) (diff
 		names := maps.Clone(oldMembers)
 		maps.Copy(names, newMembers)
 		for _, name := range sortedKeys(names) {
-			label := at + memberSelector(maskText(name))
-			if isCredentialPath(path) { // the member names themselves may be keys
-				label = at + memberSelector(Redacted)
+			label := shownPath + memberSelector(maskText(name))
+			if isCredentialPath(memberNames) { // the member names themselves may be keys
+				label = shownPath + memberSelector(Redacted)
 			}
-			memberPath := append(slices.Clip(path), name)
-			diffs = append(diffs, valueDetails(label, memberPath, oldMembers[name], newMembers[name])...)
+			childNames := append(slices.Clip(memberNames), name)
+			diffs = append(diffs, valueDetails(label, childNames, oldMembers[name], newMembers[name])...)
 		}
 		return diffs
 	}
@@ -78,14 +78,14 @@ func valueDetails(at string, path []string, before, after json.RawMessage) (diff
 	newItems, isList := objectList(after)
 	if wasList && isList {
 		eachChangedItem(oldItems, newItems, func(i int, a, b json.RawMessage) {
-			diffs = append(diffs, valueDetails(indexPath(at, i), path, a, b)...)
+			diffs = append(diffs, valueDetails(indexPath(shownPath, i), memberNames, a, b)...)
 		})
 		if diffs != nil {
 			return diffs
 		}
 	}
 
-	return []Difference{maskedDifference(at, path, before, after)}
+	return []Difference{maskedDifference(shownPath, memberNames, before, after)}
 }
 
 // objectList decodes null, or a list that has only objects.
@@ -95,20 +95,20 @@ func objectList(value json.RawMessage) (items []json.RawMessage, ok bool) {
 }
 
 // maskedDifference compares two values as a whole, or by line if they are text with several lines.
-func maskedDifference(at string, path []string, before, after json.RawMessage) Difference {
-	before = maskJSON(path, before)
-	after = maskJSON(path, after)
+func maskedDifference(shownPath string, memberNames []string, before, after json.RawMessage) Difference {
+	before = maskJSON(memberNames, before)
+	after = maskJSON(memberNames, after)
 
 	var oldText, newText string
 	bothStrings := json.Unmarshal(before, &oldText) == nil && json.Unmarshal(after, &newText) == nil
 	if bothStrings && strings.Contains(oldText+newText, "\n") {
-		return Difference{Field: at, Lines: lineDifference(withFinalNewline(oldText), withFinalNewline(newText))}
+		return Difference{Field: shownPath, Lines: lineDifference(withFinalNewline(oldText), withFinalNewline(newText))}
 	}
 
-	if max(len(before), len(after)) > maxDetail {
-		return Difference{Field: at}
+	if max(len(before), len(after)) > maxDetailBytes {
+		return Difference{Field: shownPath}
 	}
-	return Difference{Field: at, Old: before, New: after}
+	return Difference{Field: shownPath, Old: before, New: after}
 }
 
 func withFinalNewline(text string) []byte {

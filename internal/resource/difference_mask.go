@@ -27,8 +27,8 @@ var (
 		`(\b(?:[Bb]earer|Basic) +)[\w.~+/=-]+|\$(?:2[a-z]?|argon2\w*)\$[^\s"]+|\beyJ[\w-]+\.[\w.-]+|` +
 			`\bsk[-_][\w-]{8,}|\bdgate_[\w.-]+_[\w-]{20,}|-----BEGIN [A-Z ]*PRIVATE KEY(?s:.*)`,
 	)
-	userInfo = regexp.MustCompile(`://[^\s/"]+@`)
-	longWord = regexp.MustCompile(`[A-Za-z0-9+]{20,}`)
+	urlUserInfo = regexp.MustCompile(`://[^\s/"]+@`)
+	longWord    = regexp.MustCompile(`[A-Za-z0-9+]{20,}`)
 
 	// assignment matches a name, an operator and a value, as in a query string, JSON or an expression.
 	assignment = regexp.MustCompile(`([\w-]+)(=|\\?": *|\} *[=!]= *)(\\?"[^"]*"|'[^']*'|[^\s&;,"'?{}]+)`)
@@ -37,8 +37,8 @@ var (
 	directiveWord = regexp.MustCompile(`"(?:\\.|[^"\\])*"|\S+`)
 	// nameWord matches a header, a variable or a placeholder. Its group is the last part of the name.
 	nameWord = regexp.MustCompile(`^"?[+>?]?(?:\{[\w.]+\.)?([\w-]+)\}?"?$`)
-	// noLiteral matches arguments that only refer to a value.
-	noLiteral = regexp.MustCompile(`^(?:[\s"]|Bearer|\{[\w.-]+\})*[{*]?\s*$`)
+	// onlyPlaceholders matches arguments that only refer to a value.
+	onlyPlaceholders = regexp.MustCompile(`^(?:[\s"]|Bearer|\{[\w.-]+\})*[{*]?\s*$`)
 )
 
 // freeFormMembers are the members that contain names which users choose. Elsewhere, names such as key-auth and secret
@@ -100,7 +100,7 @@ func maskValue(path []string, value any) any {
 // maskText replaces the parts of any text that look like a credential.
 func maskText(text string) string {
 	text = credentialForm.ReplaceAllString(text, "${1}"+Redacted)
-	text = userInfo.ReplaceAllString(text, "://"+Redacted+"@")
+	text = urlUserInfo.ReplaceAllString(text, "://"+Redacted+"@")
 
 	text = assignment.ReplaceAllStringFunc(text, func(pair string) string {
 		if parts := assignment.FindStringSubmatch(pair); isCredentialName(parts[1]) {
@@ -122,11 +122,11 @@ func maskText(text string) string {
 // that the line opens, such as that of basic_auth.
 func maskDirectives(text string) string {
 	lines := strings.Split(text, "\n")
-	inBlock := false
+	inCredentialBlock := false
 	for i, line := range lines {
 		content := strings.TrimSpace(line)
-		inBlock = inBlock && content != "}"
-		if inBlock && content != "" {
+		inCredentialBlock = inCredentialBlock && content != "}"
+		if inCredentialBlock && content != "" {
 			lines[i] = strings.Replace(line, content, Redacted, 1)
 			continue
 		}
@@ -137,10 +137,10 @@ func maskDirectives(text string) string {
 				continue
 			}
 
-			if !noLiteral.MatchString(line[word[1]:]) {
+			if !onlyPlaceholders.MatchString(line[word[1]:]) {
 				lines[i] = line[:word[1]] + " " + Redacted
 			}
-			inBlock = strings.HasSuffix(content, "{")
+			inCredentialBlock = strings.HasSuffix(content, "{")
 			break
 		}
 	}

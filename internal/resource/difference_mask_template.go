@@ -23,7 +23,7 @@ var listIndex = regexp.MustCompile(`\[\d+\]`)
 // values of those fields, which were probably credentials too.
 func (t Template) Mask(differences []Difference) []Difference {
 	diffs := slices.Clone(differences)
-	masked := map[string]bool{}
+	maskedPaths := map[string]bool{}
 	for i, d := range diffs {
 		shown := d.New != nil || d.Lines != ""
 		removed := string(d.New) == "null" || strings.Contains(d.Lines, " +0,0 @@") // the new text has no lines
@@ -31,51 +31,51 @@ func (t Template) Mask(differences []Difference) []Difference {
 			continue
 		}
 
-		at, path, written := t.lookup(d.Field)
-		if (removed && at == d.Field) || isCredentialPath(path) || !strings.Contains(written, variablePrefix) {
+		shownPath, memberNames, written := t.writtenValueAt(d.Field)
+		if (removed && shownPath == d.Field) || isCredentialPath(memberNames) || !strings.Contains(written, variablePrefix) {
 			continue
 		}
 
-		diffs[i] = maskedDifference(at, path, orNull(nil), json.RawMessage(written))
+		diffs[i] = maskedDifference(shownPath, memberNames, orNull(nil), json.RawMessage(written))
 		diffs[i].Old = nil
-		masked[at] = true
+		maskedPaths[shownPath] = true
 	}
 
 	// If a step has moved, its old value appears under another index.
-	for at := range masked {
+	for shownPath := range maskedPaths {
 		for i, d := range diffs {
-			maskedPath := listIndex.ReplaceAllString(at, "")
+			maskedPath := listIndex.ReplaceAllString(shownPath, "")
 			otherPath := listIndex.ReplaceAllString(d.Field, "")
-			if !masked[d.Field] && (withinField(maskedPath, otherPath) || withinField(otherPath, maskedPath)) {
+			if !maskedPaths[d.Field] && (withinField(maskedPath, otherPath) || withinField(otherPath, maskedPath)) {
 				diffs[i].Old = nil
 				diffs[i].Lines = ""
 			}
 		}
 	}
 
-	return slices.CompactFunc(diffs, func(a, b Difference) bool { return a.Field == b.Field && masked[a.Field] })
+	return slices.CompactFunc(diffs, func(a, b Difference) bool { return a.Field == b.Field && maskedPaths[a.Field] })
 }
 
-// lookup returns the JSON that the file has at a field such as use[0].when, or "". It stops early at a value whose
-// structure depends on a variable. at is the path where it has stopped, and path has the member names in it.
-func (t Template) lookup(field string) (at string, path []string, written string) {
-	at = t.Field
-	path = []string{t.Field}
+// writtenValueAt returns the JSON that the file has at a field such as use[0].when, or "". It stops early at a value
+// whose structure depends on a variable. at is the path where it has stopped, and path has the member names in it.
+func (t Template) writtenValueAt(field string) (shownPath string, memberNames []string, written string) {
+	shownPath = t.Field
+	memberNames = []string{t.Field}
 	value := gjson.ParseBytes(t.Value)
 
-	for at != field && value.Type == gjson.JSON {
+	for shownPath != field && value.Type == gjson.JSON {
 		var next gjson.Result
 		var nextAt, name string
 		for key, item := range value.ForEach {
-			label := at + memberSelector(maskText(key.Str))
+			label := shownPath + memberSelector(maskText(key.Str))
 			structuralText := key.Str // a member's name, or a list item that is a string
 			if value.IsArray() {
-				label = indexPath(at, int(key.Int()))
+				label = indexPath(shownPath, int(key.Int()))
 				structuralText = item.Str
 			}
 
 			if strings.Contains(structuralText, variablePrefix) {
-				return at, path, value.Raw
+				return shownPath, memberNames, value.Raw
 			}
 			if withinField(field, label) {
 				next = item
@@ -85,10 +85,10 @@ func (t Template) lookup(field string) (at string, path []string, written string
 		}
 
 		value = next
-		at = nextAt
-		path = append(path, name)
+		shownPath = nextAt
+		memberNames = append(memberNames, name)
 	}
-	return at, path, value.Raw
+	return shownPath, memberNames, value.Raw
 }
 
 // withinField reports whether a path such as use[0].when is equal to outer, or lies inside it.

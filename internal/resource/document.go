@@ -71,7 +71,7 @@ func (d *Document) Validate() error {
 		return errors.Join(append(errs, Invalid("data", "", "is required"))...)
 	}
 
-	compact, err := checkJSON("data", d.Data, MaxDocumentSize)
+	compact, err := normalizeJSON("data", d.Data, MaxDocumentSize)
 	if err != nil {
 		return errors.Join(append(errs, err)...)
 	}

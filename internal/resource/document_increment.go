@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// maxCount is the largest integer that a JavaScript number holds exactly.
-const maxCount = 1<<53 - 1
+// maxSafeInteger is the largest integer that a JavaScript number holds exactly.
+const maxSafeInteger = 1<<53 - 1
 
 // Increment holds the amounts to add to numbers in a document's data, by member name. Every node applies it to its own
 // state, so its results must be the same in all releases.
@@ -21,8 +21,8 @@ func (inc Increment) Check() error {
 		return Invalid("increment", "", "must name a numeric field, such as {\"hits\": 1}")
 	}
 	for name, n := range inc {
-		if n > maxCount || n < -maxCount {
-			return Invalid("increment."+name, "", "must be from -%d to %d", maxCount, maxCount)
+		if n > maxSafeInteger || n < -maxSafeInteger {
+			return Invalid("increment."+name, "", "must be from -%d to %d", maxSafeInteger, maxSafeInteger)
 		}
 	}
 	return nil
@@ -65,13 +65,13 @@ func addToMember(object []byte, name string, amount int64) ([]byte, error) {
 	}
 
 	before, err := strconv.ParseInt(string(object[from:to]), 10, 64)
-	if err != nil || before > maxCount || before < -maxCount {
+	if err != nil || before > maxSafeInteger || before < -maxSafeInteger {
 		return nil, Invalid("data."+name, "", "must be an integer to be incremented")
 	}
 
 	after := before + amount
-	if after > maxCount || after < -maxCount {
-		return nil, Invalid("data."+name, "", "would exceed %d", maxCount)
+	if after > maxSafeInteger || after < -maxSafeInteger {
+		return nil, Invalid("data."+name, "", "would exceed %d", maxSafeInteger)
 	}
 	return slices.Concat(object[:from], strconv.AppendInt(nil, after, 10), object[to:]), nil
 }

@@ -62,12 +62,12 @@ func (d *Domain) SetKey(k Key) { d.Namespace, d.Name = k.Namespace, k.Name }
 // Validate implements [Object]. It normalizes cert and key, so that they contain only the PEM blocks of the
 // certificates and of the key.
 func (d *Domain) Validate() error {
-	d.Patterns = unique(d.Patterns)
-	d.Tags = unique(d.Tags)
-	errs := checkScoped(d.Name, d.Namespace, d.Tags)
+	d.Patterns = withoutDuplicates(d.Patterns)
+	d.Tags = withoutDuplicates(d.Tags)
+	errs := checkNameNamespaceAndTags(d.Name, d.Namespace, d.Tags)
 	patterns, patternErrs := d.checkPatterns()
 	errs = append(errs, patternErrs...)
-	errs = append(errs, checkEnum("tls", &d.TLS, "must be auto, each or off", TLSAuto, TLSEach, TLSOff))
+	errs = append(errs, normalizeEnum("tls", &d.TLS, "must be auto, each or off", TLSAuto, TLSEach, TLSOff))
 	errs = append(errs, d.checkPorts()...)
 	if d.DefaultCert && d.Cert == "" {
 		errs = append(errs, Invalid("defaultCert", "", "needs cert and key"))

@@ -68,7 +68,7 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 	}
 	if len(uncovered) > 0 {
 		errs = append(errs, Invalid(
-			"cert", "", "does not cover %s, only %s", shorten(strings.Join(uncovered, ", ")), nameList(leaf),
+			"cert", "", "does not cover %s, only %s", shorten(strings.Join(uncovered, ", ")), listCertificateNames(leaf),
 		))
 	}
 	return errs
@@ -237,8 +237,8 @@ func certCovers(cert *x509.Certificate, p HostPattern) bool {
 	return false
 }
 
-// nameList lists the DNS names and IP addresses of a certificate, for an error message.
-func nameList(cert *x509.Certificate) string {
+// listCertificateNames lists the DNS names and IP addresses of a certificate, for an error message.
+func listCertificateNames(cert *x509.Certificate) string {
 	all := append([]string(nil), cert.DNSNames...)
 	for _, ip := range cert.IPAddresses {
 		all = append(all, ip.String())

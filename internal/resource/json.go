@@ -37,9 +37,9 @@ func checkWellFormed(data []byte) error {
 	return nil
 }
 
-// checkJSON validates the JSON of a field, and returns it in the form of [canonicalJSON]. limit is its maximum size in
-// that form.
-func checkJSON(field string, data json.RawMessage, limit int) (json.RawMessage, error) {
+// normalizeJSON validates the JSON of a field, and returns it in the form of [canonicalJSON]. limit is its maximum size
+// in that form.
+func normalizeJSON(field string, data json.RawMessage, limit int) (json.RawMessage, error) {
 	switch {
 	case !utf8.Valid(data):
 		return nil, Invalid(field, "", "must be valid UTF-8")
@@ -63,13 +63,13 @@ func checkJSON(field string, data json.RawMessage, limit int) (json.RawMessage, 
 	return data, nil
 }
 
-// checkOptionalJSON validates an optional JSON field and makes it canonical; null becomes nil.
-func checkOptionalJSON(field string, data *json.RawMessage, limit int) []error {
+// normalizeOptionalJSON validates an optional JSON field and makes it canonical; null becomes nil.
+func normalizeOptionalJSON(field string, data *json.RawMessage, limit int) []error {
 	if len(*data) == 0 || string(*data) == "null" {
 		*data = nil
 		return nil
 	}
-	compact, err := checkJSON(field, *data, limit)
+	compact, err := normalizeJSON(field, *data, limit)
 	if err != nil {
 		return []error{err}
 	}

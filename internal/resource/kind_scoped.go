@@ -13,13 +13,13 @@ func namespaceRef(namespace string) Reference {
 	return Reference{Field: "namespace", Target: Key{Kind: "namespace", Name: namespace}}
 }
 
-// checkScoped validates the name, namespace and tags of a resource in a namespace.
-func checkScoped(name, namespace string, tags []string) []error {
+// checkNameNamespaceAndTags validates the name, namespace and tags of a resource in a namespace.
+func checkNameNamespaceAndTags(name, namespace string, tags []string) []error {
 	return append(checkTags(tags), checkName("name", name), checkName("namespace", namespace))
 }
 
-// checkEnum validates a field that must have one of several values. It sets an empty field to the first.
-func checkEnum(field string, value *string, problem string, values ...string) error {
+// normalizeEnum validates a field that must have one of several values. It sets an empty field to the first.
+func normalizeEnum(field string, value *string, problem string, values ...string) error {
 	if *value == "" {
 		*value = values[0]
 	}
@@ -29,8 +29,8 @@ func checkEnum(field string, value *string, problem string, values ...string) er
 	return nil
 }
 
-// unique removes repeated values in place, and keeps the order.
-func unique(values []string) []string {
+// withoutDuplicates removes repeated values in place, and keeps the order.
+func withoutDuplicates(values []string) []string {
 	seen := make(map[string]bool, len(values))
 	return slices.DeleteFunc(values, func(v string) bool {
 		repeated := seen[v]

@@ -74,16 +74,16 @@ func (m *Module) StandardObjects() bool { return m.Edition >= Edition2027 }
 
 // Validate implements [Object].
 func (m *Module) Validate() error {
-	m.Imports = unique(m.Imports)
-	m.Tags = unique(m.Tags)
-	errs := append(checkScoped(m.Name, m.Namespace, m.Tags), m.checkImports()...)
+	m.Imports = withoutDuplicates(m.Imports)
+	m.Tags = withoutDuplicates(m.Tags)
+	errs := append(checkNameNamespaceAndTags(m.Name, m.Namespace, m.Tags), m.checkImports()...)
 	switch {
 	case len(m.Payload) == 0:
 		errs = append(errs, Invalid("payload", "", "is required"))
 	case len(m.Payload) > MaxModuleSize:
 		errs = append(errs, Invalid("payload", "", "must not be larger than %d bytes", MaxModuleSize))
 	}
-	errs = append(errs, checkEnum("moduleType", &m.Type, "must be typescript or javascript", TypeScript, JavaScript))
+	errs = append(errs, normalizeEnum("moduleType", &m.Type, "must be typescript or javascript", TypeScript, JavaScript))
 	errs = append(errs, CheckEdition(m.Edition))
 
 	m.Schedule = schedule.Portable(strings.TrimSpace(m.Schedule))

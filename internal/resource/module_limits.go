@@ -26,7 +26,7 @@ const maxLimitsSize = 1 << 10
 
 // checkLimits validates and normalizes the field limits. An empty object is the same as none.
 func (m *Module) checkLimits() []error {
-	if errs := checkOptionalJSON("limits", &m.Limits, maxLimitsSize); errs != nil || m.Limits == nil {
+	if errs := normalizeOptionalJSON("limits", &m.Limits, maxLimitsSize); errs != nil || m.Limits == nil {
 		return errs
 	}
 

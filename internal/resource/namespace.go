@@ -41,7 +41,7 @@ func (n *Namespace) SetKey(k Key) { n.Name = k.Name }
 
 // Validate implements [Object].
 func (n *Namespace) Validate() error {
-	n.Tags = unique(n.Tags)
+	n.Tags = withoutDuplicates(n.Tags)
 	errs := append(checkTags(n.Tags), checkName("name", n.Name))
 	if n.Errors != "" && n.Errors != ErrorsJSON {
 		errs = append(errs, Invalid("errors", n.Errors, "must be json; omit the field to leave errors to Caddy"))

@@ -70,11 +70,11 @@ func (r *Route) Validate() error {
 			r.Methods[i] = upper
 		}
 	}
-	r.Paths = unique(r.Paths)
-	r.Methods = unique(r.Methods)
-	r.Modules = unique(r.Modules)
-	r.Tags = unique(r.Tags)
-	errs := checkScoped(r.Name, r.Namespace, r.Tags)
+	r.Paths = withoutDuplicates(r.Paths)
+	r.Methods = withoutDuplicates(r.Methods)
+	r.Modules = withoutDuplicates(r.Modules)
+	r.Tags = withoutDuplicates(r.Tags)
+	errs := checkNameNamespaceAndTags(r.Name, r.Namespace, r.Tags)
 	errs = slices.Concat(errs, r.checkPaths(), r.checkSplit())
 	errs = slices.Concat(errs, r.checkMethods(), r.checkHosts(), r.checkWhen(), r.checkRewrite())
 	if r.Service != "" {
@@ -141,7 +141,7 @@ func (r *Route) checkWhen() (errs []error) {
 		return errorAt("when", "must be an expression, such as header({'X-Beta': '1'})")
 	}
 
-	for _, name := range unique(PathParams(r.When)) {
+	for _, name := range withoutDuplicates(PathParams(r.When)) {
 		if path := r.PathWithout(name); path != "" {
 			errs = append(errs, errorAt(
 				"when", "must not use {path.%s}, because path %s has no parameter {%[1]s}", name, path,

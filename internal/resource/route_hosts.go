@@ -6,7 +6,7 @@ import "strings"
 const MaxHostPaths = 2048
 
 func (r *Route) checkHosts() (errs []error) {
-	r.Hosts = unique(r.Hosts)
+	r.Hosts = withoutDuplicates(r.Hosts)
 	if len(r.Hosts) == 0 {
 		r.Hosts = nil
 	}

@@ -92,7 +92,7 @@ func (r *Route) checkRewrite() (errs []error) {
 	if err != nil {
 		return append(errs, Invalid("rewrite", r.Rewrite, "%s", err))
 	}
-	for _, name := range unique(rw.Params) {
+	for _, name := range withoutDuplicates(rw.Params) {
 		if path := r.PathWithout(name); path != "" {
 			errs = append(errs, Invalid(
 				"rewrite", r.Rewrite, "must not use {%s}, which path %s does not have", name, path,

@@ -97,7 +97,7 @@ func splitShape() shape {
 
 // checkSplit validates the field split. An empty list is the same as none.
 func (r *Route) checkSplit() []error {
-	if errs := checkOptionalJSON("split", &r.Split, MaxUseSize); errs != nil || r.Split == nil {
+	if errs := normalizeOptionalJSON("split", &r.Split, MaxUseSize); errs != nil || r.Split == nil {
 		return errs
 	}
 

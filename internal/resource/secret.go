@@ -43,8 +43,8 @@ func (s *Secret) SetKey(k Key) { s.Namespace, s.Name = k.Namespace, k.Name }
 
 // Validate implements [Object].
 func (s *Secret) Validate() error {
-	s.Tags = unique(s.Tags)
-	errs := checkScoped(s.Name, s.Namespace, s.Tags)
+	s.Tags = withoutDuplicates(s.Tags)
+	errs := checkNameNamespaceAndTags(s.Name, s.Namespace, s.Tags)
 	switch {
 	case s.Data == "":
 		errs = append(errs, Invalid("data", "", "is required"))

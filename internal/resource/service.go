@@ -63,9 +63,9 @@ func (s *Service) SetKey(k Key) { s.Namespace, s.Name = k.Namespace, k.Name }
 
 // Validate implements [Object].
 func (s *Service) Validate() error {
-	s.URLs = unique(s.URLs)
-	s.Tags = unique(s.Tags)
-	errs := checkScoped(s.Name, s.Namespace, s.Tags)
+	s.URLs = withoutDuplicates(s.URLs)
+	s.Tags = withoutDuplicates(s.Tags)
+	errs := checkNameNamespaceAndTags(s.Name, s.Namespace, s.Tags)
 
 	switch {
 	case len(s.URLs) == 0:

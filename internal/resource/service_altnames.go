@@ -19,7 +19,7 @@ var dnsAltName = regexp.MustCompile(`^(\*\.)?[\w-]+(\.[\w-]+)*$`)
 // checkAltNames validates `subjectAltNames`.
 func (s *Service) checkAltNames() (errs []error) {
 	const field = "subjectAltNames"
-	s.SubjectAltNames = unique(s.SubjectAltNames)
+	s.SubjectAltNames = withoutDuplicates(s.SubjectAltNames)
 	if len(s.SubjectAltNames) == 0 {
 		return nil
 	}

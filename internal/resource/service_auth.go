@@ -136,7 +136,7 @@ func (s *Service) checkAuth() (errs []error) {
 		errs = errorAt("clientCertificate", "has no effect: none of urls begins with https or wss")
 	}
 
-	jsonErrs := checkOptionalJSON("credential", &s.Credential, maxCredentialSize)
+	jsonErrs := normalizeOptionalJSON("credential", &s.Credential, maxCredentialSize)
 	if jsonErrs != nil || s.Credential == nil {
 		return append(errs, jsonErrs...)
 	}

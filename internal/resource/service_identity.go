@@ -49,7 +49,7 @@ func (s *Service) joinsIdentityHeaders() bool {
 // checkIdentityHeaders validates `identityHeaders`.
 func (s *Service) checkIdentityHeaders() []error {
 	const at = "identityHeaders"
-	errs := checkOptionalJSON(at, &s.IdentityHeaders, maxIdentityHeadersSize)
+	errs := normalizeOptionalJSON(at, &s.IdentityHeaders, maxIdentityHeadersSize)
 	if errs != nil || s.IdentityHeaders == nil {
 		return errs
 	}

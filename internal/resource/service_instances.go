@@ -17,7 +17,7 @@ var instanceHost = regexp.MustCompile(`^([\w-]{1,63}\.){0,15}[\w-]{0,62}[a-z][\w
 
 // CheckInstanceList validates the namespace and the name of a list of instances.
 func CheckInstanceList(key Key) error {
-	return errors.Join(checkScoped(key.Name, key.Namespace, nil)...)
+	return errors.Join(checkNameNamespaceAndTags(key.Name, key.Namespace, nil)...)
 }
 
 // InstanceAddresses validates the addresses in a field, and returns them in canonical form.

@@ -27,7 +27,7 @@ const minInterval = 100 * time.Millisecond
 // checkProxy brings the object `proxy` into canonical form, and validates it as far as that is possible without Caddy.
 // An empty object is the same as none.
 func (s *Service) checkProxy() []error {
-	if errs := checkOptionalJSON("proxy", &s.Proxy, MaxProxySize); errs != nil || s.Proxy == nil {
+	if errs := normalizeOptionalJSON("proxy", &s.Proxy, MaxProxySize); errs != nil || s.Proxy == nil {
 		return errs
 	}
 	s.Proxy = respellDurations(s.Proxy)

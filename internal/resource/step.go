@@ -237,7 +237,7 @@ func normalizeUseCached(use *json.RawMessage) (errs []error) {
 
 // normalizeUse validates a list `use`, and brings it into canonical form.
 func normalizeUse(use *json.RawMessage) []error {
-	if errs := checkOptionalJSON("use", use, MaxUseSize); errs != nil || *use == nil {
+	if errs := normalizeOptionalJSON("use", use, MaxUseSize); errs != nil || *use == nil {
 		return errs
 	}
 	steps, errs := parseUse("use", *use)

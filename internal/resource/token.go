@@ -57,11 +57,11 @@ func (t *Token) SetKey(key Key) { t.Name = key.Name }
 
 // Validate implements [Object]. It replaces a plaintext value with its hash.
 func (t *Token) Validate() error {
-	t.Tags = unique(t.Tags)
+	t.Tags = withoutDuplicates(t.Tags)
 	errs := append(checkTags(t.Tags), checkName("name", t.Name))
 	errs = append(errs, t.CheckRights()...)
 	t.Guessable = t.Guessable || Unexpanded(t.Value)
-	errs = append(errs, checkHash("token", &t.Hash, &t.Value)...)
+	errs = append(errs, hashValueAndCheck("token", &t.Hash, &t.Value)...)
 	return errors.Join(errs...)
 }
 
@@ -75,7 +75,7 @@ func (t *Token) CheckRights() (errs []error) {
 		errs = append(errs, Invalid("role", t.Role, "must be one of %s", strings.Join(roles, ", ")))
 	}
 
-	t.Namespaces = unique(t.Namespaces)
+	t.Namespaces = withoutDuplicates(t.Namespaces)
 	switch {
 	case t.All():
 		return errs
