@@ -131,14 +131,15 @@ func maskDirectives(text string) string {
 			continue
 		}
 
-		for _, word := range directiveWord.FindAllStringIndex(line, -1) { // word has a start and an end offset
-			name := nameWord.FindStringSubmatch(line[word[0]:word[1]])
+		for _, offsets := range directiveWord.FindAllStringIndex(line, -1) {
+			wordStart, wordEnd := offsets[0], offsets[1]
+			name := nameWord.FindStringSubmatch(line[wordStart:wordEnd])
 			if name == nil || !isCredentialName(name[1]) {
 				continue
 			}
 
-			if !onlyPlaceholders.MatchString(line[word[1]:]) {
-				lines[i] = line[:word[1]] + " " + Redacted
+			if !onlyPlaceholders.MatchString(line[wordEnd:]) {
+				lines[i] = line[:wordEnd] + " " + Redacted
 			}
 			inCredentialBlock = strings.HasSuffix(content, "{")
 			break
