@@ -66,7 +66,8 @@ func hashValueAndCheck(kind string, hash, value *string) (errs []error) {
 	return errs
 }
 
-// hashClaim returns the claim that keeps a hash unique. Keys and tokens are also looked up through that claim.
+// hashClaim returns the claim that keeps a hash unique: a claim is a value that only one resource may hold. Keys and
+// tokens are also looked up through that claim.
 func hashClaim(hash string) []Claim {
 	if hash == "" { // validation reports it
 		return nil

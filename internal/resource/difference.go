@@ -24,7 +24,8 @@ type Difference struct {
 	Lines string `json:"lines,omitempty"`
 }
 
-// Differences compares the fields of two resources of one kind, in their order, and then their projects.
+// Differences compares the fields of two resources of one kind, in their order, and then their projects. It omits the
+// values of quiet fields, which are large or secret, but shows changed code as a diff.
 func Differences(before, after Object) ([]Difference, error) {
 	var diffs []Difference
 	for _, f := range MustKind(before.Key().Kind).Fields {
@@ -42,7 +43,8 @@ func Differences(before, after Object) ([]Difference, error) {
 			diffs = append(diffs, stepDifferences(oldJSON, newJSON)...)
 			continue
 		}
-		if f.Name == "split" { // no release has hidden its values
+		// The weights of a split are always shown in detail.
+		if f.Name == "split" {
 			diffs = append(diffs, fieldDetails(f.Name, oldJSON, newJSON)...)
 			continue
 		}
@@ -141,8 +143,8 @@ func eachChangedItem(before, after []json.RawMessage, visit func(i int, a, b jso
 	}
 }
 
-// memberDifferences compares two values at the path at. If both are objects, it compares their members, down to the
-// given depth.
+// memberDifferences compares two values at a path such as use[0]. If both are objects, it compares their members, down
+// to the given depth.
 func memberDifferences(path string, before, after json.RawMessage, depth int) (diffs []Difference) {
 	if bytes.Equal(before, after) {
 		return nil
@@ -160,7 +162,8 @@ func memberDifferences(path string, before, after json.RawMessage, depth int) (d
 	maps.Copy(names, newMembers)
 	for _, name := range sortedKeys(names) {
 		memberPath := path + memberSelector(name)
-		if name == "headers" && depth == stepDepth { // this policy can set a credential
+		// The policy headers can set a credential, so its values are compared in the way that masks those.
+		if name == "headers" && depth == stepDepth {
 			diffs = append(diffs, valueDetails(memberPath, []string{name}, oldMembers[name], newMembers[name])...)
 			continue
 		}

@@ -24,11 +24,11 @@ func Details(before, after Object) ([]Difference, error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case bytes.Equal(oldJSON, newJSON):
+		case bytes.Equal(oldJSON, newJSON): // unchanged
 		case f.Type == "bytes" && !f.Secret:
 			lines := codeDifference(f.Value(before).([]byte), f.Value(after).([]byte))
 			diffs = append(diffs, Difference{Field: f.Name, Lines: lines})
-		case f.Quiet && f.Type != "json", f.Name == "hash":
+		case f.Quiet && f.Type != "json", f.Name == "hash": // large or secret, so only its name is shown
 			diffs = append(diffs, Difference{Field: f.Name})
 		default:
 			diffs = append(diffs, fieldDetails(f.Name, oldJSON, newJSON)...)
@@ -49,8 +49,8 @@ func fieldDetails(name string, before, after json.RawMessage) []Difference {
 	return diffs
 }
 
-// valueDetails compares objects by member, and lists of objects by item. at is the path of the values as it is shown,
-// and path has the member names in it, which decide what is masked.
+// valueDetails compares objects by member, and lists of objects by item. shownPath is the path of the values as users
+// see it, and memberNames are the names in that path, which decide what is masked.
 func valueDetails(shownPath string, memberNames []string, before, after json.RawMessage) (diffs []Difference) {
 	before = orNull(before)
 	after = orNull(after)
@@ -85,6 +85,7 @@ func valueDetails(shownPath string, memberNames []string, before, after json.Raw
 		}
 	}
 
+	// Scalars and other lists are compared as a whole.
 	return []Difference{maskedDifference(shownPath, memberNames, before, after)}
 }
 

@@ -89,7 +89,7 @@ func maskValue(path []string, value any) any {
 			value[i] = maskValue(path, value[i])
 		}
 	case string:
-		if slices.Contains(path, "caddy") {
+		if slices.Contains(path, "caddy") { // the value is Caddyfile text
 			return maskDirectives(maskText(value))
 		}
 		return maskText(value)
@@ -103,6 +103,7 @@ func maskText(text string) string {
 	text = urlUserInfo.ReplaceAllString(text, "://"+Redacted+"@")
 
 	text = assignment.ReplaceAllStringFunc(text, func(pair string) string {
+		// The groups are the name, the operator and the value.
 		if parts := assignment.FindStringSubmatch(pair); isCredentialName(parts[1]) {
 			return parts[1] + parts[2] + Redacted
 		}

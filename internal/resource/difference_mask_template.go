@@ -32,10 +32,12 @@ func (t Template) Mask(differences []Difference) []Difference {
 		}
 
 		shownPath, memberNames, written := t.writtenValueAt(d.Field)
+		// Leave alone what was removed, what is masked already, and what has no variable.
 		if (removed && shownPath == d.Field) || isCredentialPath(memberNames) || !strings.Contains(written, variablePrefix) {
 			continue
 		}
 
+		// Show the file's text as the new value, with no old one.
 		diffs[i] = maskedDifference(shownPath, memberNames, orNull(nil), json.RawMessage(written))
 		diffs[i].Old = nil
 		maskedPaths[shownPath] = true
@@ -53,16 +55,19 @@ func (t Template) Mask(differences []Difference) []Difference {
 		}
 	}
 
+	// Several differences within one masked value are now equal, so keep one.
 	return slices.CompactFunc(diffs, func(a, b Difference) bool { return a.Field == b.Field && maskedPaths[a.Field] })
 }
 
 // writtenValueAt returns the JSON that the file has at a field such as use[0].when, or "". It stops early at a value
-// whose structure depends on a variable. at is the path where it has stopped, and path has the member names in it.
+// whose structure depends on a variable. shownPath is the path where it has stopped, and memberNames are the names in
+// it.
 func (t Template) writtenValueAt(field string) (shownPath string, memberNames []string, written string) {
 	shownPath = t.Field
 	memberNames = []string{t.Field}
 	value := gjson.ParseBytes(t.Value)
 
+	// Descend one level in each round, into the member or item that contains the field.
 	for shownPath != field && value.Type == gjson.JSON {
 		var next gjson.Result
 		var nextAt, name string

@@ -55,7 +55,7 @@ func addToMember(object []byte, name string, amount int64) ([]byte, error) {
 			return nil, err
 		}
 		separator := ","
-		if from == 0 { // the object is empty
+		if from == 0 { // findMember's range is zero only for an empty object
 			separator = ""
 		}
 		end := bytes.LastIndexByte(object, '}')
@@ -88,6 +88,7 @@ func findMember(object []byte, name string) (from, to int, found bool) {
 			return 0, 0, false
 		}
 
+		// Until the name is found, track the latest value.
 		if key == name || !found {
 			to = int(dec.InputOffset())
 			from = to - len(value)

@@ -39,7 +39,7 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 	}
 
 	var errs []error
-	leaf, certErr := d.normalizeCert()
+	leaf, certErr := d.normalizeCert() // leaf is nil if the chain is invalid
 	if certErr != nil {
 		errs = append(errs, certErr)
 	}
@@ -165,7 +165,7 @@ func leafProblem(leaf *x509.Certificate) string {
 		if key.Curve != elliptic.P256() && key.Curve != elliptic.P384() && key.Curve != elliptic.P521() {
 			return "must have a key on the curve P-256, P-384 or P-521, not " + key.Curve.Params().Name
 		}
-	case ed25519.PublicKey:
+	case ed25519.PublicKey: // always accepted
 	default:
 		return "must have an RSA, ECDSA or Ed25519 key"
 	}
@@ -222,6 +222,7 @@ func certCovers(cert *x509.Certificate, p HostPattern) bool {
 		return true
 	}
 
+	// The pattern is a wildcard followed by the suffix p.Text. One matching name is enough.
 	for _, name := range cert.DNSNames {
 		name = strings.ToLower(name)
 		if strings.HasSuffix(name, p.Text) {
