@@ -28,7 +28,7 @@ var script = native.NewScript("structuredClone", source, func(vm *js.VM) []goja.
 	}
 	return []goja.Value{
 		export("classify", classify),
-		export("share", share),
+		export("share", shareMemory),
 		export("detach", detach),
 		export("refuse", throwDataCloneError),
 	}
@@ -93,9 +93,9 @@ func kindOf(v goja.Value) string {
 	return ""
 }
 
-// share returns a new ArrayBuffer that uses the memory of the ArrayBuffer v, so that v can be transferred without
+// shareMemory returns a new ArrayBuffer that uses the memory of the ArrayBuffer v, so that v can be transferred without
 // copying.
-func share(vm *js.VM, v goja.Value) goja.Value {
+func shareMemory(vm *js.VM, v goja.Value) goja.Value {
 	b, ok := vm.Bytes(v)
 	if !ok {
 		throwDataCloneError(vm, vm.Runtime().ToValue("an ArrayBuffer is detached"))

@@ -36,7 +36,7 @@ func Module() js.Module {
 	for _, a := range algorithms {
 		exports = append(exports, native.Function(a.export, 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			h := a.new()
-			write(vm, h, bytesArg(vm, a.export, call.Argument(0)))
+			writeToHash(vm, h, bytesArg(vm, a.export, call.Argument(0)))
 			return encodeDigest(vm, h.Sum(nil), call.Argument(1))
 		}))
 	}
@@ -57,7 +57,7 @@ func createHmac(vm *js.VM, call goja.FunctionCall) goja.Value {
 func hmacOf(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a := algorithmArg(vm, "hmac", call.Argument(0))
 	h := hmac.New(a.new, bytesArg(vm, "hmac", call.Argument(1)))
-	write(vm, h, bytesArg(vm, "hmac", call.Argument(2)))
+	writeToHash(vm, h, bytesArg(vm, "hmac", call.Argument(2)))
 	return encodeDigest(vm, h.Sum(nil), call.Argument(3))
 }
 
@@ -89,9 +89,9 @@ func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
 		high = call.Argument(1).ToFloat()
 	}
 
-	const safe = 1 << 53
+	const maxSafeInteger = 1 << 53
 	integers := low == float64(int64(low)) && high == float64(int64(high))
-	if !integers || low < -safe || high > safe {
+	if !integers || low < -maxSafeInteger || high > maxSafeInteger {
 		vm.ThrowType("randomInt: expected safe integers, as in randomInt(max) or randomInt(min, max)")
 	}
 	if high <= low {

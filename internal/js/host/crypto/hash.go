@@ -50,8 +50,8 @@ func algorithmArg(vm *js.VM, what string, v goja.Value) algorithm {
 	return algorithm{}
 }
 
-// write hashes data. The time for large inputs is not charged to the CPU limit.
-func write(vm *js.VM, h hash.Hash, data []byte) { vm.Work(len(data), func() { h.Write(data) }) }
+// writeToHash hashes data. The time for large inputs is not charged to the CPU limit.
+func writeToHash(vm *js.VM, h hash.Hash, data []byte) { vm.Work(len(data), func() { h.Write(data) }) }
 
 // encodeDigest returns sum as a string in the requested encoding, or as an ArrayBuffer if the encoding is missing or
 // unknown.
@@ -90,7 +90,7 @@ func methodsOf(vm *js.VM) *methods {
 	return vm.Value(methodsKey{}, func(vm *js.VM) any {
 		m := &methods{}
 		m.update = vm.Func("update", 1, func(call goja.FunctionCall) goja.Value {
-			write(vm, hasherOf(vm, call.This).h, bytesArg(vm, "update", call.Argument(0)))
+			writeToHash(vm, hasherOf(vm, call.This).h, bytesArg(vm, "update", call.Argument(0)))
 			return call.This
 		})
 		m.digest = vm.Func("digest", 1, func(call goja.FunctionCall) goja.Value {

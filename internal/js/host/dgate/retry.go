@@ -19,7 +19,7 @@ type retrier struct {
 	vm            *js.VM
 	attempts      int
 	next          int // the number of the next attempt
-	fn            goja.Callable
+	fn2           goja.Callable
 	lastException goja.Value // the last attempt's exception, or nil
 }
 
@@ -30,7 +30,7 @@ func retry(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm.ThrowType("retry: expected a number of attempts from 1 to %d, got %s", maxRetries, call.Argument(0))
 	}
 
-	r := &retrier{vm: vm, attempts: int(n), fn: native.Callback(vm, "retry", call.Argument(1))}
+	r := &retrier{vm: vm, attempts: int(n), fn2: native.Callback(vm, "retry", call.Argument(1))}
 	v := r.run()
 	switch {
 	case v == nil:
@@ -60,7 +60,7 @@ func (r *retrier) run() goja.Value {
 // try makes attempt i and returns the result of r.fn. If r.fn throws, try saves the exception in r.lastException and
 // returns nil.
 func (r *retrier) try(i int) goja.Value {
-	v, err := r.fn(goja.Undefined(), r.vm.Runtime().ToValue(i))
+	v, err := r.fn2(goja.Undefined(), r.vm.Runtime().ToValue(i))
 	r.lastException = nil
 	if err == nil {
 		return v
@@ -81,7 +81,7 @@ func (r *retrier) continueAsync(first goja.Value) goja.Value {
 	var onFulfilled, onRejected *goja.Object
 
 	// follow acts on a result of r.run.
-	follow := func(v goja.Value) {
+	handleResult := func(v goja.Value) {
 		switch {
 		case v == nil:
 			reject(r.lastException)
@@ -97,16 +97,16 @@ func (r *retrier) continueAsync(first goja.Value) goja.Value {
 			resolve(v)
 		} else {
 			r.lastException = nil
-			follow(r.run())
+			handleResult(r.run())
 		}
 		return goja.Undefined()
 	})
 	onRejected = r.vm.Func("", 1, func(call goja.FunctionCall) goja.Value {
 		r.lastException = call.Argument(0)
-		follow(r.run())
+		handleResult(r.run())
 		return goja.Undefined()
 	})
 
-	follow(first)
+	handleResult(first)
 	return promise
 }

@@ -142,8 +142,8 @@ type decoder struct {
 	charset          *charset
 	fatal, ignoreBOM bool
 
-	rest    []byte // bytes of an incomplete character at the end of the previous chunk
-	started bool   // whether the first character of the stream has been decoded
+	incompleteTail []byte // bytes of an incomplete character at the end of the previous chunk
+	started        bool   // whether the first character of the stream has been decoded
 }
 
 var _ goja.DynamicObject = (*decoder)(nil)
@@ -206,8 +206,8 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 		stream = native.Truthy(options.Get("stream"))
 	}
 
-	if len(d.rest) > 0 {
-		data = slices.Concat(d.rest, data)
+	if len(d.incompleteTail) > 0 {
+		data = slices.Concat(d.incompleteTail, data)
 	}
 	var (
 		text string
@@ -217,7 +217,7 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 	d.vm.Work(len(data), func() { text, rest, ok = d.charset.decode(data, !stream) })
 
 	if d.fatal && !ok {
-		d.rest = nil
+		d.incompleteTail = nil
 		d.started = false
 		d.vm.ThrowType("decode: the bytes are not valid %s", strings.ToUpper(d.charset.name))
 	}
@@ -225,7 +225,7 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 	if d.charset.bom && !d.started && !d.ignoreBOM {
 		text = strings.TrimPrefix(text, "\ufeff")
 	}
-	d.rest = slices.Clone(rest)
+	d.incompleteTail = slices.Clone(rest)
 	d.started = stream && (d.started || len(data) > len(rest))
 	return d.vm.Runtime().ToValue(text)
 }

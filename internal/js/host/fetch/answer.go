@@ -30,8 +30,8 @@ type Answer struct {
 	// close it.
 	Socket io.ReadWriteCloser
 
-	stream       *goja.Object // the ReadableStream that Pump reads, or nil
-	codingCopied bool         // Content-Encoding appears to be copied from the response that this Answer replaces
+	stream               *goja.Object // the ReadableStream that Pump reads, or nil
+	encodingHeaderCopied bool         // Content-Encoding appears to be copied from the response that this Answer replaces
 }
 
 // ErrNetwork reports that a hook returned Response.error(), which cannot be sent.
@@ -62,7 +62,7 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 	for _, name := range hopByHop {
 		delete(a.Header, name)
 	}
-	a.codingCopied = len(replaced) > 0 && slices.Equal(replaced, a.Header["Content-Encoding"])
+	a.encodingHeaderCopied = len(replaced) > 0 && slices.Equal(replaced, a.Header["Content-Encoding"])
 
 	switch {
 	case r.status == http.StatusSwitchingProtocols:
@@ -79,7 +79,7 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 		delete(a.Header, "Content-Encoding")
 	case b != nil:
 		a.setContent(ctx, r.classes.vm, b)
-	case a.codingCopied:
+	case a.encodingHeaderCopied:
 		delete(a.Header, "Content-Encoding")
 	}
 	return a, nil
@@ -92,21 +92,21 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 //   - b is a reader that may need compression.
 //   - b comes from a fetch whose request body the script is still producing.
 func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
-	needsCoding := declaresCoding(a.Status, a.Header) && (b.src == nil || !b.src.stillEncoded)
-	if needsCoding && a.codingCopied && b.src != nil {
-		needsCoding = false
+	needsEncoding := declaresContentEncoding(a.Status, a.Header) && (b.src == nil || !b.src.stillEncoded)
+	if needsEncoding && a.encodingHeaderCopied && b.src != nil {
+		needsEncoding = false
 		delete(a.Header, "Content-Encoding")
 	}
 
 	fetched := b.src != nil && b.src.exchange != nil
 	a.Size = b.size()
 	switch {
-	case b.stream != nil, b.src != nil && needsCoding, fetched && b.src.exchange.piping:
+	case b.stream != nil, b.src != nil && needsEncoding, fetched && b.src.exchange.sendingRequestStream:
 		a.stream = b.readableStream(vm)
 		return
 	case fetched:
 		b.src.exchange.outliveCall(ctx)
-	case needsCoding:
+	case needsEncoding:
 		e := encoder{vm: vm, answer: a, emit: func(data []byte) error {
 			b.data = data
 			return nil
@@ -156,7 +156,7 @@ func (a *Answer) Pump(vm *js.VM, write func([]byte) error) goja.Value {
 		return write(data)
 	}
 
-	if declaresCoding(a.Status, a.Header) {
+	if declaresContentEncoding(a.Status, a.Header) {
 		send = (&encoder{vm: vm, answer: a, emit: write}).write
 	}
 

@@ -16,12 +16,12 @@ import (
 
 // body is the content of a Request or a Response: bytes, a Go reader or a ReadableStream. A nil *body means no body.
 type body struct {
-	data   []byte       // the content, if src and stream are both nil
-	shared bool         // data is shared with a clone
-	src    *source      // reads the content, if stream is nil
-	stream *goja.Object // the ReadableStream exposed to the script, or nil
-	length int64        // length of stream in bytes, or 0 if unknown; set by take
-	done   bool         // the content has been consumed or moved to another body
+	data     []byte       // the content, if src and stream are both nil
+	shared   bool         // data is shared with a clone
+	src      *source      // reads the content, if stream is nil
+	stream   *goja.Object // the ReadableStream exposed to the script, or nil
+	length   int64        // length of stream in bytes, or 0 if unknown; set by take
+	consumed bool         // the content has been consumed or moved to another body
 }
 
 var (
@@ -31,7 +31,7 @@ var (
 
 // used reports whether the body has been read from.
 func (b *body) used(vm *js.VM) bool {
-	return b != nil && (b.done || (b.stream != nil && stream.Disturbed(vm, b.stream)))
+	return b != nil && (b.consumed || (b.stream != nil && stream.Disturbed(vm, b.stream)))
 }
 
 // checkUsable returns an error if the body is used or locked.
@@ -86,7 +86,7 @@ func (c *classes) bodyOf(what string, v goja.Value) (b *body, contentType string
 func (b *body) readableStream(vm *js.VM) *goja.Object {
 	switch {
 	case b.stream != nil:
-	case b.done:
+	case b.consumed:
 		b.stream = stream.New(vm, memoryReader{bytes.NewReader(nil), nil}, nil)
 		stream.Take(vm, b.stream) // the body is already used, so its new stream must appear used too
 	case b.src != nil:
@@ -118,7 +118,7 @@ func (b *body) take(vm *js.VM) (*body, error) {
 		return nil, err
 	}
 
-	b.done = true
+	b.consumed = true
 	if b.stream == nil {
 		return &body{data: b.data, shared: b.shared, src: b.src}, nil
 	}

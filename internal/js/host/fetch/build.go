@@ -14,9 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/stream"
 )
 
-// build converts r to an http.Request with the context of x and the body b. The caller must own b exclusively; see
-// [body.take]. to is the service that receives the request, or nil.
-func (r *Request) build(x *exchange, b *body, to *service) *http.Request {
+// buildHTTPRequest converts r to an http.Request with the context of x and the body b. The caller must own b
+// exclusively; see [body.take]. to is the service that receives the request, or nil.
+func (r *Request) buildHTTPRequest(x *exchange, b *body, destination *service) *http.Request {
 	target := *r.url
 	target.Fragment = ""
 	target.RawFragment = ""
@@ -35,7 +35,7 @@ func (r *Request) build(x *exchange, b *body, to *service) *http.Request {
 	case b.size() == 0:
 		req.Body = http.NoBody
 	case b.stream != nil:
-		req.Body = r.classes.pipe(x, b)
+		req.Body = r.classes.pipeRequestBody(x, b)
 		req.ContentLength = b.size()
 	case b.src != nil:
 		req.Body = b.reader()
@@ -47,22 +47,22 @@ func (r *Request) build(x *exchange, b *body, to *service) *http.Request {
 	}
 
 	ctx := x.ctx
-	if to != nil {
-		ctx = context.WithValue(ctx, serviceKey{}, to)
+	if destination != nil {
+		ctx = context.WithValue(ctx, serviceKey{}, destination)
 	}
 	return req.WithContext(ctx)
 }
 
-// pipe returns a Go reader from which net/http can read b.stream, the request body. If the stream fails, the fetch x is
-// aborted with the stream's error.
-func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
+// pipeRequestBody returns a Go reader from which net/http can read b.stream, the request body. If the stream fails, the
+// fetch x is aborted with the stream's error.
+func (c *classes) pipeRequestBody(x *exchange, b *body) io.ReadCloser {
 	vm := c.vm
 	r, w := io.Pipe()
 	context.AfterFunc(x.ctx, func() { _ = r.CloseWithError(context.Cause(x.ctx)) }) // unblocks reads by net/http
 
 	// readerGone is set once net/http has stopped reading r.
 	readerGone := false
-	x.piping = true
+	x.sendingRequestStream = true
 	sent := stream.Each(vm, b.stream, func(data []byte) goja.Value {
 		chunk := slices.Clone(data)
 		return js.Async(vm, func(context.Context) (writeErr, err error) {
@@ -76,13 +76,13 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 			return goja.Undefined()
 		})
 	}, func() goja.Value {
-		x.piping = false
+		x.sendingRequestStream = false
 		_ = w.Close() // closing a pipe cannot fail
 		return goja.Undefined()
 	})
 
 	native.Catch(vm, sent, func(reason goja.Value) {
-		x.piping = false
+		x.sendingRequestStream = false
 		if !readerGone {
 			_ = w.CloseWithError(errAborted) // closing a pipe cannot fail
 			x.abort(reason)

@@ -73,7 +73,7 @@ func (e *encoder) chooseEncoding(head []byte) {
 
 	switch {
 	case isGzip && bytes.HasPrefix(head, []byte(gzipMagic)): // the script has compressed the body
-	case a.codingCopied, !isGzip && isText(head), coding == "zstd" && cannotBeZstd(head):
+	case a.encodingHeaderCopied, !isGzip && isText(head), coding == "zstd" && cannotBeZstd(head):
 		delete(a.Header, "Content-Encoding")
 	case isGzip:
 		e.zip = gzip.NewWriter(&e.zipped)
@@ -101,9 +101,9 @@ func isText(head []byte) bool {
 	return true
 }
 
-// declaresCoding reports whether the Content-Encoding in h names a known content coding. It returns false for status
-// 206, whose body is only a fragment of the encoded data.
-func declaresCoding(status int, h http.Header) bool {
+// declaresContentEncoding reports whether the Content-Encoding in h names a known content coding. It returns false for
+// status 206, whose body is only a fragment of the encoded data.
+func declaresContentEncoding(status int, h http.Header) bool {
 	list, err := Codings(h["Content-Encoding"])
 	return status != http.StatusPartialContent && (err != nil || len(list) > 0)
 }

@@ -207,7 +207,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	if req.signal != nil {
 		abort.Listen(x.ctx, vm, req.signal, x.abort)
 	}
-	httpReq := out.attach(req.build(x, content, to))
+	httpReq := out.attach(req.buildHTTPRequest(x, content, to))
 	client := c.clientFor(req.redirect)
 	permit := PermitOf(vm)
 

@@ -20,12 +20,12 @@ import (
 // exchange is an outgoing request and its response. It is canceled when its timeout expires. It is also canceled when
 // the hook call ends, unless [exchange.outliveCall] was called.
 type exchange struct {
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	detach func() bool // stops ctx from being canceled when the hook call ends
-	timer  *time.Timer // enforces the timeout; nil if there is no timeout
-	reason goja.Value  // the script's abort reason, or nil
-	piping bool        // the script is still producing the request body
+	ctx                  context.Context
+	cancel               context.CancelCauseFunc
+	detach               func() bool // stops ctx from being canceled when the hook call ends
+	timer                *time.Timer // enforces the timeout; nil if there is no timeout
+	reason               goja.Value  // the script's abort reason, or nil
+	sendingRequestStream bool        // the script is still producing the request body
 
 	rejectFetch func(reason goja.Value) // rejects the promise returned by fetch; nil until that promise exists
 
