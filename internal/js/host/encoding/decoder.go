@@ -60,6 +60,7 @@ func newCharset(label string) *charset {
 	return &charset{name: name, decode: decodeMultiByte(enc.NewDecoder())}
 }
 
+// decodeUTF8 is the decode function of the charset UTF-8.
 func decodeUTF8(data []byte, final bool) (text string, rest []byte, ok bool) {
 	// Hold back an incomplete character at the end of the chunk.
 	if !final {
@@ -76,6 +77,7 @@ func decodeUTF8(data []byte, final bool) (text string, rest []byte, ok bool) {
 	return native.UTF8(data), rest, utf8.Valid(data)
 }
 
+// decodeUTF16 returns the decode function of the charset UTF-16 with the given byte order.
 func decodeUTF16(order binary.ByteOrder) func(data []byte, final bool) (text string, rest []byte, ok bool) {
 	return func(data []byte, final bool) (text string, rest []byte, ok bool) {
 		units := make([]uint16, len(data)/2)
@@ -93,7 +95,7 @@ func decodeUTF16(order binary.ByteOrder) func(data []byte, final bool) (text str
 		runes := utf16.Decode(units)
 		ok = slices.Equal(utf16.Encode(runes), units) // an unpaired surrogate does not survive the round trip
 		rest = data[consumed:]
-		if final && len(rest) > 0 {
+		if final && len(rest) > 0 { // an odd byte is left over
 			return string(runes) + "\ufffd", nil, false
 		}
 		return string(runes), rest, ok
@@ -191,7 +193,8 @@ func charsetOf(vm *js.VM, v goja.Value) *charset {
 	return c
 }
 
-// decode implements decode(data, {stream}).
+// decode implements decode(data, {stream}). With stream, an incomplete character at the end is kept for the next call.
+// Without it, the decoder starts afresh afterwards.
 func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 	var data []byte
 	if v := call.Argument(0); !goja.IsUndefined(v) {
@@ -226,7 +229,7 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 		text = strings.TrimPrefix(text, "\ufeff")
 	}
 	d.incompleteTail = slices.Clone(rest)
-	d.started = stream && (d.started || len(data) > len(rest))
+	d.started = stream && (d.started || len(data) > len(rest)) // false again after the final chunk
 	return d.vm.Runtime().ToValue(text)
 }
 

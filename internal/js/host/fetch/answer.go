@@ -66,6 +66,7 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 
 	switch {
 	case r.status == http.StatusSwitchingProtocols:
+		// The exchange is the fetch that produced r. Its connection now belongs to the caller, and has no timeout.
 		a.Socket, ok = r.exchange.resp.Body.(io.ReadWriteCloser)
 		if !ok || r.exchange.ctx.Err() != nil {
 			return nil, typeError("the response has the status 101, but no open WebSocket")
@@ -74,8 +75,8 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 		if r.exchange.timer != nil {
 			r.exchange.timer.Stop()
 		}
-		// A 205 has no body, but net/http enforces that only for 204 and 304.
 	case r.status == http.StatusResetContent && r.exchange == nil:
+		// A 205 has no body, but net/http enforces that only for 204 and 304.
 		delete(a.Header, "Content-Encoding")
 	case b != nil:
 		a.setContent(ctx, r.classes.vm, b)
@@ -92,6 +93,8 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 //   - b is a reader that may need compression.
 //   - b comes from a fetch whose request body the script is still producing.
 func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
+	// The content must be compressed if its headers say that it is, unless it was fetched and never decoded. If that
+	// header was merely copied and the content is read from a Go reader, the header is dropped instead.
 	needsEncoding := declaresContentEncoding(a.Status, a.Header) && (b.src == nil || !b.src.stillEncoded)
 	if needsEncoding && a.encodingHeaderCopied && b.src != nil {
 		needsEncoding = false
@@ -107,6 +110,7 @@ func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
 	case fetched:
 		b.src.exchange.outliveCall(ctx)
 	case needsEncoding:
+		// The content is in memory, so encode it in one final chunk.
 		e := encoder{vm: vm, answer: a, emit: func(data []byte) error {
 			b.data = data
 			return nil
@@ -127,7 +131,7 @@ func (a *Answer) Buffered() bool {
 // Echoes reports whether Body reads directly from the body of the incoming request, as after new
 // Response(request.body).
 func (a *Answer) Echoes() bool {
-	s, ok := a.Body.(*source)
+	s, ok := a.Body.(*source) // a source without an exchange was not fetched
 	return ok && s.exchange == nil
 }
 

@@ -130,7 +130,7 @@ func (b *body) take(vm *js.VM) (*body, error) {
 		return &body{data: r.data, shared: b.shared}, nil
 	case *source:
 		return &body{src: r}, nil
-	case nil:
+	case nil: // the script produces the stream
 		return &body{stream: b.stream, length: stream.Length(vm, b.stream)}, nil
 	default:
 		return &body{src: &source{r: r, size: -1}}, nil
@@ -226,6 +226,7 @@ func (b *body) readAll(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.
 			if int64(len(data)) > limit {
 				vm.Throw(tooLarge(limit))
 			}
+			// A large body counts against the memory budget for bodies.
 			if vm.BodiesFor(int64(len(data))) != nil {
 				vm.Buffered(len(chunk))
 			}

@@ -26,6 +26,7 @@ func (r *Request) buildHTTPRequest(x *exchange, b *body, destination *service) *
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
 	}
 
+	// A Host header is ignored if it names the incoming request's host, as after copying that request's headers.
 	if host := r.header.Get("Host"); host != "" && !r.classes.isIncomingHost(host) {
 		req.Host = host
 	}
