@@ -18,7 +18,7 @@ import (
 // a busy machine would lose leaders all the time, and a change as long as it needs.
 func brisk() *timing {
 	t := *defaultTiming()
-	t.joined, t.drain, t.propose = 10*time.Millisecond, 500*time.Millisecond, time.Minute
+	t.joinWait, t.drain, t.propose = 10*time.Millisecond, 500*time.Millisecond, time.Minute
 	return &t
 }
 
@@ -57,7 +57,7 @@ func (c *cluster) add(changes ...func(i int, cfg *Config)) int {
 	c.t.Helper()
 	i := len(c.nodes)
 	cfg := Config{
-		Dir: c.t.TempDir(), timing: brisk(), manual: true,
+		Dir: c.t.TempDir(), timing: brisk(), noBackgroundTasks: true,
 		Cluster: &Cluster{NodeName: numbered("node", i), Listen: "127.0.0.1:0", Secret: c.secret},
 	}
 	if i > 0 {
@@ -67,7 +67,7 @@ func (c *cluster) add(changes ...func(i int, cfg *Config)) int {
 	for _, change := range changes {
 		change(i, &cfg)
 	}
-	cfg.link = func(to string) error { return c.cuts.between(i, to) }
+	cfg.checkLink = func(to string) error { return c.cuts.between(i, to) }
 	c.cfgs, c.nodes = append(c.cfgs, quiet(cfg)), append(c.nodes, nil)
 	c.open(i)
 

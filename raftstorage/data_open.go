@@ -143,8 +143,8 @@ func removeTempDir(dir string) error {
 func (d *data) newRetryingStore(stop <-chan struct{}) *disk.RetryingStore {
 	logs := d.logs
 	stable := d.stable
-	if d.cfg.faults != nil {
-		logs, stable = d.cfg.faults(logs, stable)
+	if d.cfg.injectFaults != nil {
+		logs, stable = d.cfg.injectFaults(logs, stable)
 	}
 
 	return disk.NewRetryingStore(disk.Options{

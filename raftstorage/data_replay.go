@@ -45,7 +45,7 @@ func (d *data) markRebuilding() error {
 
 // replayCommitted applies the committed entries that the state lacks, before raft starts. If the state is being rebuilt
 // and cannot be brought up to a known commit index, it may lack changes that this node served earlier. The marker
-// partialFile or rebuildingFile then stays on disk, so that nothing is served until the node has caught up with a
+// catchingUpFile or rebuildingFile then stays on disk, so that nothing is served until the node has caught up with a
 // leader.
 func (d *data) replayCommitted() error {
 	_, last, err := d.logBounds()
@@ -75,7 +75,7 @@ func (d *data) replayCommitted() error {
 			zap.String("file", d.cfg.path(disk.CommitFile)),
 		)
 		return errors.Join(
-			os.Rename(d.cfg.path(rebuildingFile), d.cfg.path(partialFile)), atomicfile.SyncDir(d.cfg.Dir),
+			os.Rename(d.cfg.path(rebuildingFile), d.cfg.path(catchingUpFile)), atomicfile.SyncDir(d.cfg.Dir),
 		)
 	}
 

@@ -51,7 +51,7 @@ func TestReplayWithoutLeader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cfg, cluster := c.cfgs[0], *c.cfgs[0].Cluster
 			cluster.Listen = "127.0.0.1:0"
-			cfg.Dir, cfg.Cluster, cfg.timing, cfg.link = copyDir(t, cfg.Dir), &cluster, brisk(), func(string) error {
+			cfg.Dir, cfg.Cluster, cfg.timing, cfg.checkLink = copyDir(t, cfg.Dir), &cluster, brisk(), func(string) error {
 				return errCut
 			}
 
@@ -92,7 +92,7 @@ func TestReplayOfFormerSoleVoter(t *testing.T) {
 	})
 
 	must(t, os.Remove(c.cfgs[0].path(state.FileName)))
-	c.cfgs[0].timing.catchUp, c.cfgs[0].link = time.Millisecond, func(string) error { return errCut }
+	c.cfgs[0].timing.catchUp, c.cfgs[0].checkLink = time.Millisecond, func(string) error { return errCut }
 	c.open(0)
 	if _, err := c.nodes[0].CaughtUp(t.Context()); err != nil || c.nodes[0].Status().Hash != status.Hash {
 		t.Errorf("%v, with the services %v", err, names(t, c.nodes[0], "service"))

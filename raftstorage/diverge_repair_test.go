@@ -196,7 +196,7 @@ func TestNewestDiskIsNotElected(t *testing.T) {
 
 func TestConflict(t *testing.T) {
 	t.Parallel()
-	n := start(t, Config{Dir: t.TempDir(), manual: true})
+	n := start(t, Config{Dir: t.TempDir(), noBackgroundTasks: true})
 	m := n.store.raftNode.Load()
 	e := m.entryAt(write(t, n, service("a", "http://a")).Index)
 	twin, beyond := entryID{e.Index, e.Term, e.Appended + 1}, entryID{e.Index + 100, e.Term, 1}

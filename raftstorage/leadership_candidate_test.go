@@ -36,7 +36,7 @@ func TestCandidateHasNoLeader(t *testing.T) {
 	disks := make([]*slowTerms, 3)
 	c := newCluster(t, 3, func(i int, cfg *Config) {
 		disks[i] = &slowTerms{begun: make(chan struct{}), goOn: make(chan struct{})}
-		cfg.faults = disks[i].between
+		cfg.injectFaults = disks[i].between
 	})
 
 	l, f := c.leads(), c.follower()

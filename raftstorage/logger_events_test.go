@@ -16,7 +16,7 @@ import (
 func TestNews(t *testing.T) {
 	t.Parallel()
 	core, log := observer.New(zapcore.InfoLevel)
-	cfg := Config{Dir: t.TempDir(), timing: brisk(), manual: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}
+	cfg := Config{Dir: t.TempDir(), timing: brisk(), noBackgroundTasks: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}
 	cfg.Logger = func() *zap.Logger { return zap.New(core) }
 	cfg.timing.leaderWait, cfg.timing.members.logUnreachable = time.Millisecond, 0
 	s := mustStore(t, start(t, cfg))

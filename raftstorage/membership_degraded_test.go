@@ -17,7 +17,7 @@ func TestFullDiskDoesNotCountForQuorum(t *testing.T) {
 	t.Parallel()
 	c, disk := alone(t), &faultyDisk{terms: true}
 	c.grow(2, 2)
-	c.grow(3, 3, func(_ int, cfg *Config) { cfg.faults = disk.between })
+	c.grow(3, 3, func(_ int, cfg *Config) { cfg.injectFaults = disk.between })
 	disk.fail(syscall.ENOSPC)
 	defer disk.fail(nil)
 	write(t, c.nodes[0], service("a", "http://a"))

@@ -171,7 +171,7 @@ func TestPulseOvertaken(t *testing.T) {
 	i := c.follower()
 	stop(t, c.nodes[i])
 
-	c.cfgs[i].manual = true // it sends no pulse by itself
+	c.cfgs[i].noBackgroundTasks = true // it sends no pulse by itself
 	c.open(i)
 	s := mustStore(t, c.nodes[i])
 	a := s.membership.nodeInfo()

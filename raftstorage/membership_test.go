@@ -20,7 +20,7 @@ func hasty() memberTiming {
 
 // joining lets the nodes of a cluster join by themselves.
 func joining(_ int, cfg *Config) {
-	cfg.manual = false
+	cfg.noBackgroundTasks = false
 	cfg.timing.members = hasty()
 }
 

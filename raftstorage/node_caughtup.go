@@ -50,15 +50,15 @@ func (s *store) detectIncompleteState(c *Cluster) error {
 	if s.db.ClusterID() == "" && !c.bootstrapsAlone() {
 		return s.markStateIncomplete()
 	}
-	s.stateIncomplete.Store(s.hasMarker(partialFile) || s.hasMarker(rebuildingFile))
+	s.stateIncomplete.Store(s.hasMarker(catchingUpFile) || s.hasMarker(rebuildingFile))
 	return nil
 }
 
-// markStateIncomplete sets d.stateIncomplete and writes partialFile, to record that the state has not caught up with
+// markStateIncomplete sets d.stateIncomplete and writes catchingUpFile, to record that the state has not caught up with
 // the cluster yet. It ignores a full disk, which must not keep the store from opening.
 func (d *data) markStateIncomplete() error {
 	d.stateIncomplete.Store(true)
-	if err := atomicfile.Write(d.cfg.path(partialFile), nil, !d.cfg.Memory); err != nil && !state.NoSpace(err) {
+	if err := atomicfile.Write(d.cfg.path(catchingUpFile), nil, !d.cfg.Memory); err != nil && !state.NoSpace(err) {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	return nil
@@ -98,7 +98,7 @@ func (d *data) markCaughtUp() {
 		return
 	}
 
-	err := errors.Join(atomicfile.Remove(d.cfg.path(partialFile)), atomicfile.Remove(d.cfg.path(rebuildingFile)))
+	err := errors.Join(atomicfile.Remove(d.cfg.path(catchingUpFile)), atomicfile.Remove(d.cfg.path(rebuildingFile)))
 	if err == nil {
 		err = atomicfile.SyncDir(d.cfg.Dir)
 	}

@@ -33,7 +33,7 @@ func TestCaughtUpSurvivesRestart(t *testing.T) {
 
 	c.isolate(1, false)
 	c.eventually("the mark is removed without anyone asking", func() bool {
-		_, err := os.Stat(c.cfgs[1].path(partialFile))
+		_, err := os.Stat(c.cfgs[1].path(catchingUpFile))
 		return os.IsNotExist(err)
 	})
 

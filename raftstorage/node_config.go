@@ -54,12 +54,12 @@ type Config struct {
 	skew time.Duration
 	// compactSize is the size above which raft.db is compacted.
 	compactSize int64
-	// faults wraps the log and stable stores, to inject faults in tests.
-	faults func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore)
-	// link simulates partitions in tests by returning an error for unreachable addresses.
-	link func(address string) error
-	// manual disables joining, periodic status reports and the leader's background tasks in tests.
-	manual bool
+	// injectFaults wraps the log and stable stores, to inject faults in tests.
+	injectFaults func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore)
+	// checkLink simulates partitions in tests by returning an error for unreachable addresses.
+	checkLink func(address string) error
+	// noBackgroundTasks disables joining, periodic status reports and the leader's background tasks in tests.
+	noBackgroundTasks bool
 	// level overrides the supported feature level in tests.
 	level int
 	// timing overrides defaultTiming in tests.
@@ -70,36 +70,36 @@ type Config struct {
 
 // timing holds the durations that tests shorten.
 type timing struct {
-	open        time.Duration // overall timeout of Open
-	catchUp     time.Duration // how long Open waits for the state to catch up with the log
-	leaderWait  time.Duration // how long a proposal waits for a leader
-	propose     time.Duration // overall timeout of a proposal
-	drain       time.Duration // how long Close waits for running proposals
-	shutdown    time.Duration // how long Close waits for raft
-	snapshotGap time.Duration // minimum interval between size-triggered snapshots
-	retry       time.Duration // initial backoff after a failed write; grows up to 100-fold
-	election    time.Duration // election timeout
-	joined      time.Duration // how long an Open waits for a cluster to admit this node
-	visible     time.Duration // how long a forwarded proposal waits to be applied here
-	stall       time.Duration // a log write this slow makes the leader give up leadership
-	members     memberTiming
+	open           time.Duration // overall timeout of Open
+	catchUp        time.Duration // how long Open waits for the state to catch up with the log
+	leaderWait     time.Duration // how long a proposal waits for a leader
+	propose        time.Duration // overall timeout of a proposal
+	drain          time.Duration // how long Close waits for running proposals
+	shutdown       time.Duration // how long Close waits for raft
+	snapshotGap    time.Duration // minimum interval between size-triggered snapshots
+	retry          time.Duration // initial backoff after a failed write; grows up to 100-fold
+	election       time.Duration // election timeout
+	joinWait       time.Duration // how long an Open waits for a cluster to admit this node
+	localApplyWait time.Duration // how long a forwarded proposal waits to be applied here
+	stall          time.Duration // a log write this slow makes the leader give up leadership
+	members        memberTiming
 }
 
 func defaultTiming() *timing {
 	return &timing{
-		open:        10 * time.Minute,
-		catchUp:     20 * time.Second,
-		leaderWait:  5 * time.Second,
-		propose:     10 * time.Second,
-		drain:       2 * time.Second,
-		shutdown:    10 * time.Second,
-		snapshotGap: 30 * time.Second,
-		retry:       50 * time.Millisecond,
-		election:    time.Second,
-		joined:      5 * time.Second,
-		visible:     2 * time.Second,
-		stall:       5 * time.Second,
-		members:     defaultMemberTiming(),
+		open:           10 * time.Minute,
+		catchUp:        20 * time.Second,
+		leaderWait:     5 * time.Second,
+		propose:        10 * time.Second,
+		drain:          2 * time.Second,
+		shutdown:       10 * time.Second,
+		snapshotGap:    30 * time.Second,
+		retry:          50 * time.Millisecond,
+		election:       time.Second,
+		joinWait:       5 * time.Second,
+		localApplyWait: 2 * time.Second,
+		stall:          5 * time.Second,
+		members:        defaultMemberTiming(),
 	}
 }
 
@@ -147,7 +147,7 @@ const (
 	serverIDFile   = "server-id"
 	clusterIDFile  = "cluster-id"
 	joiningFile    = "joining"     // exists while a node without a log waits to be admitted
-	partialFile    = "catching-up" // exists until a joining node has caught up
+	catchingUpFile = "catching-up" // exists until a joining node has caught up
 	rebuildingFile = "rebuilding"  // exists until a lost state has been fully rebuilt
 	repairingFile  = "repairing"   // exists once a node has left its cluster to replace its files
 )

@@ -105,7 +105,7 @@ func (ep endpoint) closeUnlessReused(next endpoint) error {
 
 // configure applies c. On an error the previous configuration stays in effect.
 func (s *store) configure(c *Cluster) error {
-	if !s.lockConfiguring() {
+	if !s.lockConfigureIfOpen() {
 		return closedError()
 	}
 	defer s.configureMu.Unlock()
@@ -116,7 +116,7 @@ func (s *store) configure(c *Cluster) error {
 		err = errors.Join(err, applyCredentials(s.endpoint.cred, old)) // roll back the secrets too
 	}
 	if err != nil {
-		s.revive(err)
+		s.keepRestartingRaft(err)
 	}
 	return err
 }
@@ -131,7 +131,7 @@ func (s *store) switchConfig(c *Cluster) error {
 
 	old := s.cluster.Load()
 	oldEndpoint := s.endpoint
-	if sameEndpoint(old, c) && s.runs() {
+	if sameEndpoint(old, c) && s.raftIsRunning() {
 		if c != nil {
 			if err := applyCredentials(oldEndpoint.cred, c); err != nil {
 				return err
@@ -182,7 +182,7 @@ func (s *store) switchConfig(c *Cluster) error {
 			return errors.Join(err, fmt.Errorf("and reopening the previous port failed: %w", reopenErr))
 		}
 		oldEndpoint = reopened
-	} else if s.runs() {
+	} else if s.raftIsRunning() {
 		return err // nothing was stopped
 	}
 	return errors.Join(err, s.startRaft(old, oldEndpoint))
@@ -266,13 +266,13 @@ func (s *store) startNetwork(c *Cluster) error {
 // restartRaft stops raft, calls whileStopped, and starts raft again even if that call fails. The files stay open, so
 // whileStopped can access the log through [store.retryingLog].
 func (s *store) restartRaft(whileStopped func() error) error {
-	if !s.lockConfiguring() {
+	if !s.lockConfigureIfOpen() {
 		return closedError()
 	}
 	defer s.configureMu.Unlock()
 
 	if err := s.stopRaft(); err != nil {
-		s.revive(err)
+		s.keepRestartingRaft(err)
 		return err
 	}
 
@@ -283,13 +283,13 @@ func (s *store) restartRaft(whileStopped func() error) error {
 
 	if startErr := s.startRaft(s.cluster.Load(), s.endpoint); startErr != nil {
 		err = errors.Join(err, startErr)
-		s.revive(startErr)
+		s.keepRestartingRaft(startErr)
 	}
 	return err
 }
 
-// runs reports whether raft has been started and not stopped.
-func (s *store) runs() bool {
+// raftIsRunning reports whether raft has been started and not stopped.
+func (s *store) raftIsRunning() bool {
 	rn := s.raftNode.Load()
 	return rn != nil && rn.ctx.Err() == nil
 }
@@ -300,42 +300,42 @@ func (s *store) recordRestartFailure(err error) {
 	s.stopReason.Store(&why)
 }
 
-// revive restarts raft in the background if it is stopped, and retries until that succeeds. err is the failure that
-// stopped raft.
-func (s *store) revive(err error) {
-	if s.runs() || s.membership.gaveUpServerID() {
+// keepRestartingRaft restarts raft in the background if it is stopped, and retries until that succeeds. err is the
+// failure that stopped raft.
+func (s *store) keepRestartingRaft(err error) {
+	if s.raftIsRunning() || s.membership.gaveUpServerID() {
 		return
 	}
 
 	s.recordRestartFailure(err)
-	if !s.reviving.CompareAndSwap(false, true) {
+	if !s.restartingRaft.CompareAndSwap(false, true) {
 		return
 	}
 
 	s.runInBackground(func() {
-		defer s.reviving.Store(false)
-		for pause := s.cfg.timing.retry; ; pause = min(2*pause, maxRevivePause) {
+		defer s.restartingRaft.Store(false)
+		for pause := s.cfg.timing.retry; ; pause = min(2*pause, maxRestartPause) {
 			select {
 			case <-time.After(pause):
 			case <-s.stop:
 				return
 			}
-			if s.reviveOnce() {
+			if s.tryRestartRaft() {
 				return
 			}
 		}
 	})
 }
 
-// reviveOnce tries to start raft and reports whether retrying can stop.
-func (s *store) reviveOnce() bool {
-	if !s.lockConfiguring() {
+// tryRestartRaft tries to start raft and reports whether retrying can stop.
+func (s *store) tryRestartRaft() bool {
+	if !s.lockConfigureIfOpen() {
 		return true
 	}
 	defer s.configureMu.Unlock()
 
 	rn := s.raftNode.Load()
-	if s.runs() || rn == nil || s.membership.gaveUpServerID() {
+	if s.raftIsRunning() || rn == nil || s.membership.gaveUpServerID() {
 		return true
 	}
 
@@ -353,8 +353,8 @@ func (s *store) reviveOnce() bool {
 	return true
 }
 
-// maxRevivePause caps the backoff between restart attempts.
-const maxRevivePause = 5 * time.Second
+// maxRestartPause caps the backoff between restart attempts.
+const maxRestartPause = 5 * time.Second
 
 func portOf(listen string) string {
 	_, port, _ := net.SplitHostPort(listen) // Cluster.check has validated the address

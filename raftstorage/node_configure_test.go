@@ -18,7 +18,7 @@ import (
 // TestConfigure makes a node that is alone one of a cluster, and alone again, while it is written.
 func TestConfigure(t *testing.T) {
 	t.Parallel()
-	cfg := quiet(Config{Dir: t.TempDir(), timing: brisk(), manual: true})
+	cfg := quiet(Config{Dir: t.TempDir(), timing: brisk(), noBackgroundTasks: true})
 	n := start(t, cfg)
 	db := n.DB()
 	if st := n.Status(); st.Address != "" || st.Members != 1 {
@@ -94,7 +94,7 @@ func TestConfigureRefused(t *testing.T) {
 	must(t, err)
 	defer taken.Close()
 	n := start(
-		t, quiet(Config{Dir: t.TempDir(), timing: brisk(), manual: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}),
+		t, quiet(Config{Dir: t.TempDir(), timing: brisk(), noBackgroundTasks: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}),
 	)
 
 	address := n.Status().Address
@@ -132,7 +132,7 @@ func TestConfigureRefused(t *testing.T) {
 func TestOwnPortInTheWay(t *testing.T) {
 	t.Parallel()
 	n := start(
-		t, quiet(Config{Dir: t.TempDir(), timing: brisk(), manual: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}),
+		t, quiet(Config{Dir: t.TempDir(), timing: brisk(), noBackgroundTasks: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}),
 	)
 
 	address := n.Status().Address
@@ -250,7 +250,7 @@ func TestRemoved(t *testing.T) {
 // TestStuckTransfer has raft refuse changes for too long because it gives leadership away.
 func TestStuckTransfer(t *testing.T) {
 	t.Parallel()
-	cfg := quiet(Config{Dir: t.TempDir(), timing: brisk(), manual: true})
+	cfg := quiet(Config{Dir: t.TempDir(), timing: brisk(), noBackgroundTasks: true})
 	cfg.timing.election = 10 * time.Millisecond
 	n := start(t, cfg)
 	m := n.store.raftNode.Load()

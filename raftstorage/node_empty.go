@@ -14,7 +14,7 @@ func (n *Node) Untouched(before time.Time) bool {
 		return false
 	}
 
-	var clean bool
+	var untouched bool
 	err = s.db.View(func(r *state.Reader) error {
 		if hasResources(r) {
 			return nil
@@ -24,10 +24,10 @@ func (n *Node) Untouched(before time.Time) bool {
 				return err
 			}
 		}
-		clean = true
+		untouched = true
 		return nil
 	})
-	return err == nil && clean
+	return err == nil && untouched
 }
 
 // hasResources reports whether a user has stored a resource. An unreadable record counts as one.

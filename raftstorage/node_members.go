@@ -48,7 +48,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 		members[i] = describeMember(server, records[string(server.ID)], infos[i], errs[i], leader)
 		members[i].Self = server.ID == s.id()
 
-		if skew := s.describeSkew(server.ID); skew != "" && errs[i] == nil {
+		if skew := s.describeClockSkew(server.ID); skew != "" && errs[i] == nil {
 			members[i].Problem = strings.TrimSuffix(skew+"; "+members[i].Problem, "; ")
 		}
 

@@ -38,7 +38,7 @@ func (s *store) waitUntilUsable(ctx context.Context) error {
 	case s.db.ClusterID() == "":
 		// This node has yet to join a cluster. Wait briefly for that, but let Open succeed either way, even though
 		// there may be nothing to serve yet.
-		switch err := s.waitForCluster(ctx, s.cfg.timing.joined); {
+		switch err := s.waitForCluster(ctx, s.cfg.timing.joinWait); {
 		case err == nil:
 		case s.db.ClusterID() != "":
 			s.log().Warn("this node has joined the cluster and is still catching up", zap.Error(err))

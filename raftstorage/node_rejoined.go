@@ -24,15 +24,15 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	}
 	ms := s.membership
 	c := s.clusterConfig()
-	readOnly := s.checkWritable()
+	readOnlyErr := s.checkWritable()
 	switch l, _ := s.leadership.get(); {
 	case s.isSoleVoter(raft.Configuration{Servers: ms.servers()}):
 		return nil
 	case c == nil:
 		return errors.New(cmp.Or(ms.isolationReason(), "this node is not the leader yet"))
-	case !l.known() || readOnly != nil:
-		if err := ms.checkLeaderless(ctx, c.Join); err != nil {
-			return cmp.Or(readOnly, err)
+	case !l.known() || readOnlyErr != nil:
+		if err := ms.checkNoPeerHasLeader(ctx, c.Join); err != nil {
+			return cmp.Or(readOnlyErr, err)
 		}
 		return nil
 	}
@@ -49,7 +49,7 @@ func (n *Node) Rejoined(ctx context.Context) error {
 // checkPromoted returns an error if this server is a non-voter that the cluster may need as a voter.
 func (ms *membership) checkPromoted(ctx context.Context) error {
 	voters := votersOf(ms.servers())
-	if _, votes := findServer(voters, string(ms.id())); votes {
+	if _, isVoter := findServer(voters, string(ms.id())); isVoter {
 		return nil
 	}
 
@@ -84,9 +84,9 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 	return nil
 }
 
-// checkLeaderless is called when this node has no leader or cannot write. It queries the peers, and returns an error if
-// they may have a working cluster without this node.
-func (ms *membership) checkLeaderless(ctx context.Context, join []string) error {
+// checkNoPeerHasLeader is called when this node has no leader or cannot write. It queries the peers, and returns an
+// error if they may have a working cluster without this node.
+func (ms *membership) checkNoPeerHasLeader(ctx context.Context, join []string) error {
 	resolveCtx, cancel := context.WithTimeout(ctx, ms.timing.query/2)
 	defer cancel()
 	listed, _ := resolveJoin(resolveCtx, ms.resolver, join) // partial results are enough

@@ -36,7 +36,7 @@ func TestRejoinedWithFullDisks(t *testing.T) {
 	t.Parallel()
 	var disks [3]faultyDisk
 	c := newCluster(t, len(disks), func(i int, cfg *Config) {
-		cfg.faults, cfg.timing.members.peerWait = disks[i].between, 0
+		cfg.injectFaults, cfg.timing.members.peerWait = disks[i].between, 0
 	})
 
 	full, f := errors.New("no space left"), c.follower()

@@ -89,26 +89,26 @@ func TestLargeProposals(t *testing.T) {
 func TestOverload(t *testing.T) {
 	var c inFlightCommands
 	for range maxInFlight {
-		if err := c.admit(1); err != nil {
+		if err := c.reserve(1); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	if err := c.admit(1); resource.CodeOf(err) != resource.Overloaded {
+	if err := c.reserve(1); resource.CodeOf(err) != resource.Overloaded {
 		t.Errorf("too many: %v", err)
 	}
-	c.done(1)
-	if err := c.admit(maxInFlightBytes); resource.CodeOf(err) != resource.Overloaded {
+	c.release(1)
+	if err := c.reserve(maxInFlightBytes); resource.CodeOf(err) != resource.Overloaded {
 		t.Errorf("too large: %v", err)
 	}
-	if err := c.admit(1); err != nil {
+	if err := c.reserve(1); err != nil {
 		t.Errorf("after one was done: %v", err)
 	}
 }
 
 func TestBarrier(t *testing.T) {
 	disk := &faultyDisk{}
-	n := start(t, quiet(Config{Dir: t.TempDir(), faults: disk.between, timing: quick()}))
+	n := start(t, quiet(Config{Dir: t.TempDir(), injectFaults: disk.between, timing: quick()}))
 	if err := n.Barrier(t.Context()); err != nil {
 		t.Error(err)
 	}

@@ -70,10 +70,10 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 		return state.Outcome{}, err
 	}
 
-	if err := s.inFlight.admit(len(data)); err != nil {
+	if err := s.inFlight.reserve(len(data)); err != nil {
 		return state.Outcome{}, err
 	}
-	defer s.inFlight.done(len(data))
+	defer s.inFlight.release(len(data))
 
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
@@ -190,7 +190,7 @@ func (s *store) withLeaderTimeout(ctx context.Context) (context.Context, context
 // applied unless [neverApplied] reports true.
 func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, data []byte) (state.Outcome, error) {
 	if l.self {
-		data, err := s.limitTime(*cmd, data)
+		data, err := s.limitCommandTime(*cmd, data)
 		if err != nil {
 			return state.Outcome{Err: err}, nil
 		}
@@ -222,7 +222,7 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 
 // awaitOutcome waits until the command at index is applied here and returns its result.
 func (s *store) awaitOutcome(ctx context.Context, cmd *state.Command, index uint64) (state.Outcome, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.visible, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.localApplyWait, errors.New("timed out"))
 	defer cancel()
 	if err := s.db.Wait(ctx, index); err != nil {
 		return state.Outcome{Index: index}, &resource.Error{
@@ -274,14 +274,14 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	if err := s.membership.awaitFeatureLevel(ctx, cmd.Level()); err != nil {
 		return nil, err
 	}
-	if data, err = s.limitTime(*cmd, data); err != nil {
+	if data, err = s.limitCommandTime(*cmd, data); err != nil {
 		return nil, err
 	}
 
-	if err := s.inFlight.admit(len(data)); err != nil {
+	if err := s.inFlight.reserve(len(data)); err != nil {
 		return nil, err
 	}
-	defer s.inFlight.done(len(data))
+	defer s.inFlight.release(len(data))
 
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()

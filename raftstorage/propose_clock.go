@@ -102,9 +102,9 @@ func (s *store) capToClusterTime(t time.Time) time.Time {
 	return t
 }
 
-// limitTime returns data, the encoding of cmd. If the command's time is too far ahead, it instead returns a new
+// limitCommandTime returns data, the encoding of cmd. If the command's time is too far ahead, it instead returns a new
 // encoding with the cluster's time.
-func (s *store) limitTime(cmd state.Command, data []byte) ([]byte, error) {
+func (s *store) limitCommandTime(cmd state.Command, data []byte) ([]byte, error) {
 	limited := s.capToClusterTime(cmd.Time)
 	if limited.Equal(cmd.Time) {
 		return data, nil
@@ -113,8 +113,8 @@ func (s *store) limitTime(cmd state.Command, data []byte) ([]byte, error) {
 	return cmd.Encode()
 }
 
-// describeSkew says how wrong a server's clock is, or returns "".
-func (s *store) describeSkew(id raft.ServerID) string {
+// describeClockSkew says how wrong a server's clock is, or returns "".
+func (s *store) describeClockSkew(id raft.ServerID) string {
 	now, known := s.membership.clockOf(id)
 	skew := now.Sub(s.clusterTime())
 	if !known || skew.Abs() <= maxSkew {

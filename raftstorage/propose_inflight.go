@@ -27,8 +27,8 @@ func (c *inFlightCommands) nextID(session [8]byte) (id [16]byte) {
 	return id
 }
 
-// admit counts a command of size bytes as in flight, or rejects it if a limit is reached.
-func (c *inFlightCommands) admit(size int) error {
+// reserve counts a command of size bytes as in flight, or rejects it if a limit is reached.
+func (c *inFlightCommands) reserve(size int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -43,8 +43,8 @@ func (c *inFlightCommands) admit(size int) error {
 	return nil
 }
 
-// done ends a command that admit has accepted.
-func (c *inFlightCommands) done(size int) {
+// release ends a command that admit has accepted.
+func (c *inFlightCommands) release(size int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.count--

@@ -89,7 +89,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 		rn.transport = wire.New(wire.Options{
 			Port: ep.port.Raft(), Advertise: rn.address, Addresses: &s.addresses, Self: s.id,
 			Cluster: s.membership.boundClusterID, Foreign: s.logForeignPeer, MayLead: rn.mayLead,
-			Starting: rn.retryingLog.Start, Stalled: rn.retryingLog.Stalled, Link: s.cfg.link, Done: rn.ctx.Done(),
+			Starting: rn.retryingLog.Start, Stalled: rn.retryingLog.Stalled, Link: s.cfg.checkLink, Done: rn.ctx.Done(),
 			Logger: newLogger(s.cfg.Logger),
 		})
 	}
@@ -127,7 +127,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 		rn.startLoop(rn.sendCommitNotices)
 		rn.startLoop(rn.forgetDeparted)
 	}
-	if rn.networked && !s.cfg.manual {
+	if rn.networked && !s.cfg.noBackgroundTasks {
 		rn.startLoop(s.membership.maintainMembership)
 		rn.startLoop(s.trackCommitIndex)
 	}

@@ -30,7 +30,7 @@ func (rn *raftNode) runLeader(ctx context.Context) {
 	if err := rn.correctAddress(ctx); err != nil { // autopilot retries this
 		rn.s.log().Warn("the address of this leader is not known to its cluster yet", zap.Error(err))
 	}
-	if rn.s.cfg.manual {
+	if rn.s.cfg.noBackgroundTasks {
 		return
 	}
 

@@ -117,7 +117,7 @@ func TestStall(t *testing.T) {
 	disks := make([]*hanging, 3)
 	c := newCluster(t, 3, func(i int, cfg *Config) {
 		disks[i] = &hanging{}
-		cfg.faults = disks[i].between
+		cfg.injectFaults = disks[i].between
 		cfg.timing.stall = 300 * time.Millisecond
 	})
 

@@ -23,11 +23,11 @@ type store struct {
 	rpc        *rpc
 	restorer   *restorer
 
-	cluster     atomic.Pointer[Cluster] // current configuration; nil if standalone
-	configureMu sync.Mutex              // held while cluster, endpoint or raftNode is replaced
-	endpoint    endpoint
-	stopReason  atomic.Pointer[string] // why raft does not run, see revive
-	reviving    atomic.Bool
+	cluster        atomic.Pointer[Cluster] // current configuration; nil if standalone
+	configureMu    sync.Mutex              // held while cluster, endpoint or raftNode is replaced
+	endpoint       endpoint
+	stopReason     atomic.Pointer[string] // why raft does not run, see revive
+	restartingRaft atomic.Bool
 
 	session           [8]byte          // random first half of every command ID
 	inFlight          inFlightCommands // generates the second half of command IDs and limits commands in flight

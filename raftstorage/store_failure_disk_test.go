@@ -27,7 +27,7 @@ func TestReadsWithoutLeader(t *testing.T) {
 
 	disk := &faultyDisk{}
 	disk.fail(errors.New("no space left"))
-	n = start(t, quiet(Config{Dir: dir, faults: disk.between, timing: quick()}))
+	n = start(t, quiet(Config{Dir: dir, injectFaults: disk.between, timing: quick()}))
 	if diff := cmp.Diff([]string{"s"}, names(t, n, "service")); diff != "" {
 		t.Errorf("services (-want +got):\n%s", diff)
 	}
@@ -56,7 +56,7 @@ func TestDiskFailsWhileWriting(t *testing.T) {
 	for name, recovers := range map[string]bool{"and works again": true, "for ever": false} {
 		t.Run(name, func(t *testing.T) {
 			disk := &faultyDisk{}
-			n := start(t, quiet(Config{Dir: t.TempDir(), faults: disk.between, timing: quick()}))
+			n := start(t, quiet(Config{Dir: t.TempDir(), injectFaults: disk.between, timing: quick()}))
 			disk.fail(errors.New("input/output error"))
 			answered := make(chan error)
 			go func() {

@@ -55,7 +55,7 @@ func soon(t *testing.T, cfg Config) (*Node, error) {
 	t.Helper()
 	cfg.timing = defaultTiming()
 	cfg.timing.retry = 5 * time.Millisecond
-	cfg.timing.catchUp, cfg.timing.joined = time.Hour, time.Hour
+	cfg.timing.catchUp, cfg.timing.joinWait = time.Hour, time.Hour
 	n := New(quiet(cfg))
 	t.Cleanup(func() { stop(t, n) })
 	err := n.Open(t.Context())
@@ -73,12 +73,12 @@ func TestBehindOnFailingDisk(t *testing.T) {
 		"the term": func(_ *testing.T, dir string) (Config, func()) {
 			d := &faultyDisk{}
 			d.fail(broken)
-			return Config{Dir: dir, faults: d.between}, func() { d.fail(nil) }
+			return Config{Dir: dir, injectFaults: d.between}, func() { d.fail(nil) }
 		},
 		"the log": func(_ *testing.T, dir string) (Config, func()) {
 			d := &faultyDisk{terms: true}
 			d.fail(broken)
-			return Config{Dir: dir, faults: d.between}, func() { d.fail(nil) }
+			return Config{Dir: dir, injectFaults: d.between}, func() { d.fail(nil) }
 		},
 		"the state": func(t *testing.T, dir string) (Config, func()) {
 			file := plug(t, dir, "dirty")
@@ -126,7 +126,7 @@ func TestNewOnFailingDisk(t *testing.T) {
 	t.Run("the log", func(t *testing.T) {
 		d := &faultyDisk{}
 		d.fail(errors.New("no space left"))
-		if _, err := soon(t, Config{Dir: t.TempDir(), faults: d.between}); err == nil ||
+		if _, err := soon(t, Config{Dir: t.TempDir(), injectFaults: d.between}); err == nil ||
 			!strings.Contains(err.Error(), "no space left") {
 			t.Errorf("got %v", err)
 		}
@@ -153,7 +153,7 @@ func TestNewOnFailingDisk(t *testing.T) {
 		must(t, s.close())
 		d := &faultyDisk{terms: true}
 		d.fail(errors.New("no space left"))
-		if _, err := soon(t, Config{Dir: dir, faults: d.between}); err == nil ||
+		if _, err := soon(t, Config{Dir: dir, injectFaults: d.between}); err == nil ||
 			!strings.Contains(err.Error(), "no space left") {
 			t.Errorf("got %v", err)
 		}

@@ -38,7 +38,7 @@ func TestFullDiskOfTheLeader(t *testing.T) {
 
 	c := newCluster(t, 3, func(i int, cfg *Config) {
 		disks[i] = &fullDisk{}
-		cfg.faults = disks[i].between
+		cfg.injectFaults = disks[i].between
 		cfg.timing.election, cfg.timing.stall = time.Second, 40*time.Second // longer than the test waits
 	})
 

@@ -19,7 +19,7 @@ func (s *store) runInBackground(job func()) { s.wg.Go(job) }
 
 // stopRaftForGood permanently stops raft and closes the cluster port. The node keeps serving its last state.
 func (s *store) stopRaftForGood() {
-	if !s.lockConfiguring() {
+	if !s.lockConfigureIfOpen() {
 		return
 	}
 	defer s.configureMu.Unlock()
@@ -39,9 +39,9 @@ func (s *store) stopRaftForGood() {
 	s.endpoint = endpoint{}
 }
 
-// lockConfiguring acquires s.configureMu, or returns false if the store is closed. It polls because close never
+// lockConfigureIfOpen acquires s.configureMu, or returns false if the store is closed. It polls because close never
 // releases that mutex.
-func (s *store) lockConfiguring() bool {
+func (s *store) lockConfigureIfOpen() bool {
 	for !s.configureMu.TryLock() {
 		select {
 		case <-s.stop:
