@@ -210,7 +210,8 @@ func (c *Cluster) Check() error {
 	return d.checkAdvertise()
 }
 
-// checkAdvertise rejects addresses that peers could not connect to.
+// checkAdvertise rejects an advertised address that peers could not connect to, such as 0.0.0.0, or a loopback address
+// while the node listens on others.
 func (c *Cluster) checkAdvertise() error {
 	if c.Advertise == "" {
 		return nil

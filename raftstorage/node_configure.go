@@ -131,7 +131,7 @@ func (s *store) switchConfig(c *Cluster) error {
 
 	old := s.cluster.Load()
 	oldEndpoint := s.endpoint
-	if sameEndpoint(old, c) && s.raftIsRunning() {
+	if sameEndpoint(old, c) && s.raftIsRunning() { // only settings that change in place differ
 		if c != nil {
 			if err := applyCredentials(oldEndpoint.cred, c); err != nil {
 				return err
@@ -153,7 +153,7 @@ func (s *store) switchConfig(c *Cluster) error {
 		oldPortClosed = true
 		err = oldEndpoint.port.Close()
 		if err == nil {
-			next, err = s.openEndpoint(c, nil, endpoint{})
+			next, err = s.openEndpoint(c, nil, endpoint{}) // nothing to reuse
 		}
 	}
 
@@ -212,7 +212,7 @@ func (s *store) stopRaft() error {
 // previous cluster ([data.dropCluster]), it finishes that first. It also restores the newest snapshot if the state is
 // older, and opens the cluster port if ep has none.
 func (s *store) startRaft(c *Cluster, ep endpoint) (err error) {
-	if s.pledge.Promises().Dropping {
+	if s.pledge.Promises().Dropping { // the stored promises say that a drop has begun
 		err := s.clearState()
 		if err == nil {
 			err = s.finishDrop()
@@ -309,7 +309,7 @@ func (s *store) keepRestartingRaft(err error) {
 
 	s.recordRestartFailure(err)
 	if !s.restartingRaft.CompareAndSwap(false, true) {
-		return
+		return // another goroutine is already retrying
 	}
 
 	s.runInBackground(func() {
@@ -330,7 +330,7 @@ func (s *store) keepRestartingRaft(err error) {
 // tryRestartRaft tries to start raft and reports whether retrying can stop.
 func (s *store) tryRestartRaft() bool {
 	if !s.lockConfigureIfOpen() {
-		return true
+		return true // the store is closing
 	}
 	defer s.configureMu.Unlock()
 

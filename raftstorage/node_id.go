@@ -24,7 +24,7 @@ func loadOrCreateServerID(cfg Config, fresh bool) (string, error) {
 		if id := strings.TrimSpace(string(data)); id != "" {
 			return id, nil
 		}
-		err = os.ErrNotExist
+		err = os.ErrNotExist // an empty file counts as missing
 	}
 	if !errors.Is(err, os.ErrNotExist) {
 		return "", fmt.Errorf("data directory: %w", err)

@@ -36,6 +36,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 	defer cancel()
 	infos, errs := s.membership.queryMembers(queryCtx, servers)
 
+	// Find the leader's own report. It stays zero if no leader has responded.
 	var leader nodeInfo
 	for i, info := range infos {
 		if errs[i] == nil && info.ID != "" && info.ID == info.Leader {

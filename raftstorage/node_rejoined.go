@@ -30,6 +30,7 @@ func (n *Node) Rejoined(ctx context.Context) error {
 		return nil
 	case c == nil:
 		return errors.New(cmp.Or(ms.isolationReason(), "this node is not the leader yet"))
+		// This node cannot write. That holds up the rollout only if its peers may be able to.
 	case !l.known() || readOnlyErr != nil:
 		if err := ms.checkNoPeerHasLeader(ctx, c.Join); err != nil {
 			return cmp.Or(readOnlyErr, err)
@@ -56,6 +57,7 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 	// The leader's report decides whether there are enough voters, not the local Cluster.Expect. During a scale-up, the
 	// local value can exceed the leader's, so relying on it would mean waiting for a promotion that never comes.
 	ms.mu.Lock()
+	// A spare is a healthy non-voter that the leader does not need as a voter at present.
 	spare := ms.reportedProblem == adminapi.SpareProblem(len(voters))
 	ms.mu.Unlock()
 	if !spare {
@@ -99,11 +101,11 @@ func (ms *membership) checkNoPeerHasLeader(ctx context.Context, join []string) e
 		switch why := peer.Refusal(errs[i]); {
 		case why != "":
 			rejected = fmt.Errorf("%s: %s", addresses[i], why)
-		case errs[i] != nil || info.ID == string(ms.id()):
+		case errs[i] != nil || info.ID == string(ms.id()): // down, or this node itself
 		case info.Leader != "" && info.Storage == "":
 			return fmt.Errorf("%s has a leader, which this node does not follow yet", addresses[i])
 		default:
-			responded = true
+			responded = true // it has no leader, or cannot write either
 		}
 	}
 
@@ -113,5 +115,5 @@ func (ms *membership) checkNoPeerHasLeader(ctx context.Context, join []string) e
 	case rejected == nil && time.Since(ms.started) < ms.timing.peerWait:
 		return errors.New("no other node has responded yet")
 	}
-	return rejected
+	return rejected // nil if all peers are simply down
 }

@@ -36,6 +36,7 @@ func (n *Node) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, err
 	}
 
 	cmd := state.Command{Ops: ops}
+	// The origin says who made the change. It is attached only to changes that are kept in the history.
 	if origin := state.OriginOf(ctx); origin.Keeps(ops) {
 		origin = origin.AtLevel(s.db.UsedLevel())
 		cmd.Origin = &origin
@@ -43,17 +44,19 @@ func (n *Node) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, err
 	return s.propose(ctx, cmd)
 }
 
-// propose sets a command's ID, time and proposer, submits it, and waits for the outcome.
+// propose sets a command's ID, time and proposer, submits it, and waits for the outcome. If the state machine rejects
+// the command, it returns both the outcome and its error.
 func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, error) {
 	if err := s.checkWritable(); err != nil {
 		return state.Outcome{}, err
 	}
-	if cmd.ClusterID == "" {
+	if cmd.ClusterID == "" { // all but a cluster's first command, which sets the ID
 		if err := s.waitForClusterID(ctx); err != nil {
 			return state.Outcome{}, err
 		}
 	}
 
+	// The feature level is the version of the log's format that all members understand.
 	if s.membership.usedFeatureLevel() < state.LevelTrials {
 		cmd.Origin = nil // members below this level cannot store the author of a change
 	}
@@ -157,6 +160,8 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 			return state.Outcome{}, unknownOutcome(outcome.Err)
 		case err == nil:
 			return outcome, nil
+			// Do not retry if the leader is overloaded and nothing was applied, or if the change is stored but not here
+			// yet.
 		case resource.CodeOf(err) == resource.Overloaded && maybeApplied == nil,
 			resource.CodeOf(err) == resource.IndexTimeout:
 			return outcome, err
@@ -190,6 +195,7 @@ func (s *store) withLeaderTimeout(ctx context.Context) (context.Context, context
 // applied unless [neverApplied] reports true.
 func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, data []byte) (state.Outcome, error) {
 	if l.self {
+		// The leader corrects the command's timestamp if it is too far ahead of the cluster's time.
 		data, err := s.limitCommandTime(*cmd, data)
 		if err != nil {
 			return state.Outcome{Err: err}, nil
@@ -210,6 +216,7 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 	case err == nil:
 	case errors.Is(err, state.ErrForgotten):
 		return state.Outcome{Err: err}, nil
+		// The call itself failed, or the leader could not process it, so the caller may retry.
 	case !errors.As(err, &leaderErr), leaderErr.Code == resource.NoLeader, leaderErr.Code == resource.Overloaded,
 		leaderErr.Code == resource.OutcomeUnknown, leaderErr.Code == resource.Internal:
 		return state.Outcome{}, err
@@ -217,6 +224,7 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 		return state.Outcome{Err: err}, nil
 	}
 
+	// The command is committed. Counted has the results of its increments.
 	return s.awaitOutcome(ctx, cmd.After(res.Counted), res.Index)
 }
 
@@ -297,6 +305,7 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 		return nil, outcome.Err
 	}
 
+	// Tell the sender promptly that the entry is committed, because it waits to apply it.
 	rn.commitNotices.add(raft.ServerID(from.ServerID), outcome.Index)
 	return commitResponse{Index: outcome.Index, Counted: cmd.Counted(outcome)}, nil
 }
@@ -334,7 +343,7 @@ func (s *store) proposeFirstCommand(ctx context.Context) error {
 	}
 
 	ops := []state.Op{op}
-	if common := s.membership.queryCommonLevel(ctx); common > 0 {
+	if common := s.membership.queryCommonLevel(ctx); common > 0 { // 0 if a member's level is unknown
 		level, err := featureLevelOp(common)
 		if err != nil {
 			return err
