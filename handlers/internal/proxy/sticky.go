@@ -41,7 +41,7 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 	fallback := gjson.GetBytes(raw, "fallback")
 	switch p := module.(type) {
 	case *reverseproxy.WeightedRoundRobinSelection:
-		return &interleaved{weights: p.Weights, credit: make([]int, len(p.Weights))}, nil
+		return &smoothRoundRobin{weights: p.Weights, credit: make([]int, len(p.Weights))}, nil
 	case *reverseproxy.CookieHashSelection:
 		if strings.Contains(fallback.Raw, `"weighted_round_robin"`) {
 			return loadCookieSelector(ctx, p, json.RawMessage(fallback.Raw))

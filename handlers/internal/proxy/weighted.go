@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// interleaved is a smooth weighted round robin. It replaces Caddy's weighted_round_robin, which gives an upstream all
-// its turns in a row.
-type interleaved struct {
+// smoothRoundRobin is a smooth weighted round robin. It replaces Caddy's weighted_round_robin, which gives an upstream
+// all its turns in a row.
+type smoothRoundRobin struct {
 	weights []int
 
 	mu     sync.Mutex
@@ -21,7 +21,7 @@ type interleaved struct {
 }
 
 // Select implements [reverseproxy.Selector].
-func (s *interleaved) Select(
+func (s *smoothRoundRobin) Select(
 	pool reverseproxy.UpstreamPool, _ *http.Request, _ http.ResponseWriter,
 ) *reverseproxy.Upstream {
 	s.mu.Lock()
@@ -47,7 +47,7 @@ func (s *interleaved) Select(
 	return pool[best]
 }
 
-// cookieSelector is the policy cookie with a fallback that Caddy cannot load, such as [interleaved].
+// cookieSelector is the policy cookie with a fallback that Caddy cannot load, such as [smoothRoundRobin].
 type cookieSelector struct{ cookie, fallback reverseproxy.Selector }
 
 // loadCookieSelector returns a cookie policy whose fallback is loaded by [loadSelector], instead of by Caddy.

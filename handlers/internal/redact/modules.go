@@ -58,11 +58,11 @@ func withoutModuleHeaders(logged caddyhttp.LoggableHTTPRequest) caddyhttp.Loggab
 	return logged
 }
 
-// wasCanceled reports whether the error among the fields of a log entry means only that a script has stopped reading
-// the response to its call. Caddy's proxy mistakes that for a client that has left, and logs a warning.
-func wasCanceled(call *http.Request, fields []zapcore.Field) bool {
+// canceledByScript reports whether the error among the fields of a log entry means only that a script has stopped
+// reading the response to its call. Caddy's proxy mistakes that for a client that has left, and logs a warning.
+func canceledByScript(scriptRequest *http.Request, fields []zapcore.Field) bool {
 	return slices.ContainsFunc(fields, func(f zapcore.Field) bool {
 		err, isError := f.Interface.(error)
-		return isError && (errors.Is(err, io.ErrClosedPipe) || call.Context().Err() != nil)
+		return isError && (errors.Is(err, io.ErrClosedPipe) || scriptRequest.Context().Err() != nil)
 	})
 }

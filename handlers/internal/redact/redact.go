@@ -25,17 +25,17 @@ const redacted = "REDACTED"
 
 // The names are kept for the whole process and never forgotten: a client also sends its key to paths without a
 // route, and after the policy that reads it has changed.
-var headers, params sync.Map //nolint:gochecknoglobals // see above
+var credentialHeaders, credentialParams sync.Map //nolint:gochecknoglobals // see above
 
 func init() { Add([]string{"X-API-Key"}, nil) }
 
 // Add names request headers and query parameters that carry credentials.
 func Add(headerNames, paramNames []string) {
 	for _, name := range headerNames {
-		headers.Store(http.CanonicalHeaderKey(name), true)
+		credentialHeaders.Store(http.CanonicalHeaderKey(name), true)
 	}
 	for _, name := range paramNames {
-		params.Store(name, true)
+		credentialParams.Store(name, true)
 	}
 }
 
@@ -52,12 +52,12 @@ func Server(ctx caddy.Context) error {
 	}
 
 	app := found.(*caddyhttp.App)
-	err = wrapField(app, "logger", redactingCore{}) // servers that are provisioned later derive their loggers from it
+	err = wrapLoggerField(app, "logger", redactingCore{}) // servers that are provisioned later derive their loggers from it
 	for _, server := range app.Servers {
 		err = cmp.Or(
 			err,
-			wrapField(server, "errorLogger", redactingCore{}),
-			wrapField(server, "accessLogger", redactingCore{}),
+			wrapLoggerField(server, "errorLogger", redactingCore{}),
+			wrapLoggerField(server, "accessLogger", redactingCore{}),
 		)
 	}
 	return err
@@ -65,7 +65,7 @@ func Server(ctx caddy.Context) error {
 
 // Proxy redacts the log of a provisioned reverse proxy.
 func Proxy(h *reverseproxy.Handler) error {
-	return wrapField(h, "logger", redactingCore{afterHooks: true})
+	return wrapLoggerField(h, "logger", redactingCore{afterHooks: true})
 }
 
 // Handler redacts the logs of a provisioned handler, and of those in its subroutes. Caddy's handlers that log requests,
@@ -78,13 +78,13 @@ func Handler(h caddyhttp.MiddlewareHandler) {
 			}
 		}
 	} else if t := reflect.TypeOf(h); t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct {
-		_ = wrapField(h, "logger", redactingCore{afterHooks: true}) // most handlers have none
+		_ = wrapLoggerField(h, "logger", redactingCore{afterHooks: true}) // most handlers have none
 	}
 }
 
-// wrapField wraps the logger in the unexported field name of owner, for which Caddy has no hook. wrapper supplies the
-// settings. A logger that is wrapped already stays as it is.
-func wrapField(owner any, name string, wrapper redactingCore) error {
+// wrapLoggerField wraps the logger in the unexported field name of owner, for which Caddy has no hook. wrapper supplies
+// the settings. A logger that is wrapped already stays as it is.
+func wrapLoggerField(owner any, name string, wrapper redactingCore) error {
 	field := reflect.ValueOf(owner).Elem().FieldByName(name)
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*zap.Logger]() {
 		return fmt.Errorf(
@@ -114,15 +114,15 @@ type redactingCore struct {
 
 	// afterHooks is true for a handler, which logs a request with the changes of modules. The server logs the client's.
 	afterHooks bool
-	// call is the request in the fields of this core, if a script has made it.
-	call *http.Request
+	// scriptRequest is the request in the fields of this core, if a script has made it.
+	scriptRequest *http.Request
 }
 
 // With implements [zapcore.Core].
 func (c redactingCore) With(fields []zapcore.Field) zapcore.Core {
 	for _, f := range fields {
 		if logged, ok := f.Interface.(caddyhttp.LoggableHTTPRequest); ok && isScripted(logged.Request) {
-			c.call = logged.Request
+			c.scriptRequest = logged.Request
 		}
 	}
 	c.Core = c.Core.With(c.cleanFields(fields))
@@ -145,7 +145,7 @@ type pendingEntry struct {
 
 // Write implements [zapcore.Core].
 func (p pendingEntry) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	if e.Level == zap.WarnLevel && p.call != nil && wasCanceled(p.call, fields) {
+	if e.Level == zap.WarnLevel && p.scriptRequest != nil && canceledByScript(p.scriptRequest, fields) {
 		return nil
 	}
 
@@ -208,7 +208,7 @@ func cleanRequest(logged caddyhttp.LoggableHTTPRequest) caddyhttp.LoggableHTTPRe
 // cleanHeader returns a copy of h without credentials, or nil if it has none.
 func cleanHeader(h http.Header) (cleaned http.Header) {
 	for name, values := range h {
-		_, secret := headers.Load(name)
+		_, secret := credentialHeaders.Load(name)
 		for i, value := range values {
 			safe := redacted
 			if !secret {
@@ -237,7 +237,7 @@ func cleanURI(uri string) string {
 	for i, part := range parts {
 		escaped, _, _ := strings.Cut(part, "=")
 		name, _ := url.QueryUnescape(escaped)
-		if _, secret := params.Load(name); secret {
+		if _, secret := credentialParams.Load(name); secret {
 			parts[i] = escaped + "=" + redacted
 		}
 	}

@@ -86,8 +86,9 @@ func (s *State) KeepBodyIdleOff(r *http.Request) (restore func()) {
 // mayStream reports whether the body may be one direction of a two-way stream.
 func mayStream(r *http.Request) bool { return r.ProtoMajor > 1 && r.ContentLength < 0 }
 
-// limitLinger limits how long net/http waits for an unused body, which it discards before it sends the response.
-func (u *Upload) limitLinger() {
+// limitWaitForUnusedBody limits how long net/http waits for an unused body, which it discards before it sends the
+// response.
+func (u *Upload) limitWaitForUnusedBody() {
 	reader := idleReader(u.request)
 	if reader == nil {
 		return

@@ -31,7 +31,7 @@ func Detach(ctx context.Context, r *http.Request, w http.ResponseWriter) *http.R
 	server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	vars, _ := ctx.Value(caddyhttp.VarsCtxKey).(map[string]any)
 	out := Prepare(r.Clone(ctx), w, server, vars)
-	inherit(out, r)
+	inheritFromClientRequest(out, r)
 	return out
 }
 

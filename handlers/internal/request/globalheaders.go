@@ -19,10 +19,10 @@ import (
 type GlobalHeaders []globalHeader
 
 type globalHeader struct {
-	name    string
-	values  []string
-	dynamic bool // whether the values contain request placeholders
-	varies  bool // whether they differ between requests for the same URL
+	name            string
+	values          []string
+	dynamic         bool // whether the values contain request placeholders
+	variesByRequest bool // whether they differ between requests for the same URL
 }
 
 // ParseGlobalHeaders parses the global_headers option. The error lists all invalid headers and empty placeholders.
@@ -75,13 +75,13 @@ func parseGlobalHeader(name string, values []string) (globalHeader, error) {
 		}
 		h.values = append(h.values, value)
 		h.dynamic = h.dynamic || strings.Contains(value, "{")
-		h.varies = h.varies || VariesByRequest(value, policyinfo.URL)
+		h.variesByRequest = h.variesByRequest || VariesByRequest(value, policyinfo.URL)
 	}
 	return h, nil
 }
 
-// add sets the global headers that are not already present.
-func (g GlobalHeaders) add(header http.Header, r *http.Request) {
+// addMissing sets the global headers that are not already present.
+func (g GlobalHeaders) addMissing(header http.Header, r *http.Request) {
 	for _, h := range g {
 		if _, ok := header[h.name]; ok {
 			continue
@@ -91,7 +91,7 @@ func (g GlobalHeaders) add(header http.Header, r *http.Request) {
 			continue
 		}
 
-		if h.varies {
+		if h.variesByRequest {
 			StateOf(r).MarkPersonal() // a cache in front of the gateway must not replay it
 		}
 		repl, _ := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)

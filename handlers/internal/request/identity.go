@@ -14,7 +14,7 @@ import (
 
 var identitySeed = maphash.MakeSeed() //nolint:gochecknoglobals // it never changes
 
-const userID = policyinfo.UserPrefix + "id"
+const userIDPlaceholder = policyinfo.UserPrefix + "id"
 
 // SetIdentity records that a handler, given as a pointer, has verified a credential. Nothing else writes the identity
 // of a request. A user keeps the consumer of an earlier API key, and a consumer the claims of an earlier user.
@@ -45,7 +45,7 @@ func setUserPlaceholders(repl *caddy.Replacer, who identity.Identity) {
 		}
 	}
 
-	repl.Set(userID, who.Subject)
+	repl.Set(userIDPlaceholder, who.Subject)
 	if c := who.Consumer; c != nil {
 		repl.Set(policyinfo.UserPrefix+"plan", c.Plan)
 		repl.Set(policyinfo.UserPrefix+"key", c.Key)
@@ -58,7 +58,7 @@ func setUserPlaceholders(repl *caddy.Replacer, who identity.Identity) {
 func IdentityOf(r *http.Request) identity.Identity {
 	who := StateOf(r).Script.Identity
 	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
-		who.Subject, _ = repl.GetString(userID)
+		who.Subject, _ = repl.GetString(userIDPlaceholder)
 	}
 	return who
 }

@@ -33,8 +33,9 @@ func Repeatable(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
 	})
 }
 
-// inherit copies to r, a newly prepared request, what earlier handlers have recorded about the client's request.
-func inherit(r, client *http.Request) {
+// inheritFromClientRequest copies to r, a newly prepared request, what earlier handlers have recorded about the
+// client's request.
+func inheritFromClientRequest(r, client *http.Request) {
 	clientCtx := client.Context()
 	ctx := r.Context()
 	if sent, ok := clientCtx.Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {

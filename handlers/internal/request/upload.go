@@ -168,7 +168,7 @@ func (u *Upload) settle(sending, streaming bool) {
 		case b.readStarted.Load(), u.request.Header["Expect"] != nil:
 		case u.status >= http.StatusBadRequest && !u.scripted: // a rejection needs no body
 			b.closed.Store(true)
-			u.limitLinger()
+			u.limitWaitForUnusedBody()
 			keepConn = true
 		case b.remaining < 0 || b.remaining > maxDrained: // the body is not short
 		case !sending: // the decision can wait
@@ -240,7 +240,7 @@ func (u *Upload) End() {
 		// Caddy's wrapper hides from net/http that the client awaits 100 Continue, so each would wait for the other.
 		if u.request.Header["Expect"] == nil {
 			if !u.settled {
-				u.limitLinger()
+				u.limitWaitForUnusedBody()
 			}
 			return
 		}

@@ -47,7 +47,7 @@ func (w *Writer) WriteHeader(status int) {
 			LiftBodyIdle(w.Request, false) // a module or a Caddy handler may be proxying it
 		}
 
-		w.Headers.add(w.Header(), w.Request)
+		w.Headers.addMissing(w.Header(), w.Request)
 		if w.edit != nil {
 			w.edit(w.Header())
 		}
@@ -96,4 +96,4 @@ func (w *Writer) FinalStatus(err error) int {
 var _ io.ReaderFrom = (*Writer)(nil)
 
 // AddGlobalHeaders sets the global headers for an error response, which Caddy writes.
-func (w *Writer) AddGlobalHeaders() { w.Headers.add(w.Header(), w.Request) }
+func (w *Writer) AddGlobalHeaders() { w.Headers.addMissing(w.Header(), w.Request) }
