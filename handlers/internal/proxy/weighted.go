@@ -17,17 +17,18 @@ type smoothRoundRobin struct {
 	weights []int
 
 	mu     sync.Mutex
-	credit []int // how far each upstream is behind its share
+	credit []int // how far each upstream is behind the number of turns that its weight asks for
 }
 
-// Select implements [reverseproxy.Selector].
+// Select implements [reverseproxy.Selector]. Each available upstream gains credit by its weight. The one with the most
+// is chosen, and pays the sum of the weights.
 func (s *smoothRoundRobin) Select(
 	pool reverseproxy.UpstreamPool, _ *http.Request, _ http.ResponseWriter,
 ) *reverseproxy.Upstream {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	best := -1
+	best := -1 // -1 until an upstream is available
 	total := 0
 	for i, weight := range s.weights[:min(len(s.weights), len(pool))] {
 		if weight == 0 || !pool[i].Available() {
@@ -68,7 +69,7 @@ func loadCookieSelector(
 func (s cookieSelector) Select(
 	pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter,
 ) *reverseproxy.Upstream {
-	trial := httpwriter.Discard{}
+	trial := httpwriter.Discard{} // a map that holds the headers that are set
 	if up := s.cookie.Select(pool, r, trial); len(trial) == 0 {
 		return up
 	}

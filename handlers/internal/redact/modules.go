@@ -30,7 +30,8 @@ func MarkScripted(r *http.Request) { caddyhttp.SetVar(r.Context(), scriptedVar, 
 
 func isScripted(r *http.Request) bool { return caddyhttp.GetVar(r.Context(), scriptedVar) == true }
 
-// withoutModuleHeaders returns a request without the values of modules, unless the server has log_credentials.
+// withoutModuleHeaders returns a request in which the values of the headers that modules have written are redacted,
+// unless the server has log_credentials. It copies the request only if there is something to redact.
 func withoutModuleHeaders(logged caddyhttp.LoggableHTTPRequest) caddyhttp.LoggableHTTPRequest {
 	if logged.ShouldLogCredentials {
 		return logged

@@ -160,7 +160,7 @@ func (c redactingCore) cleanFields(fields []zapcore.Field) []zapcore.Field {
 	fields = slices.Clone(fields)
 	for i, f := range fields {
 		switch logged := f.Interface.(type) {
-		case nil:
+		case nil: // a field of a simple type, such as a string
 			if f.Key == "uri" {
 				fields[i].String = cleanURI(f.String)
 			}

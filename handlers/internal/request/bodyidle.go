@@ -58,7 +58,7 @@ func (s *State) LimitBodyIdle(r *http.Request) {
 		s.idle = idleUnset
 	case reader.Deadline.Timeout == endlessIdle:
 		s.idle = idleOff
-		reader.Override(unsetIdle, 0)
+		reader.Override(unsetIdle, 0) // 0: no minimum rate
 	}
 }
 
@@ -68,7 +68,7 @@ func LiftBodyIdle(r *http.Request, bounded bool) (restore func()) {
 	if reader := idleReader(r); reader != nil {
 		limitIsNeedless := bounded || mayStream(r)
 		if idle := StateOf(r).idle; idle == idleOff || (idle == idleUnset && limitIsNeedless) {
-			return reader.Override(endlessIdle, 0)
+			return reader.Override(endlessIdle, 0) // 0: no minimum rate
 		}
 	}
 	return func() {}
@@ -98,6 +98,7 @@ func (u *Upload) limitWaitForUnusedBody() {
 	// replaces this deadline.
 	_ = reader.Ctrl.SetReadDeadline(time.Now().Add(lingerTime))
 
+	// Without a response so far, Caddy's error routes may still want to read the body.
 	mayBeRead := u.status == 0 && hasErrorRoutes(u.request)
 	if !mayBeRead && StateOf(u.request).idle != idleFixed {
 		reader.Override(lingerTime, 0)

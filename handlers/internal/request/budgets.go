@@ -41,8 +41,9 @@ func (s *State) Budgets() []Budget {
 // less than they have reserved.
 const reservationWait = 10 * time.Second
 
-// Reserve sets aside tokens, or their cost in millionths, in the budgets of the current attempt, until the caller calls
-// release. If other requests have reserved what is left, it waits for up to reservationWait.
+// Reserve sets aside tokens, or their cost in millionths of the currency, in the budgets of the current attempt, until
+// the caller calls release. If other requests have reserved what is left, it waits for up to reservationWait. The error
+// is the rejection by a budget.
 func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release func(), _ error) {
 	budgets := s.Budgets()
 	if len(budgets) == 0 || rehearsal.Of(ctx) != nil {
@@ -63,6 +64,7 @@ func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release 
 		if refusal == nil {
 			return release, nil
 		}
+		// Pass means that the budget is only reserved, not spent, so waiting may help.
 		if !refusal.Pass || !time.Now().Before(deadline) {
 			return nil, budgets[refusal.Claim].Reject(refusal.Decision)
 		}
@@ -87,8 +89,9 @@ func (s *State) ChargeCost(ctx context.Context, cost float64) {
 	s.Charge(ctx, ratelimit.Cost, cost)
 }
 
-// Charge adds tokens, or a cost in millionths, to the budgets of the current attempt that count them, and to their
-// totals.
+// Charge adds amount to the budgets of the current attempt that count its unit, and to their totals. count is the unit:
+// [ratelimit.Tokens], or [ratelimit.Cost] for millionths of the currency. A counter that several budgets share is
+// charged once.
 func (s *State) Charge(ctx context.Context, count string, amount float64) {
 	budgets := s.Budgets()
 	for i, b := range budgets {
@@ -101,7 +104,8 @@ func (s *State) Charge(ctx context.Context, count string, amount float64) {
 
 		var total ratelimit.Amounts
 		b.Claim.Mode = ratelimit.Charge
-		// In a currency with a small unit, a response can cost more than one claim holds.
+		// One claim holds at most MaxLimit, which a response may exceed in a currency with a small unit, so charge in
+		// parts.
 		for rest := min(amount, ratelimit.MaxBudget); rest > 0; rest -= ratelimit.MaxLimit {
 			whole := min(math.Ceil(rest), ratelimit.MaxLimit)
 			b.Claim.Cost = int(whole)

@@ -63,6 +63,7 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	e.withholdCookies(r.Header, service)
 	for name, sent := range e.Sent {
 		value := r.Header.Get(name)
+		// A header stays if a step has replaced the client's value.
 		if !slices.Contains(sent, value) || !mustWithhold(name, value, e.Credentials.Headers) {
 			continue
 		}
@@ -81,13 +82,15 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 			name, value, _ := strings.Cut(pair, "=")
 			name, _ = url.QueryUnescape(name)
 			value, _ = url.QueryUnescape(value)
+			// Remove a parameter if it has the client's value, or if the client has repeated it.
 			return mustWithhold(name, value, e.Credentials.Params) && (sent.Get(name) == value || len(sent[name]) > 1)
 		})
 		r.URL.RawQuery = strings.Join(pairs, "&")
 	}
 }
 
-// gatewayCredentials returns the key, and the JWT or password, that the client has sent for the gateway.
+// gatewayCredentials returns the secrets with which the client has authenticated to the gateway: an API key that a step
+// has removed, and the JWT or the encoded password in the Authorization header.
 func (e *Extra) gatewayCredentials(s *State, user string) (all []string) {
 	if removed := s.Removed(); removed != nil {
 		all = append(all, removed.Value)
@@ -98,14 +101,15 @@ func (e *Extra) gatewayCredentials(s *State, user string) (all []string) {
 	basicUser, _, _ := (&http.Request{Header: e.Sent}).BasicAuth()
 	looksLikeJWT := strings.HasPrefix(token, "e") && strings.Count(token, ".") >= 2 // base64 of a JSON object
 	byPassword := user != "" && basicUser == user
-	byToken := looksLikeJWT && (user != "" || s.verifiedHash != 0)
+	byToken := looksLikeJWT && (user != "" || s.verifiedHash != 0) // a step has verified some credential
 	if byPassword || byToken {
 		all = append(all, token)
 	}
 	return all
 }
 
-// withholdCookies removes the client's cookies, except that of the service's load balancer.
+// withholdCookies removes from h the cookies that the client has sent, except the sticky cookie of the service's load
+// balancer. Cookies that steps have added stay.
 func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	if e.Sent["Cookie"] == nil {
 		return
@@ -123,7 +127,7 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 		sticky = []string{cmp.Or(name, service.StickyCookie()), cmp.Or(name, resource.SharedCookie)}
 	}
 
-	withheld := map[string]bool{"": true}
+	withheld := map[string]bool{"": true} // by name=value; empty pairs are dropped too
 	for _, pair := range pairs(e.Sent) {
 		pair = strings.TrimSpace(pair)
 		name, _, _ := strings.Cut(pair, "=")

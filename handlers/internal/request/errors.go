@@ -83,7 +83,7 @@ type DetailedError interface {
 
 // LogOfflineError logs the cause of an error response for the author of a module test, who may know more than a client.
 func LogOfflineError(log *zap.Logger, err error) {
-	if js.KindOf(err) != 0 {
+	if js.KindOf(err) != 0 { // it is the error of a script
 		return // the module's logger has logged it
 	}
 
@@ -120,7 +120,8 @@ func LogHandledError(log *zap.Logger, r *http.Request, state *State, err error) 
 	)
 }
 
-// WithStatus wraps the error of another handler in a [gateway.StatusError].
+// WithStatus wraps the error of another handler in a [httpmsg.StatusError], with the status of a Caddy error or else
+// 500. nil and errors that already have that type are returned unchanged.
 func WithStatus(err error) error {
 	if err == nil {
 		return nil

@@ -68,7 +68,7 @@ func (s *State) failureReason(err error) string {
 	case s.Fault == nil:
 		return ""
 	case s.Fault.Err != nil:
-		return traffic.Redact(Reason(s.Fault.Err), "", nil)
+		return traffic.Redact(Reason(s.Fault.Err), "", nil) // there is no query or header whose values to hide
 	}
 	return "the upstream responded with " + strconv.Itoa(s.Fault.Status)
 }

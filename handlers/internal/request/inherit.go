@@ -51,6 +51,7 @@ func inheritFromClientRequest(r, client *http.Request) {
 		ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(inheritedPlaceholders(source, clientCtx.Done()))
 	}
 
+	// The copy starts with the state of the client, but has its own result and its own attempts at upstreams.
 	state := StateOf(r)
 	*state = *StateOf(client)
 	state.Script = state.Script.Clone()
