@@ -14,9 +14,9 @@ import (
 // ErrCoding is the cause when a script reads a body with an unsupported content coding.
 var ErrCoding = fetch.ErrCoding
 
-// decode decompresses raw according to the Content-Encoding values in encodings. It returns errLimit if removing any
-// one of the codings yields more than limit bytes.
-func decode(raw []byte, encodings []string, limit int64, bodies *js.Bodies) ([]byte, error) {
+// decompress decompresses raw according to the Content-Encoding values in encodings. It returns errBodyLimit if
+// removing any one of the codings yields more than limit bytes.
+func decompress(raw []byte, encodings []string, limit int64, bodies *js.Bodies) ([]byte, error) {
 	codings, err := fetch.Codings(encodings)
 	if err != nil || len(raw) == 0 {
 		return raw, err
@@ -32,19 +32,19 @@ func decode(raw []byte, encodings []string, limit int64, bodies *js.Bodies) ([]b
 	return raw, nil
 }
 
-// decode calls [decode], and charges the decoded bytes to the running hook's memory budget.
-func (f *frame) decode(raw []byte, encodings []string, limit int64) ([]byte, error) {
+// decompress calls [decode], and charges the decoded bytes to the running hook's memory budget.
+func (f *frame) decompress(raw []byte, encodings []string, limit int64) ([]byte, error) {
 	if len(encodings) == 0 {
 		return raw, nil
 	}
-	return f.runDecoder(func(bodies *js.Bodies) ([]byte, error) { return decode(raw, encodings, limit, bodies) })
+	return f.runDecoder(func(bodies *js.Bodies) ([]byte, error) { return decompress(raw, encodings, limit, bodies) })
 }
 
-// decodeResponse is decode for an upstream's body. It also knows Brotli, so that the Accept-Encoding of browsers can be
-// forwarded as it is.
-func (f *frame) decodeResponse(raw []byte, encodings []string, limit int64) ([]byte, error) {
+// decompressResponse is decode for an upstream's body. It also knows Brotli, so that the Accept-Encoding of browsers
+// can be forwarded as it is.
+func (f *frame) decompressResponse(raw []byte, encodings []string, limit int64) ([]byte, error) {
 	if len(raw) == 0 || len(encodings) != 1 || !strings.EqualFold(encodings[0], "br") {
-		return f.decode(raw, encodings, limit)
+		return f.decompress(raw, encodings, limit)
 	}
 	return f.runDecoder(func(bodies *js.Bodies) ([]byte, error) {
 		return readAll(bodies.Reader(brotli.NewReader(bytes.NewReader(raw))), -1, limit)

@@ -25,7 +25,7 @@ func (v *ctxView) Get(key string) goja.Value {
 	case "request", "params", "options", "upstream", "query", "service", "route", "namespace", "pathParam",
 		"pathParams", "queryParam", "set", "waitUntil":
 	default:
-		f.markClientRead()
+		f.noteClientDataRead()
 	}
 
 	switch key {
@@ -53,10 +53,10 @@ func (v *ctxView) Get(key string) goja.Value {
 	return f.ctxBag.get(f, &f.scope.ensureExtras().ctx, key)
 }
 
-// markClientRead records that the running hook may have read client-specific data, meaning anything other than the
+// noteClientDataRead records that the running hook may have read client-specific data, meaning anything other than the
 // request's method and URL. Reads by requestHandler are not recorded. See [Scope.ReadClient].
-func (f *frame) markClientRead() {
-	f.scope.readClient = f.scope.readClient || f.hook != RequestHandler
+func (f *frame) noteClientDataRead() {
+	f.scope.readClientData = f.scope.readClientData || f.hook != RequestHandler
 	if f.hook == RequestModifier || f.hook == FetchUpstream {
 		f.scope.info.State.Examined = true
 	}
@@ -64,7 +64,7 @@ func (f *frame) markClientRead() {
 
 // ReadClient reports whether a hook other than requestHandler may have read more of the request than its method and
 // URL.
-func (s *Scope) ReadClient() bool { return s.readClient }
+func (s *Scope) ReadClient() bool { return s.readClientData }
 
 // Set implements goja.DynamicObject. Unknown properties are kept for later hooks.
 func (v *ctxView) Set(key string, val goja.Value) bool {
@@ -146,8 +146,8 @@ func (v *ctxView) Delete(key string) bool {
 // Keys implements goja.DynamicObject. It determines the output of JSON.stringify(ctx).
 func (v *ctxView) Keys() []string { return []string{"id"} }
 
-// context returns the ctx object, and creates it on first use.
-func (f *frame) context() *goja.Object {
+// ctxObject returns the ctx object, and creates it on first use.
+func (f *frame) ctxObject() *goja.Object {
 	if f.ctxObj == nil {
 		f.ctxObj = f.object((*ctxView)(f))
 	}
@@ -171,8 +171,8 @@ func (f *frame) pathParam(name string) string {
 	return ""
 }
 
-// recordOf returns a read-only view of res, or null if res is nil.
-func recordOf[T any](f *frame, res *T, fields func(*T) []field) goja.Value {
+// readOnlyView returns a read-only view of res, or null if res is nil.
+func readOnlyView[T any](f *frame, res *T, fields func(*T) []field) goja.Value {
 	if res == nil {
 		return goja.Null()
 	}
@@ -182,14 +182,14 @@ func recordOf[T any](f *frame, res *T, fields func(*T) []field) goja.Value {
 // ctxMethods are the methods of the ctx object.
 var ctxMethods = map[string]method{
 	"get": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		v, ok := c.current().scope.info.State.values[call.Argument(0).String()]
+		v, ok := c.currentFrame().scope.info.State.values[call.Argument(0).String()]
 		if !ok {
 			return goja.Null()
 		}
 		return v.toJS(c)
 	}},
 	"set": {Arity: 2, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		state := c.current().scope.info.State
+		state := c.currentFrame().scope.info.State
 		key := call.Argument(0).String()
 		v := c.toStoredValue(key, call.Argument(1))
 		if state.values == nil {
@@ -199,38 +199,38 @@ var ctxMethods = map[string]method{
 		return goja.Undefined()
 	}},
 	"response": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		if f := c.current(); f.hook != ResponseModifier {
+		if f := c.currentFrame(); f.hook != ResponseModifier {
 			return f.response()
 		}
 		return goja.Null()
 	}},
 	"upstream": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		if f := c.current(); f.up != nil {
+		if f := c.currentFrame(); f.up != nil {
 			return f.upstream()
 		}
 		return goja.Null()
 	}},
-	"query": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value { return c.current().query() }},
+	"query": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value { return c.currentFrame().query() }},
 	"service": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		f := c.current()
-		return recordOf(f, f.scope.info.service(), serviceFields)
+		f := c.currentFrame()
+		return readOnlyView(f, f.scope.info.service(), serviceFields)
 	}},
 	"route": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		f := c.current()
-		return recordOf(f, f.scope.info.Route, routeFields)
+		f := c.currentFrame()
+		return readOnlyView(f, f.scope.info.Route, routeFields)
 	}},
 	"namespace": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		f := c.current()
-		return recordOf(f, f.scope.info.Namespace, namespaceFields)
+		f := c.currentFrame()
+		return readOnlyView(f, f.scope.info.Namespace, namespaceFields)
 	}},
 	"pathParam": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		return c.str(c.current().pathParam(call.Argument(0).String()))
+		return c.str(c.currentFrame().pathParam(call.Argument(0).String()))
 	}},
 	"pathParams": {
-		Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value { return c.current().pathParams() },
+		Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value { return c.currentFrame().pathParams() },
 	},
 	"queryParam": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		v, ok := c.current().scope.queryParams().get(call.Argument(0).String())
+		v, ok := c.currentFrame().scope.queryParams().get(call.Argument(0).String())
 		if !ok {
 			return goja.Null()
 		}
@@ -241,14 +241,14 @@ var ctxMethods = map[string]method{
 	"passThroughOnException": {Arity: 0, Call: passThroughOnException},
 
 	// Shorthands for the methods of ctx.response(), named as in the Rust version of DGate.
-	"status":    {Arity: 1, Call: onResponse("status")},
-	"setStatus": {Arity: 1, Call: onResponse("status")},
-	"json":      {Arity: 1, Call: onResponse("json")},
-	"send":      {Arity: 1, Call: onResponse("send")},
-	"write":     {Arity: 1, Call: onResponse("send")},
-	"redirect":  {Arity: 1, Call: onResponse("redirect")},
+	"status":    {Arity: 1, Call: delegateToResponse("status")},
+	"setStatus": {Arity: 1, Call: delegateToResponse("status")},
+	"json":      {Arity: 1, Call: delegateToResponse("json")},
+	"send":      {Arity: 1, Call: delegateToResponse("send")},
+	"write":     {Arity: 1, Call: delegateToResponse("send")},
+	"redirect":  {Arity: 1, Call: delegateToResponse("redirect")},
 	"setHeader": {Arity: 2, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		f.checkCanRespond("ctx.setHeader")
 		name := headers.Name(c.vm, "ctx.setHeader", call.Argument(0))
 		f.scope.w.Header()[name] = []string{headers.Value(c.vm, call.Argument(1))}
@@ -256,10 +256,10 @@ var ctxMethods = map[string]method{
 	}},
 }
 
-// onResponse returns a ctx method that delegates to the named method of ctx.response().
-func onResponse(name string) func(*vmCache, goja.FunctionCall) goja.Value {
+// delegateToResponse returns a ctx method that delegates to the named method of ctx.response().
+func delegateToResponse(name string) func(*vmCache, goja.FunctionCall) goja.Value {
 	return func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		f.checkCanRespond("ctx." + name)
 		return responseMethods[name].Call(c, goja.FunctionCall{This: f.response(), Arguments: call.Arguments})
 	}

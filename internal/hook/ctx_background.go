@@ -29,17 +29,17 @@ type backgroundWork struct {
 	stopWatches []func() bool // each function unregisters one onDisconnect callback
 }
 
-// enter prepares f for a hook and returns the context to run the hook in. If detachable is true, the context can
+// beginHook prepares f for a hook and returns the context to run the hook in. If detachable is true, the context can
 // outlive the request.
-func (f *frame) enter(detachable bool) context.Context {
+func (f *frame) beginHook(detachable bool) context.Context {
 	requestCtx := f.scope.r.Context()
 	f.background = nil
 	f.claimsObj = nil
 	f.consumerObj = nil
-	f.loops = f.scope.r.Header["Cdn-Loop"]
+	f.cdnLoop = f.scope.r.Header["Cdn-Loop"]
 	f.forwardedRead = f.scope.info.State.forwardedRead
 	if f.scope.info.State.hostRead { // an earlier hook may have passed the host on
-		f.revealHost()
+		f.noteHostRead()
 	}
 
 	if !detachable {
@@ -59,7 +59,7 @@ func (f *frame) enter(detachable bool) context.Context {
 
 // waitUntil implements ctx.waitUntil(promise).
 func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
-	f := c.running()
+	f := c.runningFrame()
 	if f == nil {
 		c.vm.ThrowType("request is finished")
 	}
@@ -67,7 +67,7 @@ func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
 	if f.background == nil {
 		f.background = &backgroundWork{f: f}
 	}
-	f.refusal.claim()
+	f.refusal.moveHeldCallsToBackground()
 	f.background.survivesDisconnect.Store(true)
 	f.background.promises = append(f.background.promises, call.Argument(0))
 	return goja.Undefined()
@@ -76,7 +76,7 @@ func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
 // onDisconnect registers fn to be called if the client disconnects before the response is complete. Once a callback is
 // registered, a disconnect no longer cancels the hook. Instead, fn must notify the script so that the script can stop.
 func (bg *backgroundWork) onDisconnect(fn func()) {
-	if bg.hasBegun() {
+	if bg.onlyBackgroundRemains() {
 		return
 	}
 	bg.survivesDisconnect.Store(true)
@@ -131,9 +131,9 @@ func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 	return false
 }
 
-// hasBegun reports whether the hook has ended and only its ctx.waitUntil work remains. From then on, scripts must not
-// access the request. l may be nil.
-func (bg *backgroundWork) hasBegun() bool { return bg != nil && bg.run != nil }
+// onlyBackgroundRemains reports whether the hook has ended and only its ctx.waitUntil work remains. From then on,
+// scripts must not access the request. l may be nil.
+func (bg *backgroundWork) onlyBackgroundRemains() bool { return bg != nil && bg.run != nil }
 
 // Lingers reports whether the last hook left background work on its VM. If so, no other hook can run on that VM.
 func (s *Scope) Lingers() bool { return s.background != nil }

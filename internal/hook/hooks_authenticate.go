@@ -27,17 +27,17 @@ var ErrNoCredentials = errors.New("authenticate returned nothing")
 // Authenticate runs the authenticate hook.
 func (s *Scope) Authenticate(vm *js.VM) (AuthResult, error) {
 	result := AuthResult{Rejection: ErrNoCredentials}
-	err := s.call(vm, Authenticate, func(f *frame, v goja.Value) (err error) {
-		if err := f.respond(v); err != nil || s.wrote || s.status != 0 {
+	err := s.runHook(vm, Authenticate, func(f *frame, v goja.Value) (err error) {
+		if err := f.respondWithResult(v); err != nil || s.headerWritten || s.status != 0 {
 			return err
 		}
 		result, err = authResultOf(vm, v)
-		s.info.Guard = result.Claims != nil // see acceptsEarly
+		s.info.Guard = result.Claims != nil // see guardAcceptsTooEarly
 		return err
 	})
 
 	if err != nil || s.sendPendingStatus(0) {
-		return AuthResult{Responded: s.wrote}, err
+		return AuthResult{Responded: s.headerWritten}, err
 	}
 	return result, nil
 }

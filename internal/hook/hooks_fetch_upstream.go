@@ -28,11 +28,11 @@ func (t Target) Chosen() bool { return t.Service != "" || t.URL != nil || t.Pref
 // FetchUpstream runs the fetchUpstream hook. The target is empty if the hook returns nothing, or responds to the
 // request.
 func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
-	err := s.call(vm, FetchUpstream, func(f *frame, v goja.Value) (err error) {
-		if err := f.respond(v); err != nil {
+	err := s.runHook(vm, FetchUpstream, func(f *frame, v goja.Value) (err error) {
+		if err := f.respondWithResult(v); err != nil {
 			return err
 		}
-		if responded := s.wrote || s.status != 0 || f.streaming != nil; responded || native.Missing(v) {
+		if responded := s.headerWritten || s.status != 0 || f.streaming != nil; responded || native.Missing(v) {
 			return nil
 		}
 

@@ -25,13 +25,13 @@ func targetLists(vm *js.VM) map[string]targetList {
 	return vm.Value(targetListsKey{}, func(*js.VM) any { return map[string]targetList{} }).(map[string]targetList)
 }
 
-// sameList reports whether a and b are the same slice, without comparing their items.
-func sameList(a, b []string) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
+// sameSlice reports whether a and b are the same slice, without comparing their items.
+func sameSlice(a, b []string) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
 // serviceTargets implements ctx.service().targets(). It returns the same array until the addresses change, which also
 // tells a script how long it can keep what it has computed from them.
 func serviceTargets(c *vmCache, _ goja.FunctionCall) goja.Value {
-	info := &c.current().scope.info
+	info := &c.currentFrame().scope.info
 	service := info.service()
 	if service == nil || info.Services == nil {
 		return c.rt.NewArray()
@@ -42,7 +42,7 @@ func serviceTargets(c *vmCache, _ goja.FunctionCall) goja.Value {
 	ctx := c.vm.Context()
 	c.vm.Blocking(func() { addresses = info.Services.Targets(ctx, service.Name) })
 
-	if known, ok := lists[service.Name]; !ok || !sameList(known.addresses, addresses) {
+	if known, ok := lists[service.Name]; !ok || !sameSlice(known.addresses, addresses) {
 		array := c.vm.Freeze(native.Strings(c.vm, addresses))
 		lists[service.Name] = targetList{addresses: addresses, array: array}
 	}
@@ -80,7 +80,7 @@ func (f *frame) preferredAddresses(list *goja.Object) ([]string, error) {
 // does not quote it, because a URL may hold a password.
 func (s *Scope) CheckPreferred(addresses []string) error {
 	service := s.info.service().Name
-	if s.info.Services == nil || sameList(addresses, s.info.Services.Targets(s.r.Context(), service)) {
+	if s.info.Services == nil || sameSlice(addresses, s.info.Services.Targets(s.r.Context(), service)) {
 		return nil
 	}
 

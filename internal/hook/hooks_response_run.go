@@ -26,7 +26,7 @@ type ResponseRun struct {
 func (s *Scope) StartResponseModifier(
 	vm *js.VM, resp *http.Response, types BodyTypes, repeater *Repeater,
 ) *ResponseRun {
-	f := s.bind(vm)
+	f := s.frameOn(vm)
 	up := newUpstream(resp, s.info.MaxBody, types)
 	up.partial = newPartial(f, up, repeater)
 
@@ -35,8 +35,8 @@ func (s *Scope) StartResponseModifier(
 	f.upstreamObj = nil
 	f.upstreamHeaders = nil
 
-	ctx := f.enter(s.info.Late)
-	return &ResponseRun{f: f, up: up, run: vm.Start(ctx, ResponseModifier, f, f.context(), f.upstream())}
+	ctx := f.beginHook(s.info.Late)
+	return &ResponseRun{f: f, up: up, run: vm.Start(ctx, ResponseModifier, f, f.ctxObject(), f.upstream())}
 }
 
 // Keep registers restore, which must add the response headers that did not come from the upstream. If the hook returns
@@ -54,7 +54,7 @@ func (r *ResponseRun) Resume() bool { return r.run.Resume() }
 func (r *ResponseRun) Done() bool { return r.run.Done() }
 
 // WantsBody reports whether the hook is waiting for Deliver.
-func (r *ResponseRun) WantsBody() bool { return r.up.deliver != nil }
+func (r *ResponseRun) WantsBody() bool { return r.up.settleDelivery != nil }
 
 // Replaced reports whether the hook has replaced the response body.
 func (r *ResponseRun) Replaced() bool { return r.up.replaced }
@@ -63,20 +63,20 @@ func (r *ResponseRun) Replaced() bool { return r.up.replaced }
 func (r *ResponseRun) Deliver(body []byte) {
 	var err error
 	if limit := r.up.limit; limit > 0 && int64(len(body)) > limit {
-		err = errLimit
+		err = errBodyLimit
 	}
 	r.delivered = true
-	r.deliver(body, err)
+	r.completeBodyLoad(body, err)
 }
 
 // Refuse makes the hook's attempts to read the response body fail with the given error. The body itself is not changed.
 func (r *ResponseRun) Refuse(why error) {
-	r.deliver(nil, why)
+	r.completeBodyLoad(nil, why)
 }
 
-// deliver completes the loading of the body with its bytes or an error, and wakes the hook if it waits for that. It
-// does nothing if the body has another source, or is already loaded.
-func (r *ResponseRun) deliver(body []byte, err error) {
+// completeBodyLoad completes the loading of the body with its bytes or an error, and wakes the hook if it waits for
+// that. It does nothing if the body has another source, or is already loaded.
+func (r *ResponseRun) completeBodyLoad(body []byte, err error) {
 	up := r.up
 	if up.src != nil || up.tryLoad() {
 		return
@@ -89,9 +89,9 @@ func (r *ResponseRun) deliver(body []byte, err error) {
 	up.load.err = err
 	close(up.load.done)
 
-	if up.deliver != nil {
-		settle := up.deliver
-		up.deliver = nil
+	if up.settleDelivery != nil {
+		settle := up.settleDelivery
+		up.settleDelivery = nil
 		settle(up.wake)
 	}
 }
@@ -99,10 +99,10 @@ func (r *ResponseRun) deliver(body []byte, err error) {
 // Abandon cancels the hook when there is no longer a response to modify. Call it instead of Finish.
 func (r *ResponseRun) Abandon() {
 	r.up.partial.end()
-	_ = r.f.end(r.run, nil)
+	_ = r.f.endHook(r.run, nil)
 	r.f.background.hookEnded()
 	r.f.up = nil
-	r.f.dropBags()
+	r.f.discardCustomProps()
 }
 
 // Finish waits for the hook and prepares the response for sending. The response's Body stays nil if no body was
@@ -114,22 +114,22 @@ func (r *ResponseRun) Finish() error {
 		err = r.up.replaceWith(f, r.run, v)
 	}
 
-	if err == nil && !f.scope.wrote {
-		err = f.refusal.allow(r.up.resp.StatusCode)
+	if err == nil && !f.scope.headerWritten {
+		err = f.refusal.checkStatus(r.up.resp.StatusCode)
 	}
 	if err == nil {
 		r.up.warnOfMistakes(f, v)
 	}
 
-	if err == nil && f.hasOpenBags() {
-		err = r.run.Do(func() error { f.closeBags(); return nil })
+	if err == nil && f.hasUnsavedCustomProps() {
+		err = r.run.Do(func() error { f.saveCustomProps(); return nil })
 	}
-	if err == nil && r.up.partial != nil && !f.scope.wrote {
+	if err == nil && r.up.partial != nil && !f.scope.headerWritten {
 		err = r.run.Do(func() error { f.vm.Must(r.up.partial.decideResponse()); return nil })
 	}
 
 	r.up.partial.end()
-	err = f.end(r.run, err)
+	err = f.endHook(r.run, err)
 	f.background.hookEnded()
 	f.up = nil
 	if r.WantsBody() {

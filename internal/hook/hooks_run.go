@@ -14,8 +14,8 @@ import (
 
 // RequestModifier runs the requestModifier hook. If the hook has responded, the upstream must not be called.
 func (s *Scope) RequestModifier(vm *js.VM) (responded bool, err error) {
-	if err := s.call(vm, RequestModifier, (*frame).respond); err != nil {
-		return s.wrote, err
+	if err := s.runHook(vm, RequestModifier, (*frame).respondWithResult); err != nil {
+		return s.headerWritten, err
 	}
 	return s.sendPendingStatus(0), nil
 }
@@ -23,7 +23,7 @@ func (s *Scope) RequestModifier(vm *js.VM) (responded bool, err error) {
 // RequestHandler runs the requestHandler hook. If the hook writes nothing, the response has the status that it set,
 // or 204.
 func (s *Scope) RequestHandler(vm *js.VM) error {
-	handle := func(vm *js.VM) error { return s.call(vm, RequestHandler, (*frame).respond) }
+	handle := func(vm *js.VM) error { return s.runHook(vm, RequestHandler, (*frame).respondWithResult) }
 	if vm.Member(RequestHandler) {
 		handle = s.runWorker
 	}
@@ -37,9 +37,9 @@ func (s *Scope) RequestHandler(vm *js.VM) error {
 // ErrorHandler runs the errorHandler hook for the error that ended the request. If a script on vm threw the error, the
 // hook gets the thrown value. Otherwise it gets an equivalent Error.
 func (s *Scope) ErrorHandler(vm *js.VM, cause error) (responded bool, err error) {
-	f := s.bind(vm)
-	if err := s.run(f, ErrorHandler, (*frame).respond, f.context(), f.causeValue(cause)); err != nil {
-		return s.wrote, err
+	f := s.frameOn(vm)
+	if err := s.runHookWithArgs(f, ErrorHandler, (*frame).respondWithResult, f.ctxObject(), f.causeValue(cause)); err != nil {
+		return s.headerWritten, err
 	}
 	return s.sendPendingStatus(0), nil
 }
@@ -48,35 +48,36 @@ func (s *Scope) ErrorHandler(vm *js.VM, cause error) (responded bool, err error)
 // else the fallback status. If both are 0, it sends nothing. It reports whether the request now has a response.
 func (s *Scope) sendPendingStatus(fallback int) (responded bool) {
 	switch {
-	case s.wrote:
+	case s.headerWritten:
 	case s.status != 0:
 		s.writeHeader(s.status)
 	case fallback != 0:
 		s.writeHeader(fallback)
 	}
-	return s.wrote
+	return s.headerWritten
 }
 
-// call runs a hook whose only argument is ctx.
-func (s *Scope) call(vm *js.VM, hook int, onResult func(*frame, goja.Value) error) error {
-	f := s.bind(vm)
-	return s.run(f, hook, onResult, f.context())
+// runHook runs a hook whose only argument is ctx.
+func (s *Scope) runHook(vm *js.VM, hook int, onResult func(*frame, goja.Value) error) error {
+	f := s.frameOn(vm)
+	return s.runHookWithArgs(f, hook, onResult, f.ctxObject())
 }
 
-// run runs a hook to completion and passes its return value to onResult. That is skipped if the hook returned a
-// primitive or ctx.response(), except for fetchUpstream and for a primitive from requestModifier or authenticate.
-func (s *Scope) run(f *frame, hook int, onResult func(*frame, goja.Value) error, args ...goja.Value) error {
+// runHookWithArgs runs a hook to completion and passes its return value to onResult. That is skipped if the hook
+// returned a primitive or ctx.response(), except for fetchUpstream and for a primitive from requestModifier or
+// authenticate.
+func (s *Scope) runHookWithArgs(f *frame, hook int, onResult func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook = hook
 	s.unflushed = false
-	ctx := f.enter(s.info.Late)
-	err := f.finish(f.vm.Start(ctx, hook, f, args...), onResult)
+	ctx := f.beginHook(s.info.Late)
+	err := f.finishHook(f.vm.Start(ctx, hook, f, args...), onResult)
 	f.background.hookEnded()
 	return err
 }
 
-// finish waits for the running hook r, passes its return value to onResult as described for [Scope.run], sends any body
-// that the script streams, and ends the hook. onResult may be nil.
-func (f *frame) finish(r *js.Run, onResult func(*frame, goja.Value) error) error {
+// finishHook waits for the running hook r, passes its return value to onResult as described for [Scope.run], sends any
+// body that the script streams, and ends the hook. onResult may be nil.
+func (f *frame) finishHook(r *js.Run, onResult func(*frame, goja.Value) error) error {
 	var beforeWait func()
 	if !r.Done() {
 		beforeWait = f.flush
@@ -93,9 +94,9 @@ func (f *frame) finish(r *js.Run, onResult func(*frame, goja.Value) error) error
 			onResult = nil
 		}
 
-		if onResult != nil || f.hasOpenBags() {
+		if onResult != nil || f.hasUnsavedCustomProps() {
 			err = r.Do(func() error {
-				f.closeBags()
+				f.saveCustomProps()
 				if onResult != nil {
 					f.vm.Must(onResult(f, v)) // throw, so that the error names the hook and module
 				}
@@ -108,7 +109,7 @@ func (f *frame) finish(r *js.Run, onResult func(*frame, goja.Value) error) error
 		err = f.awaitStream(r)
 	}
 
-	if err == nil && f.acceptsEarly() {
+	if err == nil && f.guardAcceptsTooEarly() {
 		err = r.Do(func() error {
 			f.vm.Must(errors.New(
 				"a guard ended with a pending operation or an unhandled rejection: await it, or pass it to ctx.waitUntil",
@@ -116,15 +117,16 @@ func (f *frame) finish(r *js.Run, onResult func(*frame, goja.Value) error) error
 			return nil
 		})
 	}
-	return f.end(r, err)
+	return f.endHook(r, err)
 }
 
-// acceptsEarly reports whether a guard is about to accept a request without awaiting work that may be its check.
-func (f *frame) acceptsEarly() bool {
+// guardAcceptsTooEarly reports whether a guard is about to accept a request without awaiting work that may be its
+// check.
+func (f *frame) guardAcceptsTooEarly() bool {
 	if !f.scope.info.Guard || !f.decidesAdmission() {
 		return false
 	}
-	rejected := f.scope.wrote || f.scope.status != 0
+	rejected := f.scope.headerWritten || f.scope.status != 0
 	usedWaitUntil := f.background != nil && len(f.background.promises) > 0
 	return !rejected && !usedWaitUntil && js.Unawaited(f.vm)
 }
@@ -138,9 +140,9 @@ func (f *frame) flush() {
 	}
 }
 
-// end writes the hook's query changes to the request, and records and returns err, the hook's error if any. It also
+// endHook writes the hook's query changes to the request, and records and returns err, the hook's error if any. It also
 // ends r, unless the hook has left ctx.waitUntil work for [Scope.Linger].
-func (f *frame) end(r *js.Run, err error) error {
+func (f *frame) endHook(r *js.Run, err error) error {
 	f.refusal.end(f.vm)
 	if q := f.scope.query; q != nil && q.dirty {
 		f.scope.r.URL.RawQuery = q.raw()
@@ -148,13 +150,13 @@ func (f *frame) end(r *js.Run, err error) error {
 	}
 
 	if err != nil {
-		f.scope.breakOff(err)
+		f.scope.markTruncatedIfOpen(err)
 	}
 	if scriptErr, ok := errors.AsType[*js.Error](err); ok {
 		f.scope.failed = scriptErr
 		f.scope.failedOn = f.vm
-		f.dropBags()
-		if !f.scope.wrote {
+		f.discardCustomProps()
+		if !f.scope.headerWritten {
 			f.scope.status = 0 // discard the failed hook's status
 		}
 	}

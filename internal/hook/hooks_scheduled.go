@@ -29,20 +29,20 @@ func RunScheduled(
 
 	info.Late = true
 	s := NewScope(httpwriter.Discard{}, r, info)
-	f := s.bind(vm)
+	f := s.frameOn(vm)
 	f.hook = Scheduled
-	run := vm.StartWith(f.enter(true), Scheduled, f, func() []goja.Value {
+	run := vm.StartWith(f.beginHook(true), Scheduled, f, func() []goja.Value {
 		event := f.cache.rt.NewObject()
 		_ = event.Set("cron", schedule) // cannot fail on a new plain object
 		_ = event.Set("scheduledTime", due.UnixMilli())
-		return []goja.Value{event, f.cache.environment(), f.context()}
+		return []goja.Value{event, f.cache.environment(), f.ctxObject()}
 	})
 
 	var unfinished error
 	if string(vm.Program().Data(strictSchedule)) == "true" {
 		run.RequireFinished(&unfinished)
 	}
-	err = f.finish(run, nil)
+	err = f.finishHook(run, nil)
 	f.background.hookEnded()
 
 	if finishBackground := s.Linger(); finishBackground != nil {

@@ -15,13 +15,13 @@ import (
 
 // runWorker runs a Workers-style fetch(request, env, ctx) method of the default export, in place of requestHandler.
 func (s *Scope) runWorker(vm *js.VM) error {
-	f := s.bind(vm)
+	f := s.frameOn(vm)
 	f.hook = RequestHandler
 	s.unflushed = false
-	run := vm.StartWith(f.enter(true), RequestHandler, f, func() []goja.Value {
-		return []goja.Value{f.webRequest(), f.cache.environment(), f.context()}
+	run := vm.StartWith(f.beginHook(true), RequestHandler, f, func() []goja.Value {
+		return []goja.Value{f.webRequest(), f.cache.environment(), f.ctxObject()}
 	})
-	err := f.finish(run, (*frame).handleWorkerResult)
+	err := f.finishHook(run, (*frame).handleWorkerResult)
 	f.background.hookEnded()
 	return err
 }
@@ -29,7 +29,7 @@ func (s *Scope) runWorker(vm *js.VM) error {
 // webRequest builds the Request object for a Workers-style fetch method, including any changes by earlier hooks.
 func (f *frame) webRequest() *goja.Object {
 	r := f.scope.r
-	f.revealHost()
+	f.noteHostRead()
 	init := fetch.RequestInit{
 		Method: httpmsg.Method(r),
 		URL:    absoluteURL(r),
@@ -65,15 +65,15 @@ func (f *frame) webRequest() *goja.Object {
 // handleWorkerResult handles v, the return value of a Workers-style fetch handler. It must be a Response, but may be
 // missing if the script has already responded through ctx.
 func (f *frame) handleWorkerResult(v goja.Value) error {
-	if native.Missing(v) && (f.scope.wrote || f.scope.status != 0) {
+	if native.Missing(v) && (f.scope.headerWritten || f.scope.status != 0) {
 		return nil
 	}
 
-	hadResponded := f.scope.wrote
-	if err := f.respond(v); err != nil {
+	hadResponded := f.scope.headerWritten
+	if err := f.respondWithResult(v); err != nil {
 		return err
 	}
-	if f.scope.wrote == hadResponded && f.streaming == nil {
+	if f.scope.headerWritten == hadResponded && f.streaming == nil {
 		return &js.TypeError{Message: "fetch returned " + native.TypeName(v) + ", expected a Response"}
 	}
 	return nil

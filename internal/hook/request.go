@@ -45,7 +45,7 @@ func (v *requestView) Get(key string) goja.Value {
 	// A script's own property takes precedence over some built-in ones.
 	if isOverridable(key) && f.scope.info.State.extras != nil &&
 		f.requestBag.has(f, &f.scope.ensureExtras().request, key) {
-		f.markClientRead()
+		f.noteClientDataRead()
 		return f.requestBag.get(f, &f.scope.ensureExtras().request, key)
 	}
 
@@ -63,7 +63,7 @@ func (v *requestView) Get(key string) goja.Value {
 	}
 
 	// Everything but the method and the URL may be specific to the client.
-	f.markClientRead()
+	f.noteClientDataRead()
 	switch key {
 	case "headers":
 		f.requestHeaders.Watcher = v
@@ -215,7 +215,7 @@ func (c *vmCache) requestFunction() goja.Value {
 		return c.callableRequest
 	}
 
-	fn := c.vm.Func("request", 0, func(goja.FunctionCall) goja.Value { return c.current().request() })
+	fn := c.vm.Func("request", 0, func(goja.FunctionCall) goja.Value { return c.currentFrame().request() })
 	c.vm.Must(fn.SetPrototype(c.rt.ToValue(c.requestFields(fn.Prototype())).(*goja.Object)))
 	c.callableRequest = fn
 	return fn
@@ -231,13 +231,13 @@ func (c *vmCache) requestFields(functionProto *goja.Object) goja.Proxy {
 			if v := target.Get(key); v != nil || key == "then" || key == "prototype" {
 				return v
 			}
-			return (*requestView)(c.current()).Get(key)
+			return (*requestView)(c.currentFrame()).Get(key)
 		},
 		Set: func(_ *goja.Object, key string, v, _ goja.Value) bool {
-			return (*requestView)(c.current()).Set(key, v)
+			return (*requestView)(c.currentFrame()).Set(key, v)
 		},
 		Has: func(target *goja.Object, key string) bool {
-			return target.Get(key) != nil || (*requestView)(c.current()).Has(key)
+			return target.Get(key) != nil || (*requestView)(c.currentFrame()).Has(key)
 		},
 	})
 }
@@ -245,22 +245,22 @@ func (c *vmCache) requestFields(functionProto *goja.Object) goja.Proxy {
 //nolint:gochecknoglobals // a table
 var requestMethods = fetchMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		return f.buffer(f.scope.body.read(f))
 	}},
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		v, err := c.parseJSON(f.scope.body.read(f))
 		c.vm.Must(err)
 		return v
 	}},
 	"writeBody": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		f.scope.body.write(f, call.Argument(0))
 		return goja.Undefined()
 	}},
 	"writeJson": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		data := f.stringify("writeJson", call.Argument(0))
 		f.scope.body.replace(f.scope.r, data)
 		f.scope.r.Header["Content-Type"] = []string{"application/json"}

@@ -166,7 +166,7 @@ func (b *requestBody) receive(f *frame) {
 	case b.err == nil:
 		r.Body = replayBody{bytes.NewReader(b.data), src} // forward the bytes as received, before they are decoded
 		b.decode(f, r.Header, limit)
-	case errors.Is(b.err, errLimit):
+	case errors.Is(b.err, errBodyLimit):
 		// Put back what was read, so that the request can still be proxied.
 		r.Body = replayBody{io.MultiReader(bytes.NewReader(b.data), src), src}
 		b.data = nil
@@ -180,9 +180,9 @@ func (b *requestBody) receive(f *frame) {
 // decode removes the content coding from the buffered body.
 func (b *requestBody) decode(f *frame, h http.Header, limit int64) {
 	var err error
-	b.data, err = f.decode(b.data, h["Content-Encoding"], limit)
+	b.data, err = f.decompress(b.data, h["Content-Encoding"], limit)
 	switch {
-	case errors.Is(err, errLimit):
+	case errors.Is(err, errBodyLimit):
 		b.err = tooLarge("request", limit)
 	case err != nil:
 		b.err = &brokenRequestError{err}
@@ -234,18 +234,18 @@ type failedBody struct {
 // Read implements io.Reader.
 func (b failedBody) Read([]byte) (int, error) { return 0, b.err }
 
-// errLimit is returned by readAll when the limit is exceeded.
-var errLimit = errors.New("limit reached")
+// errBodyLimit is returned by readAll when the limit is exceeded.
+var errBodyLimit = errors.New("limit reached")
 
 // readAll reads r to the end. size is the expected length, or -1. If r has more than limit bytes, it returns the bytes
-// read so far and errLimit. A limit of 0 means no limit.
+// read so far and errBodyLimit. A limit of 0 means no limit.
 func readAll(r io.Reader, size, limit int64) ([]byte, error) {
 	if limit <= 0 {
 		return native.ReadAll(r, size)
 	}
 	data, err := native.ReadAll(io.LimitReader(r, limit+1), size)
 	if err == nil && int64(len(data)) > limit {
-		err = errLimit
+		err = errBodyLimit
 	}
 	return data, err
 }

@@ -14,13 +14,13 @@ import (
 // SetOrigin makes service the destination of a Worker's requests to its own host.
 func (s *Scope) SetOrigin(service http.RoundTripper) { s.service = service }
 
-// revealHost is called when a script may see the client's Host, which fetch must distrust from then on. A host that a
+// noteHostRead is called when a script may see the client's Host, which fetch must distrust from then on. A host that a
 // script has set is not the client's.
-func (f *frame) revealHost() {
+func (f *frame) noteHostRead() {
 	s := f.scope
 	s.info.State.hostRead = true
 	if f.origin == nil && (!s.info.State.hostSet() || s.service != nil) {
-		f.origin = &fetch.Origin{URL: absoluteURL(s.r), Route: s.info.Route, Service: s.service, Loops: f.loops}
+		f.origin = &fetch.Origin{URL: absoluteURL(s.r), Route: s.info.Route, Service: s.service, Loops: f.cdnLoop}
 	}
 }
 
@@ -37,7 +37,7 @@ func (f *frame) URLTrace() *weburl.Trace { return f.origin.Trace() }
 
 // url returns request.url, with the changes that scripts have made so far.
 func (f *frame) url() goja.Value {
-	f.revealHost()
+	f.noteHostRead()
 	u := absoluteURL(f.scope.r)
 	if q := f.scope.query; q != nil && q.dirty {
 		u.RawQuery = q.raw()
@@ -63,7 +63,7 @@ func (s sharedScope) Origin() *fetch.Origin { return s.f.origin }
 
 // passThroughOnException implements ctx.passThroughOnException().
 func passThroughOnException(c *vmCache, _ goja.FunctionCall) goja.Value {
-	if f := c.running(); f != nil && f.hook == RequestHandler && !f.background.hasBegun() {
+	if f := c.runningFrame(); f != nil && f.hook == RequestHandler && !f.background.onlyBackgroundRemains() {
 		f.scope.passThrough = true
 	}
 	return goja.Undefined()
@@ -72,7 +72,7 @@ func passThroughOnException(c *vmCache, _ goja.FunctionCall) goja.Value {
 // PassThrough reports whether the request goes to the service after its Worker has ended with err, and prepares it for
 // that. It cannot if the response has begun or a part of the body is gone.
 func (s *Scope) PassThrough(err error) bool {
-	if !s.passThrough || s.wrote {
+	if !s.passThrough || s.headerWritten {
 		return false
 	}
 	if kind := js.KindOf(err); kind != js.Throw && kind != js.Reject {

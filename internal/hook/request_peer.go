@@ -44,7 +44,7 @@ func forwardedSetOf(header string) forwardedSet {
 // NoteForwarded records that the script has read one of the request's X-Forwarded-* headers.
 func (f *frame) NoteForwarded(header string) {
 	f.forwardedRead |= forwardedSetOf(header)
-	if !f.background.hasBegun() { // the script may pass the value to a later hook
+	if !f.background.onlyBackgroundRemains() { // the script may pass the value to a later hook
 		f.scope.info.State.forwardedRead |= f.forwardedRead
 	}
 }

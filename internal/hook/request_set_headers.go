@@ -66,7 +66,7 @@ var _ headers.SetWatcher = (*requestView)(nil)
 
 // state returns the State of the request, or nil in background work, which must not access it.
 func (v *requestView) state() *State {
-	if v.background.hasBegun() {
+	if v.background.onlyBackgroundRemains() {
 		return nil
 	}
 	return v.scope.info.State

@@ -39,7 +39,7 @@ func (v *responseView) Get(key string) goja.Value {
 		}
 		return f.responseHeaders.Open(f.vm, f, f.scope.w.Header())
 	case "headersSent":
-		return f.cache.rt.ToValue(f.scope.wrote)
+		return f.cache.rt.ToValue(f.scope.headerWritten)
 	case "locals":
 		return f.locals.open(f, &f.scope.ensureExtras().locals)
 	case "statusCode":
@@ -124,8 +124,8 @@ func (f *frame) statusArg(what string, v goja.Value) int {
 // setStatus chooses the status; after the header has been sent it has no effect.
 func (f *frame) setStatus(what string, v goja.Value) {
 	status := f.statusArg(what, v)
-	if !f.scope.wrote {
-		f.vm.Must(f.refusal.allow(status))
+	if !f.scope.headerWritten {
+		f.vm.Must(f.refusal.checkStatus(status))
 		f.scope.status = status
 	}
 }
@@ -155,7 +155,7 @@ func (f *frame) write(data []byte) {
 // redirectTo sends a redirect, as http.Redirect does. Relative targets are resolved against the path of the request.
 func (f *frame) redirectTo(target string, status int) {
 	s := f.scope
-	if s.wrote {
+	if s.headerWritten {
 		f.vm.ThrowType("response.redirect: the response has been sent")
 	}
 
@@ -214,7 +214,7 @@ func resolveTarget(from, target string) string {
 
 var responseMethods = map[string]method{
 	"status": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		f.setStatus("response.status", call.Argument(0))
 		return f.response()
 	}},
@@ -224,13 +224,13 @@ var responseMethods = map[string]method{
 	},
 	"end": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		response := sendBody(c, "response.end", call)
-		c.current().scope.responseOpen = false
+		c.currentFrame().scope.responseOpen = false
 		return response
 	}},
 	"json": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		data := f.stringify("response.json", call.Argument(0)) // throws before anything is written
-		isWholeBody := !f.scope.wrote
+		isWholeBody := !f.scope.headerWritten
 		if isWholeBody {
 			f.scope.w.Header()["Content-Type"] = []string{"application/json"}
 		}
@@ -239,12 +239,12 @@ var responseMethods = map[string]method{
 		return f.response()
 	}},
 	"location": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		f.scope.w.Header()["Location"] = []string{headers.Location(headers.Value(c.vm, call.Argument(0)))}
 		return f.response()
 	}},
 	"redirect": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		status := http.StatusTemporaryRedirect
 		if s := f.scope.status; s >= 300 && s <= 399 {
 			status = s
@@ -254,7 +254,7 @@ var responseMethods = map[string]method{
 		return goja.Undefined()
 	}},
 	"redirectPermanent": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		status := http.StatusMovedPermanently
 		f.redirectTo(redirectArgs(f, "redirectPermanent", call, nil), status)
 		return goja.Undefined()
@@ -288,7 +288,7 @@ func redirectArgs(f *frame, what string, call goja.FunctionCall, status *int) st
 
 // sendBody implements response.send and response.end. Without an argument, it sends no body.
 func sendBody(c *vmCache, what string, call goja.FunctionCall) goja.Value {
-	f := c.current()
+	f := c.currentFrame()
 	var data []byte
 	if v := call.Argument(0); len(call.Arguments) > 0 && !goja.IsUndefined(v) {
 		var ok bool

@@ -13,7 +13,7 @@ import (
 
 // setCookie implements response.cookie(name, value, options).
 func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
-	f := c.current()
+	f := c.currentFrame()
 	name := call.Argument(0).String()
 	if !httpguts.ValidHeaderFieldName(name) {
 		f.vm.ThrowType("response.cookie: %q is not a valid cookie name", name)
@@ -176,7 +176,7 @@ func (f *frame) cookieTime(v goja.Value) time.Time {
 
 // getCookie implements response.getCookie(name), which returns a request cookie or null.
 func getCookie(c *vmCache, call goja.FunctionCall) goja.Value {
-	f := c.current()
+	f := c.currentFrame()
 	name := call.Argument(0).String()
 	for _, cookie := range cookiesOf(f.scope.r.Header) {
 		if cookie.Name == name {
@@ -188,7 +188,7 @@ func getCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 
 // getCookies implements response.getCookies(), which returns all request cookies.
 func getCookies(c *vmCache, _ goja.FunctionCall) goja.Value {
-	return c.cookies(cookiesOf(c.current().scope.r.Header))
+	return c.cookies(cookiesOf(c.currentFrame().scope.r.Header))
 }
 
 func (c *vmCache) cookies(list []*http.Cookie) goja.Value {

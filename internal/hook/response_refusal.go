@@ -38,12 +38,12 @@ type refusal struct {
 // Refuse restricts the next hook that runs on vm, because the request has been refused with a status.
 func (s *Scope) Refuse(vm *js.VM, status int) {
 	if !s.info.ServesRefused {
-		s.bind(vm).refusal = &refusal{status: status}
+		s.frameOn(vm).refusal = &refusal{status: status}
 	}
 }
 
-// allow returns an error unless the hook may respond with a status. r may be nil.
-func (r *refusal) allow(status int) error {
+// checkStatus returns an error unless the hook may respond with a status. r may be nil.
+func (r *refusal) checkStatus(status int) error {
 	if r == nil || admission.MayReword(r.status, status) {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (f *frame) Permit() func(context.Context) error {
 	decided, decide := context.WithCancelCause(context.Background())
 	r.heldCalls = append(r.heldCalls, decide)
 	if r.ended {
-		r.claim()
+		r.moveHeldCallsToBackground()
 		r.end(f.vm)
 	} else {
 		// A call is made before its promise reaches ctx.waitUntil, so the check waits until the script yields.
@@ -99,8 +99,8 @@ func (f *frame) Permit() func(context.Context) error {
 // Permit delegates to the frame of the running hook.
 func (s sharedScope) Permit() func(context.Context) error { return s.f.Permit() }
 
-// claim makes the calls that are waiting a part of the background work. r may be nil.
-func (r *refusal) claim() {
+// moveHeldCallsToBackground makes the calls that are waiting a part of the background work. r may be nil.
+func (r *refusal) moveHeldCallsToBackground() {
 	if r != nil {
 		r.claimed = len(r.heldCalls)
 	}

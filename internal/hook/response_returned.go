@@ -18,11 +18,11 @@ var errUpgrade = errors.New(
 	"the response has the status 101, but the request is not a WebSocket handshake for this hook",
 )
 
-// respond handles v, the return value of a hook. If v is a Response, it becomes the response to the client. If the
-// script generates the body as a stream, the body is sent before the hook ends. The response header is then held back
-// until the first chunk, so that the client still gets an error response if the script fails earlier. Any other
+// respondWithResult handles v, the return value of a hook. If v is a Response, it becomes the response to the client.
+// If the script generates the body as a stream, the body is sent before the hook ends. The response header is then held
+// back until the first chunk, so that the client still gets an error response if the script fails earlier. Any other
 // Response is saved in s.pendingResponse for SendRest to send.
-func (f *frame) respond(v goja.Value) error {
+func (f *frame) respondWithResult(v goja.Value) error {
 	s := f.scope
 	answer, err := fetch.AnswerOf(s.r.Context(), v)
 	if answer == nil && err == nil {
@@ -32,8 +32,8 @@ func (f *frame) respond(v goja.Value) error {
 		return err
 	}
 
-	err = f.refusal.allow(answer.Status)
-	if s.wrote {
+	err = f.refusal.checkStatus(answer.Status)
+	if s.headerWritten {
 		err = errors.New("the hook returned a response after it had sent one")
 	}
 	if err != nil {
@@ -51,7 +51,7 @@ func (f *frame) respond(v goja.Value) error {
 	switch {
 	case !answer.Scripted():
 		s.addHeader(answer)
-		s.wrote = true
+		s.headerWritten = true
 		s.pendingResponse = answer
 	case s.r.Method != http.MethodHead && bodyAllowed(answer.Status):
 		sent := answer.Pump(f.vm, func(data []byte) error { return f.writeChunk(answer, data) })
@@ -93,7 +93,7 @@ func mergeHeader(h, response http.Header) {
 
 // beginStream sends the header of a script-generated response, once.
 func (s *Scope) beginStream(a *fetch.Answer) {
-	if !s.wrote {
+	if !s.headerWritten {
 		s.addHeader(a)
 		s.writeHeaderWithLength(s.status, a.Size)
 	}
@@ -103,7 +103,7 @@ func (s *Scope) beginStream(a *fetch.Answer) {
 // it may have meant to reject the request. Other hooks get a warning, once per VM.
 func (f *frame) checkUnused(v goja.Value) error {
 	obj, _ := v.(*goja.Object)
-	responded := f.scope.wrote || f.scope.status != 0
+	responded := f.scope.headerWritten || f.scope.status != 0
 	returnedWriter := obj != nil && obj == f.responseObj // as in "return ctx.response()"
 
 	switch {
@@ -142,7 +142,7 @@ func (f *frame) awaitStream(r *js.Run) error {
 	switch {
 	case err == nil:
 		f.scope.beginStream(answer) // in case the body was empty
-	case !f.scope.wrote:
+	case !f.scope.headerWritten:
 		return err
 	default:
 		f.scope.truncatedBy = err
@@ -156,7 +156,7 @@ func (f *frame) awaitStream(r *js.Run) error {
 // writeChunk writes and flushes one chunk of a script-generated body.
 func (f *frame) writeChunk(answer *fetch.Answer, data []byte) error {
 	// From the first chunk on, a disconnect cancels the stream instead of the hook.
-	if !f.scope.wrote && f.background != nil && f.background.cancel != nil {
+	if !f.scope.headerWritten && f.background != nil && f.background.cancel != nil {
 		settle := js.Subscribe(f.vm)
 		f.background.onDisconnect(func() { settle(func() { answer.Cancel(f.vm) }) })
 	}

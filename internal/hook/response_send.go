@@ -26,7 +26,7 @@ func (s *Scope) SendRest() error {
 		defer u.end()
 	}
 
-	if !s.wrote || (answer != nil && answer.Buffered()) {
+	if !s.headerWritten || (answer != nil && answer.Buffered()) {
 		u.await(true) // finish the upload first: many clients stop sending once they have the whole response
 	}
 
@@ -38,7 +38,7 @@ func (s *Scope) SendRest() error {
 		err = s.send(answer)
 	}
 
-	responded := err == nil && s.wrote
+	responded := err == nil && s.headerWritten
 	if responded && u.isPending() && u.workDone != nil {
 		_ = http.NewResponseController(s.w).Flush() // flushing may be unsupported
 		u.await(false)

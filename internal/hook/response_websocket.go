@@ -14,7 +14,7 @@ import (
 // MayUpgrade reports whether the running hook is requestHandler and the request is a WebSocket handshake. Only then may
 // the script forward the handshake with fetch().
 func (f *frame) MayUpgrade() bool {
-	if f.hook != RequestHandler || f.background.hasBegun() {
+	if f.hook != RequestHandler || f.background.onlyBackgroundRemains() {
 		return false
 	}
 	r := f.scope.r

@@ -30,12 +30,12 @@ type Scope struct {
 	query           *queryParams
 	addedHeaders    http.Header // see Added
 
-	wrote            bool // the response header has been written
+	headerWritten    bool // the response header has been written
 	responseOpen     bool // a script has written to the response without ending it
 	unflushed        bool // the running hook has written something that is not flushed
 	pathSet, hostSet bool
 	passThrough      bool // the Worker has called ctx.passThroughOnException
-	readClient       bool // a hook may have read more than the method and URL
+	readClientData   bool // a hook may have read more than the method and URL
 
 	// failed is the most recent hook error. failedOn is the VM that threw it, the only one on which failed.Value is
 	// valid.
@@ -56,7 +56,7 @@ func NewScope(w http.ResponseWriter, r *http.Request, info Info) *Scope {
 }
 
 // Answered reports whether a script has started the response.
-func (s *Scope) Answered() bool { return s.wrote }
+func (s *Scope) Answered() bool { return s.headerWritten }
 
 // PathChanged reports whether a script has set request.path. If so, the route's pattern need not be stripped from the
 // path.
@@ -69,10 +69,10 @@ func (s *Scope) HostChanged() bool { return s.hostSet }
 // Broken returns the error that kept a script from completing a response that it had started, or nil.
 func (s *Scope) Broken() error { return s.truncatedBy }
 
-// breakOff handles a hook's failure. If the script had started a response body without ending it, breakOff stores err
-// in s.truncatedBy to mark the response as truncated.
-func (s *Scope) breakOff(err error) {
-	unfinished := s.wrote && s.responseOpen
+// markTruncatedIfOpen handles a hook's failure. If the script had started a response body without ending it,
+// markTruncatedIfOpen stores err in s.truncatedBy to mark the response as truncated.
+func (s *Scope) markTruncatedIfOpen(err error) {
+	unfinished := s.headerWritten && s.responseOpen
 	if unfinished && s.r.Method != http.MethodHead && bodyAllowed(cmp.Or(s.status, http.StatusOK)) {
 		s.truncatedBy = err
 	}
@@ -89,7 +89,7 @@ func (s *Scope) ID() string {
 // writeHeader sends the response header, unless it has been sent already. It uses the status that the script set, or
 // else the fallback status.
 func (s *Scope) writeHeader(fallback int) {
-	if s.wrote {
+	if s.headerWritten {
 		return
 	}
 	s.writeHeaderWithLength(cmp.Or(s.status, fallback), -1)
@@ -97,7 +97,7 @@ func (s *Scope) writeHeader(fallback int) {
 
 // writeHeaderWithLength sends the response header for a body of the given length, or -1 if unknown.
 func (s *Scope) writeHeaderWithLength(status int, length int64) {
-	s.wrote = true
+	s.headerWritten = true
 	header := s.w.Header()
 
 	for _, name := range Framing {

@@ -24,8 +24,8 @@ type frame struct {
 	cache *vmCache
 
 	hook       int               // the index in Hooks of the running or last hook
-	loops      []string          // see Loops
-	origin     *fetch.Origin     // see revealHost
+	cdnLoop    []string          // see Loops
+	origin     *fetch.Origin     // see noteHostRead
 	peer       *fetch.Peer       // see Peer
 	background *backgroundWork   // the hook's background work, or nil
 	streaming  *streamedResponse // the response that the script is still streaming, or nil
@@ -44,8 +44,8 @@ type frame struct {
 	locals, ctxBag, requestBag, responseBag bag
 }
 
-// bind returns the frame for vm, reusing the previous one if the VM is the same.
-func (s *Scope) bind(vm *js.VM) *frame {
+// frameOn returns the frame for vm, reusing the previous one if the VM is the same.
+func (s *Scope) frameOn(vm *js.VM) *frame {
 	if s.frame != nil && s.frame.vm == vm {
 		return s.frame
 	}
@@ -74,7 +74,7 @@ func (f *frame) Namespace() string {
 
 // Loops returns the request's CDN-Loop header as of the start of the hook. It is saved because background work must
 // not access the request.
-func (f *frame) Loops() []string { return f.loops }
+func (f *frame) Loops() []string { return f.cdnLoop }
 
 // sharedScope is what vm.Scope returns when a pending callback from an earlier request runs in the middle of the
 // current request's hook, whose frame is f. The callback can access the current request only through objects that the
@@ -129,18 +129,18 @@ func (f *frame) Table() uint64 { return f.scope.info.State.Table }
 func (s sharedScope) Table() uint64 { return s.f.Table() }
 
 // Loops returns the CDN-Loop header of the running hook's request.
-func (s sharedScope) Loops() []string { return s.f.loops }
+func (s sharedScope) Loops() []string { return s.f.cdnLoop }
 
 // Check implements [headers.AccessChecker]. It throws unless f is its VM's current frame and the request is still
 // available.
 func (f *frame) Check() {
-	if !f.isRunning() || f.background.hasBegun() {
+	if !f.isRunning() || f.background.onlyBackgroundRemains() {
 		f.vm.ThrowType("request is finished")
 	}
 }
 
 // isRunning reports whether f is its VM's current frame.
-func (f *frame) isRunning() bool { return f.cache.running() == f }
+func (f *frame) isRunning() bool { return f.cache.runningFrame() == f }
 
 // object wraps a Go implementation of goja.DynamicObject in a JavaScript object on f's VM.
 func (f *frame) object(view goja.DynamicObject) *goja.Object {
@@ -221,15 +221,16 @@ func (b *bag) close(f *frame, saved *[]byte) {
 	*saved = data
 }
 
-// hasOpenBags reports whether the running hook has accessed custom properties, which closeBags must then save.
-func (f *frame) hasOpenBags() bool {
+// hasUnsavedCustomProps reports whether the running hook has accessed custom properties, which saveCustomProps must
+// then save.
+func (f *frame) hasUnsavedCustomProps() bool {
 	return f.locals.obj != nil || f.ctxBag.obj != nil || f.requestBag.obj != nil || f.responseBag.obj != nil
 }
 
-// closeBags saves the custom properties of ctx, request, response and response.locals as JSON for later hooks. It may
-// run script code (toJSON, getters).
-func (f *frame) closeBags() {
-	if !f.hasOpenBags() {
+// saveCustomProps saves the custom properties of ctx, request, response and response.locals as JSON for later hooks. It
+// may run script code (toJSON, getters).
+func (f *frame) saveCustomProps() {
+	if !f.hasUnsavedCustomProps() {
 		return
 	}
 	f.locals.close(f, &f.scope.ensureExtras().locals)
@@ -238,8 +239,9 @@ func (f *frame) closeBags() {
 	f.responseBag.close(f, &f.scope.ensureExtras().response)
 }
 
-// dropBags discards a failed hook's unsaved changes to the custom properties of ctx, request, response and locals.
-func (f *frame) dropBags() {
+// discardCustomProps discards a failed hook's unsaved changes to the custom properties of ctx, request, response and
+// locals.
+func (f *frame) discardCustomProps() {
 	f.locals = bag{}
 	f.ctxBag = bag{}
 	f.requestBag = bag{}

@@ -16,7 +16,7 @@ func (f *frame) NoteLookup(id string) {
 // MayHaveLookedUp is false if no hook of the request has looked up the id. Background work cannot tell, because it
 // must not access the request.
 func (f *frame) MayHaveLookedUp(id string) bool {
-	if f.background.hasBegun() {
+	if f.background.onlyBackgroundRemains() {
 		return true
 	}
 	ids := f.scope.ensureExtras().lookups
@@ -26,7 +26,7 @@ func (f *frame) MayHaveLookedUp(id string) bool {
 // NoteCanaryValue keeps the response out of caches, because the hook has read a value that only the clients of a canary
 // may get. On a route that the canary does not affect, both groups use the same cache entries.
 func (f *frame) NoteCanaryValue() {
-	if !f.background.hasBegun() && f.scope.info.Record != nil {
+	if !f.background.onlyBackgroundRemains() && f.scope.info.Record != nil {
 		f.scope.info.Record.MarkPersonal()
 	}
 }

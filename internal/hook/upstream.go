@@ -147,33 +147,33 @@ func (c *vmCache) parseUpstreamJSON(data []byte) (goja.Value, error) {
 //nolint:gochecknoglobals // a table
 var upstreamMethods = fetchMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		return f.mustUpstream().read(f, func(data []byte) (goja.Value, error) { return f.buffer(data), nil })
 	}},
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		return f.mustUpstream().read(f, c.parseUpstreamJSON)
 	}},
 	"writeBody": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		f.mustUpstream().write(f.bytesArg("writeBody", call.Argument(0)))
 		return f.upstream()
 	}},
 	"writeJson": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		up := f.mustUpstream()
 		up.write(f.stringify("writeJson", call.Argument(0)))
 		up.resp.Header["Content-Type"] = []string{"application/json"}
 		return f.upstream()
 	}},
 	"status": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		f.mustUpstream().statusReads.noteCall()
 		f.up.setStatus(f.statusArg("upstream.status", call.Argument(0)))
 		return f.upstream()
 	}},
 	"redirect": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		status := http.StatusTemporaryRedirect
 		if s := f.mustUpstream().resp.StatusCode; f.up.isScriptStatus(s) && s >= 300 && s <= 399 {
 			status = s
@@ -183,14 +183,14 @@ var upstreamMethods = fetchMethods(map[string]method{
 		return goja.Undefined()
 	}},
 	"redirectPermanent": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		f.mustUpstream().redirect(
 			f, redirectArgs(f, "upstream.redirectPermanent", call, nil), http.StatusMovedPermanently,
 		)
 		return goja.Undefined()
 	}},
 	"query": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		f := c.current()
+		f := c.currentFrame()
 		var p queryParams
 		if r := f.mustUpstream().resp.Request; r != nil {
 			p.list = parseQuery(r.URL.RawQuery)
@@ -198,7 +198,7 @@ var upstreamMethods = fetchMethods(map[string]method{
 		return f.newQueryObject(&p)
 	}},
 	"cookie": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		return c.cookies(setCookiesOf(c.current().mustUpstream().resp.Header))
+		return c.cookies(setCookiesOf(c.currentFrame().mustUpstream().resp.Header))
 	}},
 }, func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
 	return f.mustUpstream().read(f, convert)

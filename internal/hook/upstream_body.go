@@ -31,11 +31,11 @@ type upstreamResponse struct {
 	contentType string           // the type of the whole body, or "" if it is unknown
 	partial     *partialResponse // nil if the response is whole
 
-	load      *bodyLoad    // the result of reading src; nil until a script needs the body
-	waiters   []func()     // called on the VM's event loop once the body is loaded
-	deliver   func(func()) // resumes the hook that is waiting for Deliver
-	decoded   []byte
-	isDecoded bool // decoded is valid
+	load           *bodyLoad    // the result of reading src; nil until a script needs the body
+	waiters        []func()     // called on the VM's event loop once the body is loaded
+	settleDelivery func(func()) // resumes the hook that is waiting for Deliver
+	decoded        []byte
+	isDecoded      bool // decoded is valid
 
 	written  []byte        // the script's replacement body
 	stream   io.ReadCloser // the body of a returned Response, if it can be read without the VM
@@ -176,7 +176,7 @@ func (up *upstreamResponse) read(f *frame, convert func([]byte) (goja.Value, err
 	switch {
 	case up.src == nil: // the body will come through ResponseRun.Deliver
 		up.load = &bodyLoad{done: make(chan struct{})}
-		up.deliver = settle
+		up.settleDelivery = settle
 	case up.load == nil:
 		up.startLoad(f, func() { settle(up.wake) })
 	default: // readNow has already started the read
@@ -235,7 +235,7 @@ func (up *upstreamResponse) content(f *frame) ([]byte, error) {
 		return up.written, nil
 	case !bodyAllowed(up.status) && up.load == nil: // in particular, the upgraded connection of a 101 is never read
 		return nil, nil
-	case errors.Is(up.load.err, errLimit):
+	case errors.Is(up.load.err, errBodyLimit):
 		return nil, tooLarge("upstream", up.limit)
 	case up.load.err != nil:
 		return nil, &brokenBodyError{up.load.err}
@@ -256,9 +256,9 @@ func (up *upstreamResponse) decodeBody(f *frame, raw []byte) (_ []byte, err erro
 		}
 	}
 
-	data, err := f.decodeResponse(raw, up.encoding, up.limit)
+	data, err := f.decompressResponse(raw, up.encoding, up.limit)
 	switch {
-	case errors.Is(err, errLimit):
+	case errors.Is(err, errBodyLimit):
 		return nil, tooLarge("upstream", up.limit)
 	case err != nil:
 		return nil, &brokenBodyError{err}
@@ -374,7 +374,7 @@ func (b *loadedBody) Read(p []byte) (int, error) {
 		switch buffered := bytes.NewReader(b.load.raw); {
 		case b.load.err == nil:
 			b.r = buffered
-		case errors.Is(b.load.err, errLimit):
+		case errors.Is(b.load.err, errBodyLimit):
 			b.r = io.MultiReader(buffered, b.src)
 		default:
 			b.r = io.MultiReader(buffered, failedBody{b.src, b.load.err})

@@ -126,7 +126,7 @@ type limitedBuffer struct {
 func (b *limitedBuffer) Write(p []byte) (int, error) {
 	if b.limit > 0 && int64(len(b.data)+len(p)) > b.limit {
 		b.exceeded = true
-		return 0, errLimit
+		return 0, errBodyLimit
 	}
 
 	b.budget.Add(len(p))

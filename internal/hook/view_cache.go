@@ -59,10 +59,10 @@ func newVMCache(vm *js.VM) *vmCache {
 	}
 }
 
-// running returns the frame of the running hook, or nil. If the VM is running a pending callback from an earlier
+// runningFrame returns the frame of the running hook, or nil. If the VM is running a pending callback from an earlier
 // request, it returns the frame only if c has served no request but the current one. Without this check, the callback
 // could call a method that it saved from c during its own request, and the method would act on the current request.
-func (c *vmCache) running() *frame {
+func (c *vmCache) runningFrame() *frame {
 	switch scope := c.vm.Scope().(type) {
 	case *frame:
 		return scope
@@ -74,10 +74,10 @@ func (c *vmCache) running() *frame {
 	return nil
 }
 
-// current returns the frame of the running hook, and throws if there is none.
-func (c *vmCache) current() *frame {
-	f := c.running()
-	if f == nil || f.cache != c || f.background.hasBegun() {
+// currentFrame returns the frame of the running hook, and throws if there is none.
+func (c *vmCache) currentFrame() *frame {
+	f := c.runningFrame()
+	if f == nil || f.cache != c || f.background.onlyBackgroundRemains() {
 		c.vm.ThrowType("request is finished")
 	}
 	return f

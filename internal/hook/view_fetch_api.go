@@ -21,7 +21,7 @@ func fetchMethods(
 ) map[string]method {
 	add := func(name, writer string, convert func(*vmCache, []byte) (goja.Value, error)) {
 		table[name] = method{Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-			f := c.current()
+			f := c.currentFrame()
 			if len(call.Arguments) > 0 { // as with ctx.response().json(value)
 				c.vm.ThrowType("%s: expected no argument, because it reads the body; to replace it, call "+writer, name)
 			}

@@ -100,7 +100,7 @@ type attemptResult struct {
 
 // judgeFailure returns the result of an attempt that got no response, and the error for its request.
 func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, error) {
-	upload := x.timeouts.upload.settledProgress(ctx)
+	upload := x.timeouts.upload.progressAfterPendingRead(ctx)
 	if result, ok := judgeUpload(ctx, upload); ok {
 		return result, upload.err
 	}
@@ -231,7 +231,7 @@ func (x *Exchange) judgeStatus(status int) attemptResult {
 // judgeBody returns the result of an attempt whose response header was acceptable, by how the response body has ended.
 func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResult {
 	result := x.judgeStatus(body.status)
-	upload := x.timeouts.upload.settledProgress(ctx)
+	upload := x.timeouts.upload.progressAfterPendingRead(ctx)
 	switch {
 	case body.grpc != nil: // a gRPC call has failed
 		result = x.judgeGRPC(body.grpc)

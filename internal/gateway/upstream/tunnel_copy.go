@@ -13,14 +13,14 @@ var tunnelBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }} //
 // borrows a large one while there is more to read.
 func passAny(to io.Writer, from io.Reader) error {
 	small := make([]byte, 1<<10)
-	for more := false; ; {
+	for lastReadWasFull := false; ; {
 		var err error
-		if more {
+		if lastReadWasFull {
 			large := tunnelBuffers.Get().(*[32 << 10]byte)
-			more, err = passOnce(to, from, large[:])
+			lastReadWasFull, err = copyOneRead(to, from, large[:])
 			tunnelBuffers.Put(large)
 		} else {
-			more, err = passOnce(to, from, small)
+			lastReadWasFull, err = copyOneRead(to, from, small)
 		}
 
 		if errors.Is(err, io.EOF) {
@@ -32,8 +32,8 @@ func passAny(to io.Writer, from io.Reader) error {
 	}
 }
 
-// passOnce copies the result of one read, and reports whether that filled the buffer.
-func passOnce(to io.Writer, from io.Reader, buf []byte) (full bool, _ error) {
+// copyOneRead copies the result of one read, and reports whether that filled the buffer.
+func copyOneRead(to io.Writer, from io.Reader, buf []byte) (full bool, _ error) {
 	n, err := from.Read(buf)
 	if n > 0 {
 		if _, err := to.Write(buf[:n]); err != nil {

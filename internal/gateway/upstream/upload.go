@@ -24,7 +24,7 @@ type upload struct {
 	remaining int64 // in bytes, or negative if the length is unknown
 
 	mu         sync.Mutex
-	limit      time.Duration // for one read; 0 if there is none, or no longer
+	stallLimit time.Duration // for one read; 0 if there is none, or no longer
 	timer      *time.Timer
 	reading    bool
 	paused     bool      // a read has taken at least longWait
@@ -74,11 +74,11 @@ func (u *upload) beginRead() error {
 
 	u.reading = true
 	u.lastActive = time.Now()
-	if u.limit > 0 {
+	if u.stallLimit > 0 {
 		if u.timer == nil {
-			u.timer = time.AfterFunc(u.limit, u.cutIfStalled)
+			u.timer = time.AfterFunc(u.stallLimit, u.cutIfStalled)
 		} else {
-			u.timer.Reset(u.limit)
+			u.timer.Reset(u.stallLimit)
 		}
 	}
 	return nil
@@ -107,13 +107,13 @@ func (u *upload) cutIfStalled() {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	stalled := u.reading && u.limit != 0 && time.Since(u.lastActive) >= u.limit
+	stalled := u.reading && u.stallLimit != 0 && time.Since(u.lastActive) >= u.stallLimit
 	if !stalled || u.err != nil {
 		return
 	}
 
 	u.err = &httpmsg.StatusError{
-		Status: http.StatusGatewayTimeout, Err: fmt.Errorf("%w for %s", httpmsg.ErrStalled, u.limit),
+		Status: http.StatusGatewayTimeout, Err: fmt.Errorf("%w for %s", httpmsg.ErrStalled, u.stallLimit),
 	}
 	// A deadline in the past ends the pending read.
 	if u.w == nil || http.NewResponseController(u.w).SetReadDeadline(time.Unix(1, 0)) != nil {
@@ -125,7 +125,7 @@ func (u *upload) cutIfStalled() {
 func (u *upload) stallsAt() time.Time {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.lastActive.Add(u.limit)
+	return u.lastActive.Add(u.stallLimit)
 }
 
 // removeStallLimit lets the upload pause for any time, as a two-way stream may.
@@ -135,7 +135,7 @@ func (u *upload) removeStallLimit() {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.limit = 0
+	u.stallLimit = 0
 	if u.timer != nil {
 		u.timer.Stop()
 	}
@@ -170,10 +170,10 @@ func (u *upload) progress() uploadProgress {
 	}
 }
 
-// settledProgress is like progress, but if the request is canceled, it waits briefly for a long pending read to return.
-// Over HTTP/1.1, a read that fails cancels the request just before it returns, and only its error distinguishes the
-// server's timeout from a client that has left.
-func (u *upload) settledProgress(ctx context.Context) uploadProgress {
+// progressAfterPendingRead is like progress, but if the request is canceled, it waits briefly for a long pending read
+// to return. Over HTTP/1.1, a read that fails cancels the request just before it returns, and only its error
+// distinguishes the server's timeout from a client that has left.
+func (u *upload) progressAfterPendingRead(ctx context.Context) uploadProgress {
 	if u == nil || u.w == nil || ctx.Err() == nil {
 		return u.progress()
 	}

@@ -8,8 +8,8 @@ import (
 
 // These errors say which timeout has ended an attempt.
 var (
-	errTimeout      error = timeoutError("requestTimeout")
-	errTotalTimeout error = timeoutError("totalTimeout")
+	errRequestTimeout error = timeoutError("requestTimeout")
+	errTotalTimeout   error = timeoutError("totalTimeout")
 )
 
 // timeoutError is the name of the service's field whose timeout has passed.
@@ -36,8 +36,8 @@ func (t *timeouts) deadline() (time.Time, bool) {
 	return t.upload.progress().lastActiveOr(t.since).Add(t.total), true
 }
 
-// overdue reports whether totalTimeout has passed.
-func (t *timeouts) overdue() bool {
+// totalTimeoutPassed reports whether totalTimeout has passed.
+func (t *timeouts) totalTimeoutPassed() bool {
 	deadline, ok := t.deadline()
 	return ok && !time.Now().Before(deadline)
 }
@@ -48,7 +48,7 @@ func (t *timeouts) attemptDeadline(began time.Time) (time.Time, error) {
 	if deadline, ok := t.deadline(); ok && (t.attempt == 0 || !requestDeadline.Before(deadline)) {
 		return deadline, errTotalTimeout
 	}
-	return requestDeadline, errTimeout
+	return requestDeadline, errRequestTimeout
 }
 
 // watchdog cancels an attempt that has timed out.
@@ -63,8 +63,8 @@ type watchdog struct {
 	err     error // set when it fires
 }
 
-// watch returns the context of an attempt, and its watchdog or nil.
-func (t *timeouts) watch(ctx context.Context, began time.Time) (context.Context, *watchdog) {
+// startWatchdog returns the context of an attempt, and its watchdog or nil.
+func (t *timeouts) startWatchdog(ctx context.Context, began time.Time) (context.Context, *watchdog) {
 	if t.attempt == 0 && t.total == 0 {
 		return ctx, nil
 	}
@@ -79,12 +79,13 @@ func (t *timeouts) watch(ctx context.Context, began time.Time) (context.Context,
 	due, _ := t.attemptDeadline(began)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.timer = time.AfterFunc(due.Sub(began), w.check)
+	w.timer = time.AfterFunc(due.Sub(began), w.cancelIfOverdue)
 	return ctx, w
 }
 
-// check runs when the timer fires. It cancels the attempt, unless the upload has moved the deadline in the meantime.
-func (w *watchdog) check() {
+// cancelIfOverdue runs when the timer fires. It cancels the attempt, unless the upload has moved the deadline in the
+// meantime.
+func (w *watchdog) cancelIfOverdue() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stopped {
