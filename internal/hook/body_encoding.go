@@ -23,7 +23,7 @@ func decompress(raw []byte, encodings []string, limit int64, bodies *js.Bodies) 
 	}
 
 	for _, name := range codings {
-		raw, err = readAll(bodies.Reader(fetch.Decode(bytes.NewReader(raw), name)), -1, limit)
+		raw, err = readAll(bodies.Reader(fetch.Decode(bytes.NewReader(raw), name)), -1, limit) // -1: the length is unknown
 		if err != nil {
 			return nil, err
 		}
@@ -32,7 +32,7 @@ func decompress(raw []byte, encodings []string, limit int64, bodies *js.Bodies) 
 	return raw, nil
 }
 
-// decompress calls [decode], and charges the decoded bytes to the running hook's memory budget.
+// decompress calls the function [decompress], and charges the result to the running hook's memory budget.
 func (f *frame) decompress(raw []byte, encodings []string, limit int64) ([]byte, error) {
 	if len(encodings) == 0 {
 		return raw, nil
@@ -40,8 +40,8 @@ func (f *frame) decompress(raw []byte, encodings []string, limit int64) ([]byte,
 	return f.runDecoder(func(bodies *js.Bodies) ([]byte, error) { return decompress(raw, encodings, limit, bodies) })
 }
 
-// decompressResponse is decode for an upstream's body. It also knows Brotli, so that the Accept-Encoding of browsers
-// can be forwarded as it is.
+// decompressResponse is decompress for an upstream's body. It also knows Brotli, so that the Accept-Encoding of
+// browsers can be forwarded as it is.
 func (f *frame) decompressResponse(raw []byte, encodings []string, limit int64) ([]byte, error) {
 	if len(raw) == 0 || len(encodings) != 1 || !strings.EqualFold(encodings[0], "br") {
 		return f.decompress(raw, encodings, limit)
@@ -51,7 +51,7 @@ func (f *frame) decompressResponse(raw []byte, encodings []string, limit int64) 
 	})
 }
 
-// runDecoder runs a decoder while the script waits.
+// runDecoder runs a decoder without charging its time to the script's CPU limit.
 func (f *frame) runDecoder(run func(*js.Bodies) ([]byte, error)) (data []byte, err error) {
 	bodies := f.vm.Bodies()
 	f.vm.Blocking(func() {

@@ -8,16 +8,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 )
 
-// ctxView is the object that every hook gets as its first argument.
+// ctxView is the object that every hook gets as its first argument. It is the request's state on one VM (a [frame]),
+// with the methods of a JavaScript object. Properties that scripts add are kept in ctxBag.
 type ctxView frame
 
 var _ goja.DynamicObject = (*ctxView)(nil)
 
-// Get implements goja.DynamicObject.
+// Get implements goja.DynamicObject. It looks for a built-in property, then for a method, and then for a property that
+// a script has added.
 func (v *ctxView) Get(key string) goja.Value {
 	f := (*frame)(v)
 	if key != "waitUntil" || !f.isRunning() { // background work may still use ctx.waitUntil, but no other property
-		f.Check()
+		f.Check() // throws if the request is finished
 	}
 
 	// The listed properties reveal nothing about the client by themselves.
@@ -58,7 +60,7 @@ func (v *ctxView) Get(key string) goja.Value {
 func (f *frame) noteClientDataRead() {
 	f.scope.readClientData = f.scope.readClientData || f.hook != RequestHandler
 	if f.hook == RequestModifier || f.hook == FetchUpstream {
-		f.scope.info.State.Examined = true
+		f.scope.info.State.Examined = true // caches may then store only public responses
 	}
 }
 

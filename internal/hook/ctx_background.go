@@ -18,9 +18,9 @@ type backgroundWork struct {
 	run      *js.Run // the call that continues in the background; nil until the hook ends
 	promises []goja.Value
 
-	// The next three fields matter only if frame.enter gave the hook a context that can outlive the request. Calling
-	// cancel cancels that context. By default, a context.AfterFunc calls cancel when the request is canceled. To
-	// prevent that, either set survivesDisconnect or call stopCancelOnDisconnect, which is the AfterFunc's stop
+	// The next three fields matter only if frame.beginHook gave the hook a context that can outlive the request.
+	// Calling cancel cancels that context. By default, a context.AfterFunc calls cancel when the request is canceled.
+	// To prevent that, either set survivesDisconnect or call stopCancelOnDisconnect, which is the AfterFunc's stop
 	// function.
 	cancel                 context.CancelCauseFunc
 	stopCancelOnDisconnect func() bool
@@ -36,6 +36,8 @@ func (f *frame) beginHook(detachable bool) context.Context {
 	f.background = nil
 	f.claimsObj = nil
 	f.consumerObj = nil
+
+	// These are copied for background work, which must not access the request.
 	f.cdnLoop = f.scope.r.Header["Cdn-Loop"]
 	f.forwardedRead = f.scope.info.State.forwardedRead
 	if f.scope.info.State.hostRead { // an earlier hook may have passed the host on
@@ -46,6 +48,7 @@ func (f *frame) beginHook(detachable bool) context.Context {
 		return requestCtx
 	}
 
+	// The context is canceled with the request, unless the hook has asked by then to survive a disconnect.
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(requestCtx))
 	bg := &backgroundWork{f: f, cancel: cancel}
 	bg.stopCancelOnDisconnect = context.AfterFunc(requestCtx, func() {
@@ -84,7 +87,7 @@ func (bg *backgroundWork) onDisconnect(fn func()) {
 }
 
 // hookEnded is called when the hook has ended, and stops watching for a client disconnect. If no background work
-// follows, it also cancels the hook's context. l may be nil.
+// follows, it also cancels the hook's context. bg may be nil.
 func (bg *backgroundWork) hookEnded() {
 	if bg == nil {
 		return
@@ -119,8 +122,8 @@ func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 	}
 
 	switch js.KindOf(err) {
-	case 0, js.Throw, js.Reject:
-		bg.f.Peer()
+	case 0, js.Throw, js.Reject: // 0 means no error
+		bg.f.Peer() // records who sent the request, while that is still accessible
 		bg.run = r
 		bg.f.scope.background = bg
 		bg.f.bufferUpload(err != nil)
@@ -132,7 +135,7 @@ func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 }
 
 // onlyBackgroundRemains reports whether the hook has ended and only its ctx.waitUntil work remains. From then on,
-// scripts must not access the request. l may be nil.
+// scripts must not access the request. bg may be nil.
 func (bg *backgroundWork) onlyBackgroundRemains() bool { return bg != nil && bg.run != nil }
 
 // Lingers reports whether the last hook left background work on its VM. If so, no other hook can run on that VM.
@@ -152,7 +155,7 @@ func (s *Scope) Linger() (finish func() error) {
 	return bg.finish
 }
 
-// finish awaits the ctx.waitUntil promises, including any added meanwhile, and then ends l.run. It stops waiting when
+// finish awaits the ctx.waitUntil promises, including any added meanwhile, and then ends bg.run. It stops waiting when
 // the hook's timeout expires. It returns the failures, joined.
 func (bg *backgroundWork) finish() error {
 	defer bg.cancelContext()

@@ -40,7 +40,7 @@ func (c *vmCache) toStoredValue(key string, v goja.Value) storedValue {
 	}
 
 	obj, isObject := v.(*goja.Object)
-	if c.vm.HasDigits(v) {
+	if c.vm.HasDigits(v) { // a parsed number whose exact digits only JSON preserves
 		return c.toStoredJSON(v)
 	}
 	if !isObject {

@@ -13,16 +13,21 @@
 // Matching requests, choosing modules, borrowing VMs, proxying and mapping errors to status codes are left to
 // internal/gateway. This package does not depend on Caddy, the store or how scripts are compiled.
 //
-// # Source files
+// # Where to find what
 //
 // A file's name begins with its subject:
 //
-//   - hooks: the table of hooks, and running each of them
-//   - scope: the state of one request
-//   - ctx: the ctx object, its values and background work
-//   - request: the request and its body
-//   - response: the response that a script writes or returns
-//   - upstream: the upstream's response in responseModifier
-//   - body: decoding compressed request and response bodies
-//   - view: what the JavaScript objects share
+//   - The table of hooks: hooks.go. Running them: hooks_run.go, and hooks_*.go for authenticate, fetchUpstream,
+//     responseModifier, scheduled and the fetch handler of a Worker
+//   - What the gateway and all scripts share about a request: scope*.go
+//   - The ctx object: ctx.go. ctx.get and ctx.set: ctx_values.go. ctx.waitUntil: ctx_background.go
+//   - ctx.request(), with its body, query, host and TLS details, and sending it on with fetch: request*.go
+//   - The response that a script writes or returns, cookies and WebSockets: response*.go
+//   - What a hook may still do after a request has been refused: response_refusal.go
+//   - The upstream's response in responseModifier: upstream*.go. HEAD, ranges and conditional requests:
+//     upstream_partial.go and upstream_repeat.go
+//   - Reading compressed bodies: body_encoding.go
+//   - What the JavaScript objects share: view*.go
+//
+// Globals and the modules that scripts import, such as fetch and dgate/storage, are in internal/js/host.
 package hook

@@ -24,7 +24,8 @@ type AuthResult struct {
 // ErrNoCredentials is the rejection of a hook that has returned undefined or null.
 var ErrNoCredentials = errors.New("authenticate returned nothing")
 
-// Authenticate runs the authenticate hook.
+// Authenticate runs the authenticate hook, and returns the user, the reason that there is none, or that the hook has
+// responded itself.
 func (s *Scope) Authenticate(vm *js.VM) (AuthResult, error) {
 	result := AuthResult{Rejection: ErrNoCredentials}
 	err := s.runHook(vm, Authenticate, func(f *frame, v goja.Value) (err error) {
@@ -32,7 +33,8 @@ func (s *Scope) Authenticate(vm *js.VM) (AuthResult, error) {
 			return err
 		}
 		result, err = authResultOf(vm, v)
-		s.info.Guard = result.Claims != nil // see guardAcceptsTooEarly
+		// A hook that names a user is a guard, so it must have awaited its work. See guardAcceptsTooEarly.
+		s.info.Guard = result.Claims != nil
 		return err
 	})
 
@@ -45,8 +47,8 @@ func (s *Scope) Authenticate(vm *js.VM) (AuthResult, error) {
 // decidesAdmission reports whether the return value of the running hook can decide if the request continues.
 func (f *frame) decidesAdmission() bool { return f.hook == RequestModifier || f.hook == Authenticate }
 
-// authResultOf interprets a return value of authenticate that is not a Response. Rejections do not quote the value,
-// because it may be a credential.
+// authResultOf interprets a return value of authenticate that is not a Response. A user is an object of claims, in
+// which sub is the user's ID. Rejections do not quote the value, because it may be a credential.
 func authResultOf(vm *js.VM, v goja.Value) (AuthResult, error) {
 	if goja.IsNull(v) {
 		return AuthResult{Rejection: ErrNoCredentials}, nil

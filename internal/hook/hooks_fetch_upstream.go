@@ -64,7 +64,7 @@ func urlText(v goja.Value) (string, bool) {
 	return "", false
 }
 
-// targetURL parses a return value of fetchUpstream.
+// targetURL parses a return value of fetchUpstream as a URL. The scheme defaults to http.
 func targetURL(v goja.Value) (*url.URL, error) {
 	raw, ok := urlText(v)
 	if !ok {

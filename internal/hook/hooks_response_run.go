@@ -21,8 +21,8 @@ type ResponseRun struct {
 }
 
 // StartResponseModifier runs the responseModifier hook until it settles or has to wait, for example for the body or a
-// fetch. The caller must call Finish or Abandon on the result. repeater is nil if the request asks for a whole
-// response.
+// fetch. The caller must call Finish or Abandon on the result. repeater fetches the whole response if the client has
+// asked for only a part, as with HEAD or a range. Otherwise it is nil.
 func (s *Scope) StartResponseModifier(
 	vm *js.VM, resp *http.Response, types BodyTypes, repeater *Repeater,
 ) *ResponseRun {
@@ -35,7 +35,7 @@ func (s *Scope) StartResponseModifier(
 	f.upstreamObj = nil
 	f.upstreamHeaders = nil
 
-	ctx := f.beginHook(s.info.Late)
+	ctx := f.beginHook(s.info.Late) // Late: the script may use ctx.waitUntil
 	return &ResponseRun{f: f, up: up, run: vm.Start(ctx, ResponseModifier, f, f.ctxObject(), f.upstream())}
 }
 
@@ -114,6 +114,7 @@ func (r *ResponseRun) Finish() error {
 		err = r.up.replaceWith(f, r.run, v)
 	}
 
+	// If a step has refused the request, the hook must not turn that into a success.
 	if err == nil && !f.scope.headerWritten {
 		err = f.refusal.checkStatus(r.up.resp.StatusCode)
 	}
@@ -124,6 +125,7 @@ func (r *ResponseRun) Finish() error {
 	if err == nil && f.hasUnsavedCustomProps() {
 		err = r.run.Do(func() error { f.saveCustomProps(); return nil })
 	}
+	// If the client asked for only a part of the response, it gets either that part or the whole one that the hook saw.
 	if err == nil && r.up.partial != nil && !f.scope.headerWritten {
 		err = r.run.Do(func() error { f.vm.Must(r.up.partial.decideResponse()); return nil })
 	}

@@ -24,7 +24,7 @@ func (s *Scope) RequestModifier(vm *js.VM) (responded bool, err error) {
 // or 204.
 func (s *Scope) RequestHandler(vm *js.VM) error {
 	handle := func(vm *js.VM) error { return s.runHook(vm, RequestHandler, (*frame).respondWithResult) }
-	if vm.Member(RequestHandler) {
+	if vm.Member(RequestHandler) { // the module is a Worker: its default export has a fetch method
 		handle = s.runWorker
 	}
 	if err := handle(vm); err != nil {
@@ -69,14 +69,14 @@ func (s *Scope) runHook(vm *js.VM, hook int, onResult func(*frame, goja.Value) e
 func (s *Scope) runHookWithArgs(f *frame, hook int, onResult func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook = hook
 	s.unflushed = false
-	ctx := f.beginHook(s.info.Late)
+	ctx := f.beginHook(s.info.Late) // Late: the script may use ctx.waitUntil
 	err := f.finishHook(f.vm.Start(ctx, hook, f, args...), onResult)
 	f.background.hookEnded()
 	return err
 }
 
-// finishHook waits for the running hook r, passes its return value to onResult as described for [Scope.run], sends any
-// body that the script streams, and ends the hook. onResult may be nil.
+// finishHook waits for the running hook r, passes its return value to onResult as described for
+// [Scope.runHookWithArgs], sends any body that the script streams, and ends the hook. onResult may be nil.
 func (f *frame) finishHook(r *js.Run, onResult func(*frame, goja.Value) error) error {
 	var beforeWait func()
 	if !r.Done() {
@@ -89,7 +89,7 @@ func (f *frame) finishHook(r *js.Run, onResult func(*frame, goja.Value) error) e
 		returnedPrimitive := obj == nil && v != nil && !goja.IsUndefined(v)
 		isDecision := returnedPrimitive && f.decidesAdmission()
 		mayBeResponse := obj != nil && obj != f.responseObj
-		mustReturnValue := f.hook == FetchUpstream || f.vm.Member(f.hook)
+		mustReturnValue := f.hook == FetchUpstream || f.vm.Member(f.hook) // Member: a Worker's fetch method
 		if !mayBeResponse && !isDecision && !mustReturnValue {
 			onResult = nil
 		}
@@ -143,7 +143,7 @@ func (f *frame) flush() {
 // endHook writes the hook's query changes to the request, and records and returns err, the hook's error if any. It also
 // ends r, unless the hook has left ctx.waitUntil work for [Scope.Linger].
 func (f *frame) endHook(r *js.Run, err error) error {
-	f.refusal.end(f.vm)
+	f.refusal.end(f.vm) // settles the outgoing calls that were held because the request was refused
 	if q := f.scope.query; q != nil && q.dirty {
 		f.scope.r.URL.RawQuery = q.raw()
 		q.dirty = false

@@ -34,7 +34,7 @@ type upload struct {
 	returned chan struct{} // is closed when the pending read returns; nil unless someone waits for that
 }
 
-// Read implements [io.Reader].
+// Read implements [io.Reader]. It times the read from the client, and remembers the first error.
 func (u *upload) Read(p []byte) (int, error) {
 	if err := u.beginRead(); err != nil {
 		return 0, err

@@ -63,13 +63,16 @@ type watchdog struct {
 	err     error // set when it fires
 }
 
-// startWatchdog returns the context of an attempt, and its watchdog or nil.
+// startWatchdog returns the context of an attempt, and the watchdog that cancels it when a timeout passes. The watchdog
+// is nil if there are no timeouts.
 func (t *timeouts) startWatchdog(ctx context.Context, began time.Time) (context.Context, *watchdog) {
 	if t.attempt == 0 && t.total == 0 {
 		return ctx, nil
 	}
 
-	if deadline, ok := t.deadline(); ok { // an upload does not give back the time of earlier attempts
+	// total shrinks to what is left of it. Otherwise, progress of the upload would restart the whole of totalTimeout,
+	// and give back the time of earlier attempts.
+	if deadline, ok := t.deadline(); ok {
 		t.since = began
 		t.total = max(deadline.Sub(began), 1) // 0 would mean no limit
 	}
@@ -93,6 +96,7 @@ func (w *watchdog) cancelIfOverdue() {
 	}
 
 	due, err := w.timeouts.attemptDeadline(w.began)
+	// While a read waits for the client, the upstream is not to blame, so the upload's stall limit applies instead.
 	if upload := w.timeouts.upload; upload.progress().waiting {
 		due = upload.stallsAt()
 	}
