@@ -141,11 +141,11 @@ type App struct {
 	cluster        *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
 	allowedHosts   []resource.HostPattern // parsed from AllowedDomains
 
-	objects        manifest.Resources  // read from the resource files
+	fileResources  manifest.Resources  // read from the resource files
 	files          change.Files        // the project of those files; load adds the objects
 	projectFiles   map[string][]string // see [manifest.Files.Projects]
 	bundles        *npm.Cache          // caches the bundled code of the modules in objects
-	modules        *change.ModuleCache // reused across reloads
+	moduleHashes   *change.ModuleCache // reused across reloads
 	mustRevalidate bool                // whether to validate objects again even if they are unchanged
 
 	background     sync.WaitGroup
@@ -201,7 +201,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if err = a.provisionCluster(); err != nil {
 		return err
 	}
-	if a.allowedHosts, err = parseHosts(a.AllowedDomains, a.logger); err != nil {
+	if a.allowedHosts, err = parseAllowedDomains(a.AllowedDomains, a.logger); err != nil {
 		return err
 	}
 
@@ -215,9 +215,9 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	}
 
 	// After a reload, keep the modules that the running configuration has already checked.
-	a.modules = new(change.ModuleCache)
+	a.moduleHashes = new(change.ModuleCache)
 	if running := runningApp(); running != nil {
-		a.modules = running.modules
+		a.moduleHashes = running.moduleHashes
 	}
 	a.bundles = a.bundleCache()
 	a.mustRevalidate = a.changesValidationOptions()
@@ -275,7 +275,7 @@ func (a *App) settings() node.Settings {
 		Certificates: a.Certificates,
 		Cluster:      a.cluster,
 		Purge:        a.policies.Purge,
-		Files:        a.currentFiles,
+		Files:        a.rereadResourceFiles,
 		Gateway: gateway.Options{
 			Limits:         a.Limits.engineLimits(),
 			Tags:           a.tags,
@@ -284,7 +284,7 @@ func (a *App) settings() node.Settings {
 			Discover:       true,
 			Precompile:     true,
 			Resolvers:      a.Resolvers,
-			MaxLimits:      a.Limits.maximum(),
+			MaxLimits:      a.Limits.maxLimits(),
 			AllowedSocket:  egressGuard{sockets: a.Sockets}.AllowedSocket,
 			AllowedDomains: a.allowedHosts,
 			NoDefault:      a.DefaultNamespace() == "",

@@ -102,13 +102,13 @@ func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 	}
 	b.Dir = handlers.Beside(d, b.Dir)
 
-	var once handlers.Once
+	var seenOptions handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		option := d.Val()
 		if option != "interval" && option != "keep" {
 			return nil, d.Errf("unrecognized backup option %q; available: interval and keep", option)
 		}
-		if err := once.Check(d); err != nil {
+		if err := seenOptions.Check(d); err != nil {
 			return nil, err
 		}
 

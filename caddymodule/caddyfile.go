@@ -105,12 +105,12 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		return d.Errf("dgate takes a block, not %q", d.Val())
 	}
 
-	var once handlers.Once
+	var seenOptions handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		var err error
 		option := d.Val()
 		if !slices.Contains(repeatableOptions, option) {
-			if err := once.Check(d); err != nil {
+			if err := seenOptions.Check(d); err != nil {
 				return err
 			}
 		}

@@ -8,7 +8,7 @@ import (
 
 // FirstLoadDone implements [handlers.FileLoader].
 func (a *App) FirstLoadDone() <-chan struct{} {
-	if len(a.objects) == 0 {
+	if len(a.fileResources) == 0 {
 		return nil
 	}
 	return a.node.FirstLoad.Done()
@@ -17,7 +17,7 @@ func (a *App) FirstLoadDone() <-chan struct{} {
 // releaseRequestsIfRoutable stops holding back requests if the node already has routes, or expects none from files.
 // Storing the files needs a leader, and the existing routes must be served without one.
 func (a *App) releaseRequestsIfRoutable() {
-	if len(a.objects) == 0 || a.hasRoutes() {
+	if len(a.fileResources) == 0 || a.hasRoutes() {
 		a.node.FirstLoad.End()
 	}
 }
@@ -36,9 +36,9 @@ func (a *App) hasRoutes() bool {
 	return false
 }
 
-// finishLoad is called when the resource files have been stored, skipped or rejected, and Caddy keeps running.
+// finishFileLoad is called when the resource files have been stored, skipped or rejected, and Caddy keeps running.
 // It stops holding back requests, and checks the sites against the new routes.
-func (a *App) finishLoad(ctx context.Context) {
+func (a *App) finishFileLoad(ctx context.Context) {
 	// If another node has stored the same files, this one has written nothing, and so has not waited for its table.
 	if db := a.node.Store.DB(); db != nil {
 		// Wait for the latest change and not for db.Applied. A command that changes no resource yields no table, so

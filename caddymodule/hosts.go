@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// parseHosts parses the allowed_domains option. The error names every invalid pattern and empty placeholder.
-func parseHosts(texts []string, logger *zap.Logger) ([]resource.HostPattern, error) {
+// parseAllowedDomains parses the allowed_domains option. The error names every invalid pattern and empty placeholder.
+func parseAllowedDomains(texts []string, logger *zap.Logger) ([]resource.HostPattern, error) {
 	repl := caddy.NewReplacer()
 	var patterns []resource.HostPattern
 	var errs []error

@@ -36,7 +36,7 @@ func TestAllowedDomains(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			patterns, err := parseHosts(tt.texts, zap.NewNop())
+			patterns, err := parseAllowedDomains(tt.texts, zap.NewNop())
 			if tt.want == nil {
 				if err != nil || len(patterns) != len(tt.texts)+strings.Count(name, "list") {
 					t.Errorf("%d patterns, error %v", len(patterns), err)
@@ -55,7 +55,7 @@ func TestAllowedDomains(t *testing.T) {
 
 func TestAllowedDomainsWarnsInList(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
-	if _, err := parseHosts([]string{"a.com,.b.com"}, zap.New(core)); err != nil ||
+	if _, err := parseAllowedDomains([]string{"a.com,.b.com"}, zap.New(core)); err != nil ||
 		logs.FilterMessageSnippet(": .b.com matches nothing").Len() != 1 {
 		t.Errorf("error %v, warnings %v", err, logs.All())
 	}

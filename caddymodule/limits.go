@@ -39,9 +39,9 @@ const (
 	defaultMaxTimeout = 15 * time.Minute
 )
 
-// maximum returns the highest limits that a module may set. A cpu or timeout that the operator has configured is also
+// maxLimits returns the highest limits that a module may set. A cpu or timeout that the operator has configured is also
 // the maximum, unless the operator sets max_cpu or max_timeout.
-func (l *Limits) maximum() script.MaxLimits {
+func (l *Limits) maxLimits() script.MaxLimits {
 	l = cmp.Or(l, new(Limits))
 	return script.MaxLimits{
 		CPU:     cmp.Or(time.Duration(l.MaxCPU), time.Duration(l.CPU), defaultMaxCPU),

@@ -29,12 +29,12 @@ func (a *App) Operations() adminext.Cluster { return operations{a.node.Store, a}
 
 // Members implements [adminext.Cluster]. The list always includes this node.
 func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
-	var checks map[string]node.PeerCheck
+	var selfChecks map[string]node.PeerCheck
 	var wg sync.WaitGroup
-	wg.Go(func() { checks = o.app.node.PeerChecks(ctx) })
+	wg.Go(func() { selfChecks = o.app.node.PeerChecks(ctx) })
 	raftMembers, err := o.Node.Members(ctx)
 	wg.Wait()
-	checks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().Checks(), WithoutJoin: o.Status().WithoutJoin}
+	selfChecks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().Checks(), WithoutJoin: o.Status().WithoutJoin}
 	// Without a leader, every member fails the leader check. The cluster status reports that once, so the check is
 	// omitted from each member's FailedChecks below.
 	leaderless := !slices.ContainsFunc(raftMembers, func(m raftstorage.Member) bool { return m.Leader })
@@ -65,13 +65,13 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 			ClusterID:   m.Cluster,
 		}
 
-		member.FailedChecks = slices.DeleteFunc(checks[m.ID].Failed, func(check string) bool {
+		member.FailedChecks = slices.DeleteFunc(selfChecks[m.ID].Failed, func(check string) bool {
 			return leaderless && check == adminapi.CheckLeader
 		})
 		if len(member.FailedChecks) > 0 && (m.Problem == "" || adminapi.IsSpareProblem(m.Problem)) {
 			member.Problem = adminapi.SelfCheckFailed(member.FailedChecks)
 		}
-		if member.Problem == "" && m.Storage == "ok" && checks[m.ID].WithoutJoin {
+		if member.Problem == "" && m.Storage == "ok" && selfChecks[m.ID].WithoutJoin {
 			member.Problem = adminapi.WithoutJoin
 		}
 

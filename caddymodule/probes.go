@@ -100,8 +100,8 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 
 	// A node with a wrong cluster secret cannot compare its self-check, because its peers reject it.
 	s := a.node.Store.Status()
-	lockedOut := s.Apart != "" && a.node.Keys.Locked() != ""
-	leftBehind := s.Elsewhere != "" || s.Diverged != "" || lockedOut
+	hasWrongSecret := s.Apart != "" && a.node.Keys.Locked() != ""
+	leftBehind := s.Elsewhere != "" || s.Diverged != "" || hasWrongSecret
 	excluded := s.Removed || s.Superseded
 	if excluded || (leftBehind && !s.Edge) { // edges are exempt, because all of them can be left behind at once
 		return a.Ready(ctx)

@@ -64,7 +64,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 // provisionResources reads the resource files that this configuration applies.
 func (a *App) provisionResources() error {
 	files, err := a.readResources(a.bundles)
-	a.objects = files.Resources
+	a.fileResources = files.Resources
 	a.projectFiles = files.Projects
 
 	a.files = change.Files{
@@ -106,14 +106,14 @@ const filesTask = "resource files"
 // applyResourceFiles applies the resources from the resource files to the store. If the store has no leader or no
 // space, the node serves the previously stored resources and retries in the background.
 func (a *App) applyResourceFiles(ctx context.Context) error {
-	restoreID := a.lastRestore()
+	restoreID := a.lastRestoreID()
 	mode := change.Edited
 	if a.node.Running() {
 		mode = change.Reloaded
 	}
 
 	log := a.node.Events().Watch(a.logger).With(event.StateOf(filesTask))
-	recorded, err := a.load(ctx, mode)
+	hasLoadRecord, err := a.storeResourceFiles(ctx, mode)
 
 	if mode == change.Edited && a.conflictsOnlyWithStore(ctx, err) {
 		// Caddy has to start, because only its admin API can remove the conflicting resources.
@@ -121,12 +121,12 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 			"resource files conflict with stored resources; serving the stored ones until you resolve that and run "+
 				"caddy reload --force", zap.Error(err),
 		)
-		if _, err := a.load(ctx, change.RevokeOnly); err != nil {
+		if _, err := a.storeResourceFiles(ctx, change.RevokeOnly); err != nil {
 			a.node.Events().Watch(a.logger).Error(
 				"keys and tokens that the resource files have replaced are still valid", zap.Error(err),
 			)
 		}
-		a.finishLoad(ctx)
+		a.finishFileLoad(ctx)
 		return nil
 	}
 
@@ -136,8 +136,8 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 	case err != nil:
 		return err
 	default:
-		a.finishLoad(ctx)
-		if len(a.objects) == 0 && len(a.files.Projects) == 0 {
+		a.finishFileLoad(ctx)
+		if len(a.fileResources) == 0 && len(a.files.Projects) == 0 {
 			return nil
 		}
 	}
@@ -146,11 +146,11 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 	a.stopBackground = stop
 	a.background.Go(func() {
 		if err != nil {
-			recorded, err = a.loadWithRetries(background, mode)
-			a.finishLoad(background)
+			hasLoadRecord, err = a.storeFilesWithRetries(background, mode)
+			a.finishFileLoad(background)
 		}
 		if err == nil {
-			err = a.maintainLoadRecord(background, recorded, restoreID)
+			err = a.maintainLoadRecord(background, hasLoadRecord, restoreID)
 		}
 		if err != nil && background.Err() == nil && !errors.Is(err, state.ErrClosed) {
 			log.Error("resource files were rejected", zap.Error(err))
@@ -165,19 +165,19 @@ func (a *App) conflictsOnlyWithStore(ctx context.Context, err error) bool {
 	if !slices.Contains(conflicts, resource.CodeOf(err)) {
 		return false
 	}
-	_, err = a.planOffline(ctx, changesTo(append(a.objects.Implied(), a.objects...)))
+	_, err = a.planOffline(ctx, changesTo(append(a.fileResources.Implied(), a.fileResources...)))
 	return err == nil
 }
 
 // retryPause is how long to wait before the resource files are tried again.
 const retryPause = 2 * time.Second
 
-// loadWithRetries calls load until it succeeds, it fails with a permanent error, or ctx is done.
-func (a *App) loadWithRetries(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
+// storeFilesWithRetries calls load until it succeeds, it fails with a permanent error, or ctx is done.
+func (a *App) storeFilesWithRetries(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
 	pause := time.NewTicker(retryPause)
 	defer pause.Stop()
 	for {
-		if recorded, err = a.load(ctx, mode); !resource.IsTemporary(err) {
+		if recorded, err = a.storeResourceFiles(ctx, mode); !resource.IsTemporary(err) {
 			return recorded, err
 		}
 		a.releaseRequestsIfRoutable() // a new node may have received its cluster's routes by now
@@ -197,8 +197,8 @@ func (a *App) loadWithRetries(ctx context.Context, mode change.LoadMode) (record
 // If recorded is false, a rolling upgrade has kept the record from being stored, and it is written once the upgrade
 // completes. The record is also rewritten whenever a backup is restored, because that replaces the data keys that
 // encrypt it. restoreID is the ID of the last restore that the caller saw.
-func (a *App) maintainLoadRecord(ctx context.Context, recorded bool, restoreID string) error {
-	if len(a.objects) == 0 {
+func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, restoreID string) error {
+	if len(a.fileResources) == 0 {
 		return nil
 	}
 
@@ -206,17 +206,17 @@ func (a *App) maintainLoadRecord(ctx context.Context, recorded bool, restoreID s
 	changes := db.Subscribe(db.Applied())
 	for {
 		var err error
-		upgraded := !recorded && db.UsedLevel() >= a.files.Level()
-		last := a.lastRestore()
-		if upgraded || (recorded && last != restoreID) {
+		justUpgraded := !hasLoadRecord && db.UsedLevel() >= a.files.Level()
+		last := a.lastRestoreID()
+		if justUpgraded || (hasLoadRecord && last != restoreID) {
 			restoreID = last
-			recorded, err = a.loadWithRetries(ctx, change.RecordOnly)
+			hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.RecordOnly)
 		}
-		if err == nil && upgraded && len(a.files.Projects) > 0 { // the projects can adopt their resources now
-			recorded, err = a.loadWithRetries(ctx, change.Edited)
+		if err == nil && justUpgraded && len(a.files.Projects) > 0 { // the projects can adopt their resources now
+			hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.Edited)
 		}
 		if err == nil {
-			err = awaitSetting(ctx, changes)
+			err = awaitSettingChange(ctx, changes)
 		}
 		if err != nil {
 			return err
@@ -224,8 +224,9 @@ func (a *App) maintainLoadRecord(ctx context.Context, recorded bool, restoreID s
 	}
 }
 
-// awaitSetting returns when a cluster-wide setting, such as the feature level or the last restore, may have changed.
-func awaitSetting(ctx context.Context, sub *state.Subscription) error {
+// awaitSettingChange returns when a cluster-wide setting, such as the feature level or the last restore, may have
+// changed.
+func awaitSettingChange(ctx context.Context, sub *state.Subscription) error {
 	isSetting := func(key resource.Key) bool { return key.Kind == state.Setting }
 	changesSetting := func(c state.Change) bool { return slices.ContainsFunc(c.Keys, isSetting) }
 	for {
@@ -236,8 +237,8 @@ func awaitSetting(ctx context.Context, sub *state.Subscription) error {
 	}
 }
 
-// lastRestore returns the ID of the last restore from a backup, or "" if there was none or the store is not open.
-func (a *App) lastRestore() string {
+// lastRestoreID returns the ID of the last restore from a backup, or "" if there was none or the store is not open.
+func (a *App) lastRestoreID() string {
 	db := a.node.Store.DB()
 	if db == nil {
 		return ""
@@ -246,17 +247,17 @@ func (a *App) lastRestore() string {
 	return last.ID
 }
 
-// load applies the resource files to the store, and logs any resources that were skipped. recorded reports whether
-// the store has a record of the applied versions; see [App.maintainLoadRecord].
-func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
+// storeResourceFiles applies the resource files to the store, and logs any resources that were skipped. recorded
+// reports whether the store has a record of the applied versions; see [App.maintainLoadRecord].
+func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
 	files := a.files
-	files.Listed = listedOf(a.objects)
+	files.Listed = withFileNames(a.fileResources)
 	for i := range files.Listed {
 		files.Listed[i].Recheck = a.mustRevalidate
 	}
 
 	writer := a.Writer()
-	writer.Modules = a.modules
+	writer.Modules = a.moduleHashes
 	loaded, err := writer.Load(
 		state.WithOrigin(ctx, state.Origin{Source: "file"}), a.node.Store.Status().ID, files, mode,
 	)
@@ -276,15 +277,15 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 	warnings := slices.DeleteFunc(loaded.Warnings, func(f lint.Finding) bool {
 		return f.Rule == lint.GuessableCredential
 	})
-	for _, r := range a.objects {
+	for _, r := range a.fileResources {
 		warnings = append(warnings, lint.Guessable(r.Object)...)
 	}
 	a.logFileWarnings(warnings)
 	return loaded.Recorded, nil
 }
 
-// listedOf pairs each resource with the name of its file.
-func listedOf(resources manifest.Resources) []change.Listed {
+// withFileNames pairs each resource with the name of its file.
+func withFileNames(resources manifest.Resources) []change.Listed {
 	listed := make([]change.Listed, len(resources))
 	for i, res := range resources {
 		file := res.Place[:max(strings.LastIndexByte(res.Place, ':'), 0)] // Place is file:line
@@ -293,10 +294,11 @@ func listedOf(resources manifest.Resources) []change.Listed {
 	return listed
 }
 
-// currentFiles rereads the resource files without applying them. It returns this node's ID and the files' resources.
-func (a *App) currentFiles() (node string, listed []change.Listed, err error) {
+// rereadResourceFiles rereads the resource files without applying them. It returns this node's ID and the files'
+// resources.
+func (a *App) rereadResourceFiles() (node string, listed []change.Listed, err error) {
 	files, err := a.readResources(a.bundles.Next())
-	return a.node.Store.Status().ID, listedOf(files.Resources), err
+	return a.node.Store.Status().ID, withFileNames(files.Resources), err
 }
 
 // logSkipped warns, once per file, about resources that were not applied because their stored versions were changed
@@ -332,7 +334,7 @@ func (a *App) logSkipped(skipped []change.Listed) {
 
 // logFileWarnings logs warnings about the resource files, with their positions.
 func (a *App) logFileWarnings(warnings lint.Findings) {
-	places := a.objects.Places()
+	places := a.fileResources.Places()
 	for _, warning := range warnings {
 		a.logger.Warn("resource file", zap.String("warning", places.Located(warning).Message), ruleField(warning.Rule))
 	}
@@ -352,7 +354,7 @@ func changesTo(resources manifest.Resources) []change.Change {
 
 // locateError annotates err with the file and line of each resource that it rejects.
 func (a *App) locateError(err error) error {
-	return fmt.Errorf("resources: %w", a.objects.Locate(err))
+	return fmt.Errorf("resources: %w", a.fileResources.Locate(err))
 }
 
 // AwaitResources waits briefly for this node to receive and compile its cluster's resources. It returns an error if

@@ -35,7 +35,7 @@ func TestSecretEditAfterRestore(t *testing.T) {
 	load := func(value string) *App {
 		a := &App{
 			ctx: caddy.Context{Context: ctx}, logger: zap.NewNop(), node: n,
-			objects: manifest.Resources{
+			fileResources: manifest.Resources{
 				{Object: &resource.Secret{Name: "s", Namespace: "default", Data: value}, Place: "f.yaml:1"},
 			},
 		}

@@ -29,7 +29,7 @@ func TestResourcesWaitForTheStore(t *testing.T) {
 	service := &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a"}}
 	a := &App{
 		ctx: caddy.Context{Context: t.Context()}, logger: zap.NewNop(), node: n,
-		objects: manifest.Resources{{Object: service, Place: "f.yaml:1"}},
+		fileResources: manifest.Resources{{Object: service, Place: "f.yaml:1"}},
 	}
 	if err := a.applyResourceFiles(t.Context()); err != nil { // the store is not open
 		t.Fatalf("the start fails: %v", err)
@@ -60,7 +60,7 @@ func TestResourcesWaitForTheStore(t *testing.T) {
 func TestResourcesAreGivenUp(t *testing.T) {
 	a := &App{
 		ctx: caddy.Context{Context: t.Context()}, logger: zap.NewNop(), node: node.New(node.Key{Memory: true}),
-		objects: manifest.Resources{{Object: &resource.Namespace{Name: "n"}, Place: "f.yaml:1"}},
+		fileResources: manifest.Resources{{Object: &resource.Namespace{Name: "n"}, Place: "f.yaml:1"}},
 	}
 	if err := a.applyResourceFiles(t.Context()); err != nil {
 		t.Fatal(err)

@@ -20,16 +20,16 @@ import (
 // validateResourceFiles returns the errors that the resource files would cause at startup. It is used when a
 // configuration is only validated. A reference to a resource that may already be stored is only a warning.
 func (a *App) validateResourceFiles() error {
-	if len(a.objects) == 0 {
+	if len(a.fileResources) == 0 {
 		return nil
 	}
 
-	implied := a.objects.Implied()
-	changes := a.checkableChanges(slices.Concat(implied, a.objects))
+	implied := a.fileResources.Implied()
+	changes := a.checkableChanges(slices.Concat(implied, a.fileResources))
 	warnings, err := a.planOffline(a.ctx, changes)
 	// A stored namespace may have the guard that a route lacks, so check again without deny-by-default.
 	if err != nil && len(implied) > 0 && a.mayHaveStored() {
-		caveat := lint.FileNotChecked.New("valid only if the stored namespace has a guard: %v", a.objects.Locate(err))
+		caveat := lint.FileNotChecked.New("valid only if the stored namespace has a guard: %v", a.fileResources.Locate(err))
 		for _, namespace := range implied {
 			namespace.Object.(*resource.Namespace).DenyByDefault = false
 		}

@@ -60,13 +60,13 @@ func TestTryResourcesInBatches(t *testing.T) {
 
 func TestValidationSkipsDependents(t *testing.T) {
 	a := &App{
-		logger: zap.NewNop(), cluster: &raftstorage.Cluster{Join: []string{"peer:7373"}}, objects: manifest.Resources{
+		logger: zap.NewNop(), cluster: &raftstorage.Cluster{Join: []string{"peer:7373"}}, fileResources: manifest.Resources{
 			{Object: &resource.Route{Name: "r", Namespace: "default", Service: "s"}},
 			{Object: &resource.Service{Name: "s", Namespace: "default", Use: []byte(`[{"module": "stored"}]`)}},
 			{Object: &resource.Consumer{Name: "c", Namespace: "default"}},
 		},
 	}
-	if got := a.checkableChanges(a.objects); len(got) != 1 || got[0].Object.Key().Name != "c" {
+	if got := a.checkableChanges(a.fileResources); len(got) != 1 || got[0].Object.Key().Name != "c" {
 		t.Errorf("checked %v, want only the consumer", got)
 	}
 }
