@@ -100,7 +100,7 @@ func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 	if err := checkBackupDir(b.Dir); err != nil {
 		return nil, d.WrapErr(err)
 	}
-	b.Dir = handlers.Beside(d, b.Dir)
+	b.Dir = handlers.Beside(d, b.Dir) // relative to the Caddyfile
 
 	var seenOptions handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
@@ -108,11 +108,11 @@ func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 		if option != "interval" && option != "keep" {
 			return nil, d.Errf("unrecognized backup option %q; available: interval and keep", option)
 		}
-		if err := seenOptions.Check(d); err != nil {
+		if err := seenOptions.Check(d); err != nil { // rejects a repeated option
 			return nil, err
 		}
 
-		value, ok := duration.Join(d.RemainingArgs())
+		value, ok := duration.Join(d.RemainingArgs()) // accepts "5 min" as well as "5m"
 		if !ok {
 			return nil, d.ArgErr()
 		}

@@ -21,7 +21,7 @@ func runningApp() *App {
 func (a *App) bundleCache() *npm.Cache {
 	cache := new(npm.Cache)
 	if running := runningApp(); running != nil {
-		cache = running.bundles.Next()
+		cache = running.bundles.Next() // starts with the bundles that it has used
 	}
 	if key, err := a.storeKey(); err == nil && !key.Memory {
 		cache.Dir = filepath.Join(key.Dir, "bundles")

@@ -40,7 +40,8 @@ func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 	return httpcaddyfile.App{Name: "dgate", Value: after}, nil
 }
 
-// replacedOptions returns the options that lose their value between two JSON encodings of the app.
+// replacedOptions returns the options that lose their value between two JSON encodings of the app. Options whose values
+// accumulate lose nothing.
 func replacedOptions(before, after []byte) []string {
 	var oldOptions, newOptions map[string]json.RawMessage
 	if json.Unmarshal(before, &oldOptions) != nil || json.Unmarshal(after, &newOptions) != nil {
@@ -110,7 +111,7 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		var err error
 		option := d.Val()
 		if !slices.Contains(repeatableOptions, option) {
-			if err := seenOptions.Check(d); err != nil {
+			if err := seenOptions.Check(d); err != nil { // rejects a repeated option
 				return err
 			}
 		}
@@ -120,7 +121,7 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			if !d.AllArgs(&a.DataDir) {
 				return d.ArgErr()
 			}
-			a.DataDir = handlers.Beside(d, a.DataDir)
+			a.DataDir = handlers.Beside(d, a.DataDir) // relative to the Caddyfile
 		case "storage":
 			if !d.AllArgs(&a.Storage) {
 				return d.ArgErr()

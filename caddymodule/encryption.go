@@ -54,13 +54,14 @@ func (a *App) warnOfUnusedKey() {
 	)
 }
 
-// provisionCluster sets a.cluster from the cluster option. It also appends to a.keks the key-encryption keys derived
-// from the cluster's secrets.
+// provisionCluster sets a.cluster from the cluster option. It also appends to a.encryptionKeys the key-encryption keys
+// derived from the cluster's secrets.
 func (a *App) provisionCluster() (err error) {
 	if a.cluster, err = cluster.Resolve(a.Cluster, a.Version()); err != nil || a.cluster == nil {
 		return err
 	}
 
+	// Files are the certificate files of the cluster's tls option.
 	if a.cluster.Files != nil && a.cluster.Secret == nil && len(a.encryptionKeys) == 0 {
 		return errors.New(
 			"cluster: tls without a secret needs the option encryption_key, the same on all nodes: otherwise " +
@@ -68,6 +69,7 @@ func (a *App) provisionCluster() (err error) {
 		)
 	}
 
+	// text.Word strips what the warning names.
 	if a.cluster.Secret != nil && text.Word(a.cluster.Secret.Text()) != a.cluster.Secret.Text() {
 		a.logger.Warn(
 			"the cluster secret includes surrounding quotes or a byte-order mark, so nodes whose secret lacks them cannot connect; docker run --env-file does not strip quotes",

@@ -6,7 +6,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers"
 )
 
-// FirstLoadDone implements [handlers.FileLoader].
+// FirstLoadDone implements [handlers.FileLoader]. After a start, requests are held back until the resource files have
+// been loaded for the first time, so that they do not get 404.
 func (a *App) FirstLoadDone() <-chan struct{} {
 	if len(a.fileResources) == 0 {
 		return nil
@@ -43,7 +44,8 @@ func (a *App) finishFileLoad(ctx context.Context) {
 	if db := a.node.Store.DB(); db != nil {
 		// Wait for the latest change and not for db.Applied. A command that changes no resource yields no table, so
 		// that wait would never end.
-		_ = a.node.Gateway.Live(ctx, db.Changelog().LatestIndex) // the gateway reports a table that does not compile
+		// Live waits for the routing table. The gateway itself reports one that does not compile.
+		_ = a.node.Gateway.Live(ctx, db.Changelog().LatestIndex)
 	}
 	if ctx.Err() != nil {
 		return

@@ -34,7 +34,8 @@ func serviceHealth(found upstream.Health) adminext.ServiceHealth {
 	return health
 }
 
-// ClusterHealth implements [adminext.ClusterHealthReporter].
+// ClusterHealth implements [adminext.ClusterHealthReporter]. It returns this node's view of the upstreams, with the
+// problems and the draining requests of all nodes.
 func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adminext.ServiceHealth, error) {
 	// The first result is this node's.
 	nodes := a.node.Health(ctx, namespace, service)

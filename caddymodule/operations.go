@@ -27,7 +27,8 @@ type operations struct {
 // Operations implements [adminext.App].
 func (a *App) Operations() adminext.Cluster { return operations{a.node.Store, a} }
 
-// Members implements [adminext.Cluster]. The list always includes this node.
+// Members implements [adminext.Cluster]. It combines Raft's list of members with their self-checks. The list always
+// includes this node.
 func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	var selfChecks map[string]node.PeerCheck
 	var wg sync.WaitGroup
@@ -68,9 +69,11 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 		member.FailedChecks = slices.DeleteFunc(selfChecks[m.ID].Failed, func(check string) bool {
 			return leaderless && check == adminapi.CheckLeader
 		})
+		// A failed self-check is more important than the note that a node is a spare, which waits to become a voter.
 		if len(member.FailedChecks) > 0 && (m.Problem == "" || adminapi.IsSpareProblem(m.Problem)) {
 			member.Problem = adminapi.SelfCheckFailed(member.FailedChecks)
 		}
+		// The least serious problem is a cluster block without the option join.
 		if member.Problem == "" && m.Storage == "ok" && selfChecks[m.ID].WithoutJoin {
 			member.Problem = adminapi.WithoutJoin
 		}
@@ -114,7 +117,7 @@ func (o operations) selfMember(problem string) adminext.Member {
 	switch {
 	case s.Edge:
 		m.Role = string(raftstorage.Edge)
-	case s.Members == 0 && o.app.cluster != nil, s.Removed:
+	case s.Members == 0 && o.app.cluster != nil, s.Removed: // it has not joined yet, or was removed
 		m.Role = string(raftstorage.NonVoter)
 	}
 
@@ -152,7 +155,8 @@ func (o operations) Unreadable(backup io.Reader) (lint.Findings, error) {
 	return o.app.node.Keys.Unreadable(backup)
 }
 
-// Token implements [adminext.Cluster].
+// Token implements [adminext.Cluster]. The token has the cluster's name and secret, and the addresses of this node and
+// the voters.
 func (o operations) Token(ctx context.Context) (string, error) {
 	conf := o.app.cluster
 	switch {

@@ -38,11 +38,11 @@ func (a *App) Ready(ctx context.Context) error {
 		return resource.Errorf(resource.Internal, "%s", status.Halted)
 	case status.StorageFailed != "":
 		return adminext.StorageError(status.StorageFailed)
-	case status.Leader == "" && status.Elsewhere != "":
+	case status.Leader == "" && status.Elsewhere != "": // the cluster was recovered without this node
 		return resource.Errorf(
 			resource.NoLeader, "another cluster was recovered: %s; see dgate-cli cluster status", status.Elsewhere,
 		)
-	case status.Leader == "" && status.Apart != "":
+	case status.Leader == "" && status.Apart != "": // its peers are running, but cannot communicate with it
 		return resource.Errorf(
 			resource.NoLeader, "no leader, but other nodes are running: %s; see dgate-cli cluster status", status.Apart,
 		)
@@ -66,7 +66,7 @@ func (a *App) Ready(ctx context.Context) error {
 	}
 	// Compare this node's self-check with those of its peers.
 	switch comparison := a.node.Compare(); {
-	case comparison.Own:
+	case comparison.Own: // some peer has fewer faults
 		return selfCheckError(comparison.Faults)
 	case status.Members == 1 && slices.Contains(comparison.Faults.Checks(), adminapi.CheckSecrets):
 		// There is no peer to compare with, but this node once had the key, so the fault is its own.
@@ -85,7 +85,7 @@ const catchUpWait = 400 * time.Millisecond
 func (a *App) checkCaughtUp(ctx context.Context, wait time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	return a.node.Store.Behind(ctx)
+	return a.node.Store.Behind(ctx) // an error if the node is still behind when ctx ends
 }
 
 // ReadyForTraffic implements [adminext.TrafficReporter]. A node is not ready if it no longer receives changes that
@@ -99,6 +99,8 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 	}
 
 	// A node with a wrong cluster secret cannot compare its self-check, because its peers reject it.
+	// Apart is set if the peers are running but unusable, Keys.Locked if secrets cannot be decrypted, and Elsewhere if
+	// the cluster was recovered without this node. Ready turns each state below into its error.
 	s := a.node.Store.Status()
 	hasWrongSecret := s.Apart != "" && a.node.Keys.Locked() != ""
 	leftBehind := s.Elsewhere != "" || s.Diverged != "" || hasWrongSecret
@@ -107,6 +109,7 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 		return a.Ready(ctx)
 	}
 
+	// A node that receives no changes keeps its traffic, unless enough other nodes have newer data (Outdated).
 	stalled := s.Leader == "" || s.StorageFailed != "" || s.Halted != ""
 	if (stalled || a.checkCaughtUp(ctx, 0) != nil) && a.node.Outdated() {
 		return a.Ready(ctx)
@@ -115,7 +118,7 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 	if err := a.node.CheckCompiled(ctx); err != nil {
 		return err
 	}
-	if comparison := a.node.Compare(); comparison.Replaceable {
+	if comparison := a.node.Compare(); comparison.Replaceable { // enough nodes with fewer faults can take over
 		return selfCheckError(comparison.Faults)
 	}
 	return nil

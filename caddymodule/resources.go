@@ -107,12 +107,13 @@ const filesTask = "resource files"
 // space, the node serves the previously stored resources and retries in the background.
 func (a *App) applyResourceFiles(ctx context.Context) error {
 	restoreID := a.lastRestoreID()
+	// A start applies only new and edited resources. A reload also restores those that were changed in the store.
 	mode := change.Edited
 	if a.node.Running() {
 		mode = change.Reloaded
 	}
 
-	log := a.node.Events().Watch(a.logger).With(event.StateOf(filesTask))
+	log := a.node.Events().Watch(a.logger).With(event.StateOf(filesTask)) // its errors also mark the task as failing
 	hasLoadRecord, err := a.storeResourceFiles(ctx, mode)
 
 	if mode == change.Edited && a.conflictsOnlyWithStore(ctx, err) {
@@ -121,6 +122,7 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 			"resource files conflict with stored resources; serving the stored ones until you resolve that and run "+
 				"caddy reload --force", zap.Error(err),
 		)
+		// Of the files' edits, apply only those that replace or delete keys and tokens.
 		if _, err := a.storeResourceFiles(ctx, change.RevokeOnly); err != nil {
 			a.node.Events().Watch(a.logger).Error(
 				"keys and tokens that the resource files have replaced are still valid", zap.Error(err),
@@ -142,6 +144,7 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 		}
 	}
 
+	// In the background, retry a load that has failed, and then keep the record of the applied files up to date.
 	background, stop := context.WithCancel(a.ctx)
 	a.stopBackground = stop
 	a.background.Go(func() {
@@ -165,14 +168,15 @@ func (a *App) conflictsOnlyWithStore(ctx context.Context, err error) bool {
 	if !slices.Contains(conflicts, resource.CodeOf(err)) {
 		return false
 	}
-	_, err = a.planOffline(ctx, changesTo(append(a.fileResources.Implied(), a.fileResources...)))
+	_, err = a.planOffline(ctx, changesTo(append(a.fileResources.Implied(), a.fileResources...))) // Implied adds the namespaces
 	return err == nil
 }
 
 // retryPause is how long to wait before the resource files are tried again.
 const retryPause = 2 * time.Second
 
-// storeFilesWithRetries calls load until it succeeds, it fails with a permanent error, or ctx is done.
+// storeFilesWithRetries calls [App.storeResourceFiles] until it succeeds, it fails with a permanent error, or ctx is
+// done.
 func (a *App) storeFilesWithRetries(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
 	pause := time.NewTicker(retryPause)
 	defer pause.Stop()
@@ -194,9 +198,9 @@ func (a *App) storeFilesWithRetries(ctx context.Context, mode change.LoadMode) (
 // already applied. It runs until ctx ends. It applies the files only after an upgrade, so that their projects adopt
 // their resources.
 //
-// If recorded is false, a rolling upgrade has kept the record from being stored, and it is written once the upgrade
-// completes. The record is also rewritten whenever a backup is restored, because that replaces the data keys that
-// encrypt it. restoreID is the ID of the last restore that the caller saw.
+// If hasLoadRecord is false, a rolling upgrade has kept the record from being stored, and it is written once the
+// upgrade completes. The record is also rewritten whenever a backup is restored, because that replaces the data keys
+// that encrypt it. restoreID is the ID of the last restore that the caller saw.
 func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, restoreID string) error {
 	if len(a.fileResources) == 0 {
 		return nil
@@ -206,6 +210,8 @@ func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, restor
 	changes := db.Subscribe(db.Applied())
 	for {
 		var err error
+		// The upgrade is complete when the feature level that all nodes support has reached the one that the files
+		// need.
 		justUpgraded := !hasLoadRecord && db.UsedLevel() >= a.files.Level()
 		last := a.lastRestoreID()
 		if justUpgraded || (hasLoadRecord && last != restoreID) {
@@ -243,7 +249,7 @@ func (a *App) lastRestoreID() string {
 	if db == nil {
 		return ""
 	}
-	last, _, _ := db.LastRestore() // load reports read errors
+	last, _, _ := db.LastRestore() // storeResourceFiles reports read errors
 	return last.ID
 }
 
@@ -268,12 +274,13 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (rec
 		return false, a.locateError(err)
 	}
 
+	// Mark the task as working. Set reports whether it had been failing.
 	applied := mode == change.Edited || mode == change.Reloaded
 	if applied && a.node.Events().Set(event.Subject{Task: filesTask}, nil, nil) {
 		a.logger.Info("resource files are stored now")
 	}
 
-	// Load checks only what has changed, but a credential that could be guessed deserves a warning every time.
+	// writer.Load checks only what has changed, but a credential that could be guessed deserves a warning every time.
 	warnings := slices.DeleteFunc(loaded.Warnings, func(f lint.Finding) bool {
 		return f.Rule == lint.GuessableCredential
 	})
