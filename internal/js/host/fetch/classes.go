@@ -95,9 +95,9 @@ func (m *message) get(key string) goja.Value {
 	return nil
 }
 
-// set handles an assignment to the property key of a Request or Response. If builtin is true, key is one of the class's
-// read-only properties, and set throws. Otherwise set stores nothing and returns false.
-func (m *message) set(className string, builtin bool, key string) bool {
+// rejectAssignment handles an assignment to the property key of a Request or Response. If builtin is true, key is one
+// of the class's read-only properties, and set throws. Otherwise set stores nothing and returns false.
+func (m *message) rejectAssignment(className string, builtin bool, key string) bool {
 	if builtin {
 		m.classes.vm.ThrowType("%s of a %s cannot be set", key, className)
 	}

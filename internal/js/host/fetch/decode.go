@@ -111,11 +111,11 @@ func decodedSource(x *exchange) *source {
 	s := &source{r: resp.Body, size: resp.ContentLength, exchange: x}
 
 	list, err := Codings(resp.Header["Content-Encoding"])
-	whole := resp.StatusCode != http.StatusPartialContent && resp.StatusCode != http.StatusNotModified &&
+	hasWholeBody := resp.StatusCode != http.StatusPartialContent && resp.StatusCode != http.StatusNotModified &&
 		resp.Request.Method != http.MethodHead
 	s.stillEncoded = err != nil
 
-	if len(list) > 0 && whole {
+	if len(list) > 0 && hasWholeBody {
 		s.r = Decode(s.r, list...)
 		s.size = -1
 		delete(resp.Header, "Content-Encoding")

@@ -125,9 +125,9 @@ func (c *Client) Forbidden(target netip.AddrPort) error { return c.rules.Load().
 // NeedsAddress reports whether the caller must check a target's IP address before connecting to it on port. That is the
 // case if a script chose the target (scripted is true) and the policy is not [Any], or if Options.Forbidden has an
 // entry with that port.
-func (c *Client) NeedsAddress(port uint16, scripted bool) bool {
+func (c *Client) NeedsAddress(port uint16, chosenByScript bool) bool {
 	r := c.rules.Load()
-	return (scripted && r.Policy != Any) ||
+	return (chosenByScript && r.Policy != Any) ||
 		slices.ContainsFunc(r.Options.Forbidden, func(f netip.AddrPort) bool { return f.Port() == port })
 }
 

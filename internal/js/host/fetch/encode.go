@@ -26,10 +26,10 @@ type encoder struct {
 	vm     *js.VM
 	emit   func([]byte) error
 
-	head    []byte // the first bytes, buffered until there are enough to detect the format
-	decided bool
-	zip     *gzip.Writer // nil if the body is passed through unchanged
-	zipped  bytes.Buffer
+	head       []byte // the first bytes, buffered until there are enough to detect the format
+	decided    bool
+	compressor *gzip.Writer // nil if the body is passed through unchanged
+	compressed bytes.Buffer
 }
 
 // write encodes the chunk p and passes the result to e.emit. The compressor is flushed after every chunk, so that
@@ -44,17 +44,17 @@ func (e *encoder) write(p []byte, last bool) error {
 		e.chooseEncoding(p)
 	}
 
-	if e.zip != nil {
-		e.zipped.Reset()
+	if e.compressor != nil {
+		e.compressed.Reset()
 		e.vm.Work(len(p), func() {
-			_, _ = e.zip.Write(p)
+			_, _ = e.compressor.Write(p)
 			if last { // writing to a bytes.Buffer cannot fail
-				_ = e.zip.Close()
+				_ = e.compressor.Close()
 			} else {
-				_ = e.zip.Flush()
+				_ = e.compressor.Flush()
 			}
 		})
-		p = e.zipped.Bytes()
+		p = e.compressed.Bytes()
 	}
 
 	if len(p) == 0 {
@@ -76,7 +76,7 @@ func (e *encoder) chooseEncoding(head []byte) {
 	case a.encodingHeaderCopied, !isGzip && isText(head), coding == "zstd" && cannotBeZstd(head):
 		delete(a.Header, "Content-Encoding")
 	case isGzip:
-		e.zip = gzip.NewWriter(&e.zipped)
+		e.compressor = gzip.NewWriter(&e.compressed)
 		a.Size = -1
 	}
 }

@@ -168,11 +168,11 @@ func (c *Client) fetch(vm *js.VM, call goja.FunctionCall) goja.Value {
 // send sends the request that the read callback builds, and returns a promise of the response. If the callback also
 // returns a service, that service's transport is used. If the callback throws because of invalid arguments, the promise
 // is rejected.
-func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
+func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.Value {
 	var req *Request
-	var to *service
+	var destination *service
 	vmClasses := classesOf(vm)
-	if thrown := vm.Runtime().Try(func() { req, to = read() }); thrown != nil {
+	if thrown := vm.Runtime().Try(func() { req, destination = readRequest() }); thrown != nil {
 		return rejectedPromise(vm, thrown.Value())
 	}
 
@@ -191,9 +191,9 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	}
 
 	content, err := req.body.take(vm)
-	out := OriginOf(vm).outgoing(vm.Context(), req.url, req.origin, req.trace)
-	toService := to != nil || out.toService
-	if to == nil {
+	out := OriginOf(vm).routeRequest(vm.Context(), req.url, req.origin, req.trace)
+	toService := destination != nil || out.toService
+	if destination == nil {
 		out.warnOfMissedOrigin(vm, req.url)
 	}
 	if err == nil && !toService && c.rules.Load().Policy == Off {
@@ -207,7 +207,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	if req.signal != nil {
 		abort.Listen(x.ctx, vm, req.signal, x.abort)
 	}
-	httpReq := out.attach(req.buildHTTPRequest(x, content, to))
+	httpReq := out.attach(req.buildHTTPRequest(x, content, destination))
 	client := c.clientFor(req.redirect)
 	permit := PermitOf(vm)
 
@@ -223,9 +223,9 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 			return x, x.do(client, httpReq)
 		},
 		func(vm *js.VM, x *exchange) goja.Value {
-			if x.reason != nil {
+			if x.abortReason != nil {
 				x.end()
-				panic(x.reason)
+				panic(x.abortReason)
 			}
 			return vmClasses.newResponse(x)
 		})
@@ -275,7 +275,7 @@ func typeError(text string) error { return &js.TypeError{Message: text} }
 // Upgrade sends the opening handshake of a WebSocket under the same rules as fetch. It follows no redirect. The body
 // of a 101 response is the connection, which the caller must close. origin is the result of [OriginOf].
 func (c *Client) Upgrade(r *http.Request, origin *Origin) (*http.Response, error) {
-	out := origin.outgoing(r.Context(), r.URL, nil, nil)
+	out := origin.routeRequest(r.Context(), r.URL, nil, nil)
 	if !out.toService && c.rules.Load().Policy == Off {
 		return nil, errOff // fail early to avoid a DNS lookup
 	}

@@ -26,14 +26,14 @@ type Peer struct {
 }
 
 // NewPeer returns the sender of r. ownPrefix says whether the route replaces X-Forwarded-Prefix.
-func NewPeer(r *http.Request, ownPrefix bool) *Peer {
+func NewPeer(r *http.Request, routeReplacesPrefix bool) *Peer {
 	p := &Peer{remoteAddr: r.RemoteAddr, scheme: "http", host: r.Host}
 	if r.TLS != nil {
 		p.scheme = "https"
 	}
 
 	for _, name := range [...]string{forwardedFor, forwardedProto, forwardedHost, forwardedPrefix} {
-		if values := r.Header[name]; len(values) > 0 && (name != forwardedPrefix || ownPrefix) {
+		if values := r.Header[name]; len(values) > 0 && (name != forwardedPrefix || routeReplacesPrefix) {
 			if p.sent == nil {
 				p.sent = http.Header{}
 			}
@@ -75,14 +75,14 @@ type PeerScope interface {
 // incoming header that no script has read.
 func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	h := r.header
-	passedOn := r.view.Incoming
+	passesOnIncoming := r.view.Incoming
 	names := [...]string{forwardedFor, forwardedProto, forwardedHost, forwardedPrefix}
 	scope, ok := vm.Scope().(PeerScope)
-	if !ok || (!passedOn && !slices.ContainsFunc(names[:], func(name string) bool { return h[name] != nil })) {
+	if !ok || (!passesOnIncoming && !slices.ContainsFunc(names[:], func(name string) bool { return h[name] != nil })) {
 		return
 	}
 
-	if passedOn && vm.Call() == 0 { // a callback of an earlier request may hold the headers of either peer
+	if passesOnIncoming && vm.Call() == 0 { // a callback of an earlier request may hold the headers of either peer
 		for _, name := range names {
 			delete(h, name)
 		}
@@ -96,11 +96,11 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 
 	for i, actual := range [len(names)]string{address, peer.scheme, peer.host, ""} {
 		name := names[i]
-		mayBeFromPeer := passedOn || scope.MayHaveCopied(name)
+		mayBeFromPeer := passesOnIncoming || scope.MayHaveCopied(name)
 		copied := mayBeFromPeer && peer.hasSentValue(h, name)
 		claimed := strings.Join(h[name], ", ")
 		switch {
-		case !copied && (!passedOn || claimed != ""): // the script's own choice stays
+		case !copied && (!passesOnIncoming || claimed != ""): // the script's own choice stays
 		case trusted && claimed != "" && name == forwardedFor && actual != "":
 			h[name] = []string{claimed + ", " + actual}
 		case trusted && claimed != "" && name != forwardedPrefix: // it stays as the proxy sent it

@@ -48,8 +48,8 @@ func (o *Origin) Trace() *weburl.Trace {
 // outgoing is what the transport knows about the origin of one fetch and its redirects.
 type outgoing struct {
 	*Origin
-	toService bool // the first request goes to Service
-	traced    bool // its URL was made from that of the incoming request
+	toService      bool // the first request goes to Service
+	fromRequestURL bool // its URL was made from that of the incoming request
 }
 
 type outgoingKey struct{}
@@ -68,10 +68,10 @@ func OriginOf(vm *js.VM) *Origin {
 	return nil
 }
 
-// outgoing describes a request for u. If the request is a copy of an incoming Request, from is the origin of that
+// routeRequest describes a request for u. If the request is a copy of an incoming Request, from is the origin of that
 // Request, and otherwise nil. trace is the trace that contains u. Both trace and o may be nil.
-func (o *Origin) outgoing(ctx context.Context, u *url.URL, from *Origin, trace *weburl.Trace) outgoing {
-	out := outgoing{Origin: o, traced: trace != nil && trace == o.Trace()}
+func (o *Origin) routeRequest(ctx context.Context, u *url.URL, from *Origin, trace *weburl.Trace) outgoing {
+	out := outgoing{Origin: o, fromRequestURL: trace != nil && trace == o.Trace()}
 	switch {
 	case from != nil && from != o:
 		// The Request belongs to an earlier client, so it must not be sent with the current client's identity.
@@ -93,7 +93,7 @@ func (out outgoing) attach(r *http.Request) *http.Request {
 // isRouteAddress reports whether u is an address of the route itself.
 func (out outgoing) isRouteAddress(ctx context.Context, u *url.URL) bool {
 	_, listenPort := listenerAddr(ctx)
-	ownPort := hasStandardPort(u) || port(u) == listenPort || (out.traced && sameOrigin(u, out.URL))
+	ownPort := hasStandardPort(u) || port(u) == listenPort || (out.fromRequestURL && sameOrigin(u, out.URL))
 	return ownPort && out.routeListsHost(hostname(u))
 }
 
@@ -122,10 +122,10 @@ func (o *Origin) matchesClientHost(u *url.URL) (sameName, samePort bool) {
 
 // roundTripFrom sends a request of a script that knows the client's Host.
 func (c *Client) roundTripFrom(out outgoing, r *http.Request) (*http.Response, error) {
-	transport, mayLoop, err := c.destination(out, r)
+	transport, mayLoop, err := c.chooseTransport(out, r)
 	if err == nil && mayLoop {
 		r = r.Clone(r.Context())
-		if !addHop(r.Header, out.Loops) {
+		if !addLoopHop(r.Header, out.Loops) {
 			err = refused("request loop detected after %d hops: %s", maxLoops, originAdvice)
 		}
 	}
@@ -145,14 +145,14 @@ const originAdvice = "to reach the route's service, a Worker needs origin: true 
 // warnOfMissedOrigin warns if a Worker in front of a service sends a changed URL of its request to the gateway again.
 func (out outgoing) warnOfMissedOrigin(vm *js.VM, u *url.URL) {
 	missed := out.Origin != nil && out.Service != nil && !out.toService
-	if missed && out.traced && sameOrigin(u, out.URL) {
+	if missed && out.fromRequestURL && sameOrigin(u, out.URL) {
 		js.WarnOnce(vm, "the Worker has changed the URL of its request, which goes to the gateway again "+
 			"instead of the route's service: list the host in the route's hosts")
 	}
 }
 
-// destination selects the transport for r, and reports whether r may come back to the same route.
-func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper, mayLoop bool, _ error) {
+// chooseTransport selects the transport for r, and reports whether r may come back to the same route.
+func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTripper, mayLoop bool, _ error) {
 	ctx := r.Context()
 	u := r.URL
 	rules := c.rules.Load()
@@ -177,7 +177,7 @@ func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper
 	switch {
 	case isLoopback(host) && c.OwnsPort != nil && c.OwnsPort(ctx, port(u)):
 		return rules.transport, true, nil // in a container, requests for localhost arrive at another address
-	case out.traced && hasClientPort && localIP.IsValid() && !(ownPort && (declared || isLocal)):
+	case out.fromRequestURL && hasClientPort && localIP.IsValid() && !(ownPort && (declared || isLocal)):
 		// The URL was made from the request's own, so it means this gateway even if its host would not lead here.
 		return c.listenerTransport(net.JoinHostPort(localIP.String(), listenPort)), true, nil
 	case hasClientPort && !ownPort && hasStandardPort(u):

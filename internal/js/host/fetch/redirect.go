@@ -33,18 +33,18 @@ func prepareRedirect(req *http.Request, via []*http.Request) error {
 	}
 
 	req.URL.RawQuery = text.PercentEncode(req.URL.RawQuery, `"<>`) // net/http would send even spaces unescaped
-	last := via[len(via)-1]
-	req.Header = last.Header.Clone() //nolint:gosec // cross-origin credentials are removed below
+	previous := via[len(via)-1]
+	req.Header = previous.Header.Clone() //nolint:gosec // cross-origin credentials are removed below
 
-	if !sameOrigin(last.URL, req.URL) {
+	if !sameOrigin(previous.URL, req.URL) {
 		for _, name := range [...]string{"Authorization", "Proxy-Authorization", "Cookie"} {
 			delete(req.Header, name)
 		}
 	}
 
 	status := req.Response.StatusCode
-	isRead := last.Method == "" || last.Method == http.MethodGet || last.Method == http.MethodHead
-	movedPost := last.Method == http.MethodPost && (status == http.StatusMovedPermanently || status == http.StatusFound)
+	isRead := previous.Method == "" || previous.Method == http.MethodGet || previous.Method == http.MethodHead
+	movedPost := previous.Method == http.MethodPost && (status == http.StatusMovedPermanently || status == http.StatusFound)
 	becomesGet := movedPost || (status == http.StatusSeeOther && !isRead)
 	if becomesGet {
 		req.Method = http.MethodGet
@@ -57,18 +57,18 @@ func prepareRedirect(req *http.Request, via []*http.Request) error {
 		return nil
 	}
 
-	req.Method = last.Method
-	if req.Body != nil || last.Body == nil || last.Body == http.NoBody {
+	req.Method = previous.Method
+	if req.Body != nil || previous.Body == nil || previous.Body == http.NoBody {
 		return nil
 	}
-	if last.GetBody == nil {
+	if previous.GetBody == nil {
 		return js.Errorf("a redirect cannot be followed with a body that is a stream")
 	}
 
-	body, err := last.GetBody()
+	body, err := previous.GetBody()
 	req.Body = body
-	req.GetBody = last.GetBody
-	req.ContentLength = last.ContentLength
+	req.GetBody = previous.GetBody
+	req.ContentLength = previous.ContentLength
 	return err
 }
 

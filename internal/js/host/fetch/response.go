@@ -66,7 +66,9 @@ func (r *Response) Keys() []string {
 }
 
 // Set implements goja.DynamicObject.
-func (r *Response) Set(key string, _ goja.Value) bool { return r.set("response", r.Has(key), key) }
+func (r *Response) Set(key string, _ goja.Value) bool {
+	return r.rejectAssignment("response", r.Has(key), key)
+}
 
 // Has implements goja.DynamicObject.
 func (r *Response) Has(key string) bool { return key == "body" || slices.Contains(r.Keys(), key) }

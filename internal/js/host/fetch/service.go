@@ -114,13 +114,13 @@ func (r *Request) countLoop(vm *js.VM, what string) {
 	if scope, ok := vm.Scope().(LoopScope); ok {
 		hops = scope.Loops()
 	}
-	if !addHop(r.header, hops) {
+	if !addLoopHop(r.header, hops) {
 		vm.ThrowType("%s: request loop detected after %d hops", what, maxLoops)
 	}
 }
 
-// addHop sets the CDN-Loop header to hops plus one hop, and reports whether that is within maxLoops.
-func addHop(h http.Header, hops []string) bool {
+// addLoopHop sets the CDN-Loop header to hops plus one hop, and reports whether that is within maxLoops.
+func addLoopHop(h http.Header, hops []string) bool {
 	h[loopHeader] = append(slices.Clone(hops), "dgate")
 	return strings.Count(strings.Join(hops, ","), "dgate") < maxLoops
 }

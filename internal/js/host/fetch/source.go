@@ -24,7 +24,7 @@ type exchange struct {
 	cancel               context.CancelCauseFunc
 	detach               func() bool // stops ctx from being canceled when the hook call ends
 	timer                *time.Timer // enforces the timeout; nil if there is no timeout
-	reason               goja.Value  // the script's abort reason, or nil
+	abortReason          goja.Value  // the script's abort reason, or nil
 	sendingRequestStream bool        // the script is still producing the request body
 
 	rejectFetch func(reason goja.Value) // rejects the promise returned by fetch; nil until that promise exists
@@ -74,8 +74,8 @@ var errAborted = errors.New("aborted")
 
 // abort cancels the request and rejects the promise of fetch with reason. Only the first call has an effect.
 func (x *exchange) abort(reason goja.Value) {
-	if x.reason == nil {
-		x.reason = reason
+	if x.abortReason == nil {
+		x.abortReason = reason
 		x.cancel(errAborted)
 		if x.rejectFetch != nil {
 			x.rejectFetch(reason)
@@ -193,7 +193,7 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 // throw throws the read error err. If the script aborted the fetch, it throws the script's abort reason instead.
 func (s *source) throw(vm *js.VM, err error) {
 	if errors.Is(err, errAborted) {
-		panic(s.exchange.reason)
+		panic(s.exchange.abortReason)
 	}
 	// A canceled read means that the script cached this response during a hook call that has since ended. Retire the
 	// VM, so that later requests do not find the unreadable response too.
