@@ -43,10 +43,10 @@ func (c *Client) newRules(opts Options) *rules {
 func Connect(t *http.Transport, n Network) {
 	t.Proxy = nil
 	t.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
-		return n.Dial(ctx, address, false)
+		return n.Dial(ctx, address, false) // without TLS
 	}
 	t.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) {
-		return n.Dial(ctx, address, true)
+		return n.Dial(ctx, address, true) // with TLS
 	}
 }
 
