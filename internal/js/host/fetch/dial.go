@@ -64,13 +64,13 @@ type currentTransport struct{ c *Client }
 
 // RoundTrip implements [http.RoundTripper].
 func (t currentTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if t.c.Instead != nil {
+	if t.c.Instead != nil { // as during a rehearsal
 		return t.c.Instead.RoundTrip(r)
 	}
-	if s, ok := r.Context().Value(serviceKey{}).(*service); ok && s.contains(r.URL) {
+	if s, ok := r.Context().Value(serviceKey{}).(*service); ok && s.contains(r.URL) { // service(name).fetch
 		return s.transport.RoundTrip(r)
 	}
-	if out, ok := r.Context().Value(outgoingKey{}).(outgoing); ok {
+	if out, ok := r.Context().Value(outgoingKey{}).(outgoing); ok { // the script knows the client's Host; see Origin
 		return t.c.roundTripFrom(out, r)
 	}
 	return t.c.rules.Load().transport.RoundTrip(r)

@@ -37,6 +37,7 @@ type encoder struct {
 func (e *encoder) write(p []byte, last bool) error {
 	if !e.decided {
 		p = append(e.head, p...)
+		// Wait for more if the bytes so far cannot show whether the body starts with gzipMagic.
 		if !last && (len(p) == 0 || string(p) == gzipMagic[:1]) {
 			e.head = p
 			return nil
@@ -73,6 +74,7 @@ func (e *encoder) chooseEncoding(head []byte) {
 
 	switch {
 	case isGzip && bytes.HasPrefix(head, []byte(gzipMagic)): // the script has compressed the body
+		// The header is wrong, and is either not the script's own or not one that this package can make true.
 	case a.encodingHeaderCopied, !isGzip && isText(head), coding == "zstd" && cannotBeZstd(head):
 		delete(a.Header, "Content-Encoding")
 	case isGzip:
@@ -91,6 +93,7 @@ func isText(head []byte) bool {
 	}
 
 	for i, r := range string(head[:min(len(head), sample)]) {
+		// The sample may end in the middle of a character.
 		mayBeTruncated := i > utf8.UTFMax && i > min(len(head), sample)-utf8.UTFMax
 		invalid := r == utf8.RuneError && !mayBeTruncated
 		control := r < ' ' && r != '\t' && r != '\n' && r != '\r'

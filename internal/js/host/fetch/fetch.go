@@ -165,8 +165,8 @@ func (c *Client) fetch(vm *js.VM, call goja.FunctionCall) goja.Value {
 	})
 }
 
-// send sends the request that the read callback builds, and returns a promise of the response. If the callback also
-// returns a service, that service's transport is used. If the callback throws because of invalid arguments, the promise
+// send sends the request that readRequest builds, and returns a promise of the response. If readRequest also
+// returns a service, that service's transport is used. If it throws because of invalid arguments, the promise
 // is rejected.
 func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.Value {
 	var req *Request
@@ -178,7 +178,7 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 
 	switch {
 	case vm.Scope() != nil: // a hook is running
-	case vm.Call() != 0:
+	case vm.Call() != 0: // a call without a scope is the top-level code
 		vm.ThrowType("fetch is not available while a module is being loaded: call it in a hook")
 	default: // this callback belongs to a hook call that has already ended
 		return rejectedPromise(vm, vm.Error(typeError("request is finished")))
@@ -191,6 +191,7 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 	}
 
 	content, err := req.body.take(vm)
+	// out says whether the request goes to the service of the hook's route.
 	out := OriginOf(vm).routeRequest(vm.Context(), req.url, req.origin, req.trace)
 	toService := destination != nil || out.toService
 	if destination == nil {
@@ -209,6 +210,7 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 	}
 	httpReq := out.attach(req.buildHTTPRequest(x, content, destination))
 	client := c.clientFor(req.redirect)
+	// permit is nil unless the hook needs permission for outgoing calls.
 	permit := PermitOf(vm)
 
 	var response goja.Value
@@ -223,7 +225,7 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 			return x, x.do(client, httpReq)
 		},
 		func(vm *js.VM, x *exchange) goja.Value {
-			if x.abortReason != nil {
+			if x.abortReason != nil { // the script has aborted the fetch
 				x.end()
 				panic(x.abortReason)
 			}
@@ -256,6 +258,7 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 		return err
 	}
 
+	// Restore the Location that lenientLocation has escaped.
 	if sent, ok := resp.Header[sentLocation]; ok {
 		resp.Header["Location"] = sent
 		delete(resp.Header, sentLocation)
@@ -275,7 +278,7 @@ func typeError(text string) error { return &js.TypeError{Message: text} }
 // Upgrade sends the opening handshake of a WebSocket under the same rules as fetch. It follows no redirect. The body
 // of a 101 response is the connection, which the caller must close. origin is the result of [OriginOf].
 func (c *Client) Upgrade(r *http.Request, origin *Origin) (*http.Response, error) {
-	out := origin.routeRequest(r.Context(), r.URL, nil, nil)
+	out := origin.routeRequest(r.Context(), r.URL, nil, nil) // not made from the incoming request
 	if !out.toService && c.rules.Load().Policy == Off {
 		return nil, errOff // fail early to avoid a DNS lookup
 	}

@@ -82,7 +82,8 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 		return
 	}
 
-	if passesOnIncoming && vm.Call() == 0 { // a callback of an earlier request may hold the headers of either peer
+	// Call is 0 in a callback of an earlier request, which may hold the headers of either request's peer.
+	if passesOnIncoming && vm.Call() == 0 {
 		for _, name := range names {
 			delete(h, name)
 		}
@@ -94,6 +95,7 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	address, _, _ := net.SplitHostPort(peer.remoteAddr) // a Unix socket has none
 	address, _, _ = strings.Cut(address, "%")           // drop the IPv6 zone
 
+	// actual is what the gateway itself has seen, and claimed is what the outgoing request says now.
 	for i, actual := range [len(names)]string{address, peer.scheme, peer.host, ""} {
 		name := names[i]
 		mayBeFromPeer := passesOnIncoming || scope.MayHaveCopied(name)

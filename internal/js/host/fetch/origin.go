@@ -21,9 +21,9 @@ import (
 // never depends on the client's Host: only the incoming Request itself and the route's declared hosts lead to Service.
 // Any other URL that names the client's Host goes where it always goes, if that is known to be the gateway, or fails.
 //
-// The exception is a URL that is traced to the request's own. It means this gateway, whatever it names, so it goes to
-// the listener instead of failing. Other URLs must not, or a client could have the gateway answer in place of, say, an
-// authorization server, by sending that server's address as Host.
+// The exception is a URL that the script has made from the request's own, as weburl.Trace records. It means this
+// gateway, whatever it names, so it goes to the listener instead of failing. Other URLs must not, or a client could
+// have the gateway answer in place of, say, an authorization server, by sending that server's address as Host.
 type Origin struct {
 	// URL is the absolute URL of the incoming request.
 	URL *url.URL
@@ -187,9 +187,11 @@ func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTri
 			"%s is in the client's Host header, but the request arrived at another port: "+
 				"fetch new URL(path, request.url), use the port that Caddy listens on, or service(name).fetch", u.Host,
 		)
+		// The host is known to be this gateway.
 	case declared || isLocal:
 		return rules.transport, ownPort || hasStandardPort(u), nil
 	}
+	// Nothing is known about the host, so connect only if it resolves to the address at which the request arrived.
 	return c.localOnlyTransport(localIP, clientChosenError(u)), true, nil
 }
 

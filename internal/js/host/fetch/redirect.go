@@ -58,6 +58,7 @@ func prepareRedirect(req *http.Request, via []*http.Request) error {
 	}
 
 	req.Method = previous.Method
+	// The method stays, so the body must be sent again. net/http does that itself only in some cases.
 	if req.Body != nil || previous.Body == nil || previous.Body == http.NoBody {
 		return nil
 	}
