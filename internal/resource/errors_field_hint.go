@@ -43,8 +43,9 @@ func foldName(name string) string {
 	return strings.TrimSuffix(strings.ToLower(separators.Replace(name)), "s")
 }
 
-// nestedNames maps the folded names of policies and proxy options to a pair: the field that they belong in, and a hint.
-var nestedNames = sync.OnceValue(func() map[string][2]string {
+// nestedNameHints maps the folded names of policies and proxy options to a pair: the field that they belong in, and a
+// hint.
+var nestedNameHints = sync.OnceValue(func() map[string][2]string {
 	hints := map[string][2]string{}
 	policies, _ := policyinfo.List() // without them, the hint lists the fields
 	for _, p := range policies {
@@ -70,7 +71,7 @@ func FieldHint(name, listIntro string, fields []string) string {
 		}
 	}
 
-	if nested, ok := nestedNames()[folded]; ok {
+	if nested, ok := nestedNameHints()[folded]; ok {
 		field, hint := nested[0], nested[1]
 		if slices.Contains(fields, field) {
 			return hint

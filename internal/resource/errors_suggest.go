@@ -23,9 +23,9 @@ func Nearest(word string, candidates []string) string {
 	best := ""
 	limit := len(word)/3 + 2 // the distance that a better candidate must stay below
 	for _, c := range candidates {
-		if d := editDistance(strings.ToLower(word), strings.ToLower(c)); d < limit {
+		if distance := editDistance(strings.ToLower(word), strings.ToLower(c)); distance < limit {
 			best = c
-			limit = d
+			limit = distance
 		}
 	}
 	return best

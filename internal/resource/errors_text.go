@@ -70,12 +70,12 @@ type KeyedProblem struct {
 // the first of them.
 func SplitProblems(message string, isKey func(string) bool) (prefix string, problems []KeyedProblem) {
 	for i, part := range strings.Split(message, problemSeparator) {
-		before, key, text := findKey(part, isKey)
+		textBeforeKey, key, text := findKey(part, isKey)
 		inPrefix := len(problems) == 0
 
 		switch {
-		case key != "" && (inPrefix || before == ""):
-			prefix += before
+		case key != "" && (inPrefix || textBeforeKey == ""):
+			prefix += textBeforeKey
 			problems = append(problems, KeyedProblem{Key: key, Text: text})
 		case inPrefix && i > 0:
 			prefix += problemSeparator + part
@@ -88,14 +88,14 @@ func SplitProblems(message string, isKey func(string) bool) (prefix string, prob
 	return prefix, problems
 }
 
-// maxKey is longer than any key, in bytes.
-const maxKey = 1000
+// maxKeyTextLength is longer than any key, in bytes.
+const maxKeyTextLength = 1000
 
 // findKey finds the first key of a resource in text that starts the text or follows ": ", and is followed by ": ". It
 // also returns the text before and after that. A key can itself contain ": ", as the ID of a document can.
 func findKey(text string, isKey func(string) bool) (before, key, after string) {
 	for start := 0; ; {
-		for end := start; end-start < maxKey; end += len(keySeparator) {
+		for end := start; end-start < maxKeyTextLength; end += len(keySeparator) {
 			i := strings.Index(text[end:], keySeparator)
 			if i < 0 {
 				break

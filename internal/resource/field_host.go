@@ -73,7 +73,7 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 	}
 
 	if len(text) <= maxUnicodeHost {
-		if err := p.toASCII(); err != nil {
+		if err := p.convertToPunycode(); err != nil {
 			return p, err
 		}
 	}
@@ -88,7 +88,7 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 
 	switch p.Form {
 	case HostExact:
-		p.Text = canonicalHost(p.Text)
+		p.Text = canonicalHostWithoutPort(p.Text)
 	case HostSuffix:
 		p.Text = strings.ToLower(strings.TrimRight(p.Text, "."))
 	default:
@@ -109,9 +109,9 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 //nolint:gochecknoglobals // it never changes
 var idnaProfile = idna.New(idna.MapForLookup(), idna.BidiRule(), idna.StrictDomainName(false))
 
-// toASCII converts labels that are not ASCII to punycode, as clients send them. Punycode encodes a label as a whole, so
-// such a label cannot have a wildcard in it.
-func (p *HostPattern) toASCII() error {
+// convertToPunycode converts labels that are not ASCII to punycode, as clients send them. Punycode encodes a label as a
+// whole, so such a label cannot have a wildcard in it.
+func (p *HostPattern) convertToPunycode() error {
 	if isASCII(p.Text) {
 		return nil
 	}
@@ -152,7 +152,7 @@ func parseHostRegexp(expr string) (HostPattern, error) {
 	}
 
 	// The first compilation only enforces the size limits.
-	_, err := compileRegexp(expr)
+	_, err := compileBoundedRegexp(expr)
 	if err == nil {
 		p.expr, err = regexp.Compile("(?i:" + expr + ")")
 	}
@@ -200,7 +200,7 @@ func CanonicalHost(header string) string {
 		// A single colon starts the port. With several, the host is an IPv6 address without brackets.
 		host = host[:colon]
 	}
-	return canonicalHost(host)
+	return canonicalHostWithoutPort(host)
 }
 
 // NormalHost returns a Host header with its host in canonical form, and its port unchanged. ok is false unless the host
@@ -227,11 +227,11 @@ func NormalHost(header string) (normal string, ok bool) {
 			return "", false
 		}
 
-		text := addr.WithZone("").AppendTo(make([]byte, 0, 64))
-		if string(text) == inner {
+		shortestForm := addr.WithZone("").AppendTo(make([]byte, 0, 64))
+		if string(shortestForm) == inner {
 			return header, true
 		}
-		canonical = "[" + string(text) + "]"
+		canonical = "[" + string(shortestForm) + "]"
 	} else {
 		canonical = strings.ToLower(strings.TrimSuffix(host, "."))
 		previous := byte('.') // so that a leading dot is an empty label
@@ -254,8 +254,8 @@ func NormalHost(header string) (normal string, ok bool) {
 	return canonical + port, true
 }
 
-// canonicalHost is [CanonicalHost] for a host without a port.
-func canonicalHost(host string) string {
+// canonicalHostWithoutPort is [CanonicalHost] for a host without a port.
+func canonicalHostWithoutPort(host string) string {
 	if strings.IndexByte(host, ':') >= 0 {
 		text := host
 		if text[0] == '[' && text[len(text)-1] == ']' {

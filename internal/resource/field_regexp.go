@@ -25,12 +25,12 @@ type boundedRegexp struct {
 	size int // in instructions
 }
 
-func compileRegexp(pattern string) (*boundedRegexp, error) {
+func compileBoundedRegexp(pattern string) (*boundedRegexp, error) {
 	return compileRegexpWithCost(pattern, func(int) {})
 }
 
-// compileRegexpWithCost is [compileRegexp] for callers that compile many expressions. It calls spend with the cost of
-// each phase, in the steps of [costBudget].
+// compileRegexpWithCost is [compileBoundedRegexp] for callers that compile many expressions. It calls spend with the
+// cost of each phase, in the steps of [costBudget].
 func compileRegexpWithCost(pattern string, spend func(int)) (*boundedRegexp, error) {
 	if len(pattern) > maxRegexp {
 		return nil, fmt.Errorf("it is longer than %d bytes", maxRegexp)

@@ -40,8 +40,8 @@ func errorAt(at, format string, args ...any) []error {
 	return []error{Invalid(at, "", format, args...)}
 }
 
-// objectOf returns the shape of an object with known members, all of which are optional.
-func objectOf(members map[string]shape) shape {
+// objectShape returns the shape of an object with known members, all of which are optional.
+func objectShape(members map[string]shape) shape {
 	properties := jsonSchema{}
 	for name, member := range members {
 		properties[name] = member.schema
@@ -68,10 +68,10 @@ func objectOf(members map[string]shape) shape {
 	}}
 }
 
-// taggedUnion returns the shape of an object whose member named tag selects one of the variants, which defines the
+// taggedUnionShape returns the shape of an object whose member named tag selects one of the variants, which defines the
 // other members.
-func taggedUnion(tag string, variants map[string]shape) shape {
-	properties := jsonSchema{tag: oneOf(sortedKeys(variants)...).schema}
+func taggedUnionShape(tag string, variants map[string]shape) shape {
+	properties := jsonSchema{tag: enumShape(sortedKeys(variants)...).schema}
 	for _, variant := range variants {
 		maps.Copy(properties, variant.properties())
 	}
@@ -85,19 +85,19 @@ func taggedUnion(tag string, variants map[string]shape) shape {
 			return errorAt(at, "must be an object")
 		}
 
-		name, ok := m[tag].(string)
-		if variants[name].check == nil {
+		variantName, ok := m[tag].(string)
+		if variants[variantName].check == nil {
 			if !ok {
 				return errorAt(at+"."+tag, "is required; available: %s", strings.Join(sortedKeys(variants), ", "))
 			}
 			return []error{
-				Invalid(at+"."+tag, name, "is not supported here%s", Hint(name, "available:", sortedKeys(variants))),
+				Invalid(at+"."+tag, variantName, "is not supported here%s", Hint(variantName, "available:", sortedKeys(variants))),
 			}
 		}
 
 		rest := maps.Clone(m)
 		delete(rest, tag)
-		return variants[name].check(at, rest)
+		return variants[variantName].check(at, rest)
 	}}
 }
 
@@ -106,8 +106,8 @@ func sortedKeys[V any](m map[string]V) []string {
 	return slices.Sorted(maps.Keys(m))
 }
 
-// listOf returns the shape of a list whose items all have one shape.
-func listOf(item shape) shape {
+// listShape returns the shape of a list whose items all have one shape.
+func listShape(item shape) shape {
 	schema := jsonSchema{"type": "array", "items": item.schema}
 	return shape{schema: schema, check: func(at string, v any) []error {
 		values, ok := v.([]any)
@@ -123,9 +123,9 @@ func listOf(item shape) shape {
 	}}
 }
 
-// mapOf returns the shape of an object whose members all have one shape, and names that the user chooses. nameProblem
-// returns what is wrong with a name, or "".
-func mapOf(nameProblem func(string) string, value shape) shape {
+// mapShape returns the shape of an object whose members all have one shape, and names that the user chooses.
+// nameProblem returns what is wrong with a name, or "".
+func mapShape(nameProblem func(string) string, value shape) shape {
 	schema := jsonSchema{"type": "object", "additionalProperties": value.schema}
 	return shape{schema: schema, check: func(at string, v any) []error {
 		m, ok := v.(map[string]any)
@@ -145,8 +145,8 @@ func mapOf(nameProblem func(string) string, value shape) shape {
 	}}
 }
 
-// stringWith returns the shape of a string. problemOf returns what is wrong with the string, or "".
-func stringWith(problemOf func(string) string) shape {
+// stringShape returns the shape of a string. problemOf returns what is wrong with the string, or "".
+func stringShape(problemOf func(string) string) shape {
 	return shape{schema: jsonSchema{"type": "string"}, check: func(at string, v any) []error {
 		s, ok := v.(string)
 		if !ok {
@@ -159,9 +159,9 @@ func stringWith(problemOf func(string) string) shape {
 	}}
 }
 
-// oneOf returns the shape of a string that must be one of the choices.
-func oneOf(choices ...string) shape {
-	enum := stringWith(func(s string) string {
+// enumShape returns the shape of a string that must be one of the choices.
+func enumShape(choices ...string) shape {
+	enum := stringShape(func(s string) string {
 		if !slices.Contains(choices, s) {
 			return "must be " + strings.Join(choices, " or ")
 		}
@@ -178,8 +178,8 @@ func checkBoolean(at string, v any) []error {
 	return nil
 }
 
-// intRange returns the shape of an integer from low to high, inclusive.
-func intRange(low, high int64) shape {
+// intRangeShape returns the shape of an integer from low to high, inclusive.
+func intRangeShape(low, high int64) shape {
 	schema := jsonSchema{"type": "integer", "minimum": low, "maximum": high}
 	return shape{schema: schema, check: func(at string, v any) []error {
 		number, ok := v.(json.Number)

@@ -12,8 +12,8 @@ const maxDepth = 64
 // The limits for numbers in schemas and documents. They exceed any number that JavaScript can hold, and keep exact
 // arithmetic cheap.
 const (
-	maxNumber   = 1000 // characters
-	maxExponent = 3    // digits
+	maxNumberLength   = 1000 // characters
+	maxExponentDigits = 3    // digits
 )
 
 // checkWellFormed returns a bad_request error unless a request body is one JSON value.
@@ -57,7 +57,7 @@ func normalizeJSON(field string, data json.RawMessage, limit int) (json.RawMessa
 	case hasHugeNumber(data):
 		return nil, Invalid(
 			field, "", "must not have numbers of more than %d characters or exponents of more than %d digits",
-			maxNumber, maxExponent,
+			maxNumberLength, maxExponentDigits,
 		)
 	}
 	return data, nil
@@ -101,7 +101,7 @@ func depthExceeds(data []byte, limit int) bool {
 	return false
 }
 
-// hasHugeNumber reports whether valid JSON has a number that exceeds maxNumber or maxExponent.
+// hasHugeNumber reports whether valid JSON has a number that exceeds maxNumberLength or maxExponentDigits.
 func hasHugeNumber(data []byte) bool {
 	inString := false
 	for i := 0; i < len(data); i++ {
@@ -117,9 +117,9 @@ func hasHugeNumber(data []byte) bool {
 				number = number[:end]
 			}
 
-			e := bytes.IndexAny(number, "eE")
-			hugeExponent := e >= 0 && len(bytes.TrimLeft(number[e+1:], "+-0")) > maxExponent
-			if len(number) > maxNumber || hugeExponent {
+			exponentStart := bytes.IndexAny(number, "eE")
+			hugeExponent := exponentStart >= 0 && len(bytes.TrimLeft(number[exponentStart+1:], "+-0")) > maxExponentDigits
+			if len(number) > maxNumberLength || hugeExponent {
 				return true
 			}
 			i += len(number) - 1

@@ -42,33 +42,33 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 
 	// Input with a version is a response that a program sends back, so its numbers need no units.
 	handWritten := !slices.ContainsFunc(members, func(m member) bool { return m.name == "version" })
-	given := map[string]string{} // for each field, the spelling that the input has used
+	spellingByField := map[string]string{} // for each field, the spelling that the input has used
 	for _, m := range members {
-		findField := kind.field(m.name, mode)
+		field := kind.findField(m.name, mode)
 		switch {
 		case m.name == "project" && mode == InFile && handWritten:
 			errs = append(errs, Invalid(m.name, "", "belongs at the top level of the file, beside the lists"))
 			continue
-		case findField == nil && mode != Lenient && !isMetadataField(m.name):
+		case field == nil && mode != Lenient && !isMetadataField(m.name):
 			hint := unknownFieldHint(kind, m.name, mode)
 			errs = append(errs, Invalid(m.name, "", "is not a field of %s%s", kind.Name, hint))
 			hasUnknown = true
 			continue
-		case findField == nil:
+		case field == nil:
 			continue
-		case given[findField.Name] != "":
-			errs = append(errs, Invalid(m.name, "", "is given twice%s", aliasNote(given[findField.Name], m.name)))
+		case spellingByField[field.Name] != "":
+			errs = append(errs, Invalid(m.name, "", "is given twice%s", aliasNote(spellingByField[field.Name], m.name)))
 			continue
 		}
 
-		given[findField.Name] = m.name
-		if err := setField(target.FieldByIndex(findField.index), findField, m, handWritten); err != nil {
+		spellingByField[field.Name] = m.name
+		if err := setField(target.FieldByIndex(field.index), field, m, handWritten); err != nil {
 			errs = append(errs, err)
 		}
 	}
 
 	if len(errs) > 0 {
-		errs = append(errs, remainingErrors(kind, obj, given, hasUnknown, errs)...)
+		errs = append(errs, remainingErrors(kind, obj, spellingByField, hasUnknown, errs)...)
 		return nil, ValidationError(errors.Join(errs...))
 	}
 
@@ -81,10 +81,10 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 // remainingErrors validates the part of an object that could be decoded, so that all errors are reported together. It
 // skips the fields that errs already covers. It also skips a missing key field, which may still come from elsewhere,
 // such as the URL, and any missing field if an unknown one may have been meant for it.
-func remainingErrors(kind *Kind, obj Object, given map[string]string, hasUnknown bool, errs []error) []error {
+func remainingErrors(kind *Kind, obj Object, spellingByField map[string]string, hasUnknown bool, errs []error) []error {
 	reported := map[string]bool{}
 	for _, e := range FieldErrors(errors.Join(errs...)) {
-		if f := kind.field(e.Field, Lenient); f != nil {
+		if f := kind.findField(e.Field, Lenient); f != nil {
 			reported[f.Name] = true
 		}
 	}
@@ -96,7 +96,7 @@ func remainingErrors(kind *Kind, obj Object, given map[string]string, hasUnknown
 			name = name[:i]
 		}
 
-		mayComeLater := given[name] == "" && (hasUnknown || slices.Contains(kind.KeyFields(), name))
+		mayComeLater := spellingByField[name] == "" && (hasUnknown || slices.Contains(kind.KeyFields(), name))
 		if !reported[name] && !mayComeLater {
 			more = append(more, e)
 		}
@@ -266,7 +266,7 @@ func explainEOF(err error) error {
 }
 
 // findField returns the field with a name or alias, or nil. In [Lenient] mode, it ignores case.
-func (k *Kind) field(name string, mode Mode) *Field {
+func (k *Kind) findField(name string, mode Mode) *Field {
 	equal := func(a, b string) bool { return a == b }
 	if mode == Lenient {
 		equal = strings.EqualFold
@@ -284,7 +284,7 @@ func (k *Kind) field(name string, mode Mode) *Field {
 
 // FieldByName finds a field by its name or one of its other spellings.
 func (k *Kind) FieldByName(name string) (*Field, bool) {
-	f := k.field(name, Strict)
+	f := k.findField(name, Strict)
 	return f, f != nil
 }
 

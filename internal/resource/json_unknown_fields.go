@@ -5,7 +5,7 @@ import "slices"
 // IgnoredFields returns the members of a JSON object that [Decode] ignores in [Lenient] mode.
 func (k *Kind) IgnoredFields(data []byte) []string {
 	return slices.DeleteFunc(MemberNames(data), func(name string) bool {
-		return isMetadataField(name) || k.field(name, Lenient) != nil
+		return isMetadataField(name) || k.findField(name, Lenient) != nil
 	})
 }
 

@@ -41,11 +41,11 @@ func (m *Module) checkLimits() []error {
 }
 
 func limitsShape() shape {
-	limit := stringWith(func(s string) string {
+	limit := stringShape(func(s string) string {
 		if d, err := duration.Parse(s); err != nil || d < time.Millisecond {
 			return `must be a duration of at least 1ms, such as "2s"`
 		}
 		return ""
 	})
-	return objectOf(map[string]shape{"cpu": limit, "timeout": limit})
+	return objectShape(map[string]shape{"cpu": limit, "timeout": limit})
 }

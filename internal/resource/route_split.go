@@ -91,8 +91,8 @@ func splitShape() shape {
 		schema: jsonSchema{"type": "array", "items": jsonSchema{"type": "object", "additionalProperties": true}},
 		check:  func(string, any) []error { return nil },
 	}
-	anyName := stringWith(func(string) string { return "" })
-	return listOf(objectOf(map[string]shape{"service": anyName, "weight": intRange(0, maxWeight), "use": steps}))
+	anyName := stringShape(func(string) string { return "" })
+	return listShape(objectShape(map[string]shape{"service": anyName, "weight": intRangeShape(0, maxWeight), "use": steps}))
 }
 
 // checkSplit validates the field split. An empty list is the same as none.

@@ -80,7 +80,7 @@ func (f *errorFormatter) forMembers(e *jsonschema.ValidationError, names []strin
 	return errs
 }
 
-// forAlternatives returns one error that summarizes how a value fails each alternative of anyOf or oneOf.
+// forAlternatives returns one error that summarizes how a value fails each alternative of anyOf or enumShape.
 func (f *errorFormatter) forAlternatives(e *jsonschema.ValidationError, text string) []*FieldError {
 	path := f.pathOf(e)
 	var reasons, types []string

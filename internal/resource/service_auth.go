@@ -154,8 +154,8 @@ func (s *Service) checkAuth() (errs []error) {
 const notAName = "must be the name of a secret, not its value"
 
 func credentialShape() shape {
-	return objectOf(map[string]shape{
-		"header": stringWith(credentialHeaderProblem),
+	return objectShape(map[string]shape{
+		"header": stringShape(credentialHeaderProblem),
 		"secret": {schema: jsonSchema{"type": "string"}, check: func(at string, v any) []error {
 			if name, _ := v.(string); checkName("", name) != nil {
 				return errorAt(at, notAName)

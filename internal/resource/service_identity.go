@@ -85,12 +85,12 @@ func isCustomHeader(name string) bool { return strings.HasPrefix(strings.ToLower
 
 // identityHeadersShape returns the shape of `identityHeaders`, whose entries are a claim's name or {claim, join}.
 func identityHeadersShape() shape {
-	claim := stringWith(claimNameProblem)
-	joined := objectOf(map[string]shape{"claim": claim, "join": stringWith(separatorProblem)})
+	claim := stringShape(claimNameProblem)
+	joined := objectShape(map[string]shape{"claim": claim, "join": stringShape(separatorProblem)})
 	joined.schema["type"] = []string{"string", "object"}
 	joined.schema["required"] = []string{"claim", "join"}
 
-	return mapOf(identityHeaderProblem, shape{schema: joined.schema, check: func(at string, v any) []error {
+	return mapShape(identityHeaderProblem, shape{schema: joined.schema, check: func(at string, v any) []error {
 		members, isObject := v.(map[string]any)
 		if !isObject {
 			return claim.check(at, v)

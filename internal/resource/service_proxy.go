@@ -142,91 +142,91 @@ func usesTLS(raw string) bool {
 // read files of the node, connect to other places than urls, or run other handlers.
 //
 //nolint:gochecknoglobals // a table
-var proxyShape = objectOf(map[string]shape{
-	"load_balancing": objectOf(map[string]shape{
+var proxyShape = objectShape(map[string]shape{
+	"load_balancing": objectShape(map[string]shape{
 		"selection_policy": selectionPolicyShape(),
-		"retries":          intRange(0, MaxRetries),
+		"retries":          intRangeShape(0, MaxRetries),
 		"try_duration":     span(0),
 		"try_interval":     span(time.Millisecond),
 	}),
-	"health_checks": objectOf(map[string]shape{
-		"active": objectOf(map[string]shape{
-			"uri":              stringWith(requestURIProblem),
-			"port":             intRange(1, math.MaxUint16),
-			"scheme":           oneOf("http", "https", "h2c"),
-			"method":           stringWith(tokenProblem),
+	"health_checks": objectShape(map[string]shape{
+		"active": objectShape(map[string]shape{
+			"uri":              stringShape(requestURIProblem),
+			"port":             intRangeShape(1, math.MaxUint16),
+			"scheme":           enumShape("http", "https", "h2c"),
+			"method":           stringShape(tokenProblem),
 			"headers":          headerValues,
-			"body":             stringWith(literalProblem),
+			"body":             stringShape(literalProblem),
 			"follow_redirects": boolean,
 			"interval":         span(minInterval),
 			"timeout":          span(0),
-			"passes":           intRange(0, math.MaxInt32),
-			"fails":            intRange(0, math.MaxInt32),
-			"max_size":         intRange(0, maxBuffer),
+			"passes":           intRangeShape(0, math.MaxInt32),
+			"fails":            intRangeShape(0, math.MaxInt32),
+			"max_size":         intRangeShape(0, maxBuffer),
 			"expect_status":    statusCode,
-			"expect_body":      stringWith(regexpProblem),
+			"expect_body":      stringShape(regexpProblem),
 		}),
-		"passive": objectOf(map[string]shape{
+		"passive": objectShape(map[string]shape{
 			"fail_duration":           span(0),
-			"max_fails":               intRange(0, math.MaxInt32),
-			"unhealthy_request_count": intRange(0, math.MaxInt32),
-			"unhealthy_status":        listOf(statusCode),
+			"max_fails":               intRangeShape(0, math.MaxInt32),
+			"unhealthy_request_count": intRangeShape(0, math.MaxInt32),
+			"unhealthy_status":        listShape(statusCode),
 			"unhealthy_latency":       span(0),
 		}),
 	}),
-	"transport": taggedUnion("protocol", map[string]shape{"http": objectOf(map[string]shape{
-		"tls": objectOf(map[string]shape{
-			"ca": taggedUnion("provider", map[string]shape{"inline": objectOf(map[string]shape{
-				"trusted_ca_certs": listOf(stringWith(literalProblem)),
+	"transport": taggedUnionShape("protocol", map[string]shape{"http": objectShape(map[string]shape{
+		"tls": objectShape(map[string]shape{
+			"ca": taggedUnionShape("provider", map[string]shape{"inline": objectShape(map[string]shape{
+				"trusted_ca_certs": listShape(stringShape(literalProblem)),
 			})}),
 			"insecure_skip_verify": boolean,
 			"handshake_timeout":    span(0),
-			"server_name":          stringWith(literalProblem),
-			"renegotiation":        oneOf("never", "once", "freely"),
-			"curves":               listOf(stringWith(literalProblem)),
+			"server_name":          stringShape(literalProblem),
+			"renegotiation":        enumShape("never", "once", "freely"),
+			"curves":               listShape(stringShape(literalProblem)),
 		}),
-		"keep_alive": objectOf(map[string]shape{
+		"keep_alive": objectShape(map[string]shape{
 			"enabled":                 boolean,
 			"probe_interval":          span(math.MinInt64),
-			"max_idle_conns":          intRange(0, math.MaxInt32),
-			"max_idle_conns_per_host": intRange(-1, math.MaxInt32),
+			"max_idle_conns":          intRangeShape(0, math.MaxInt32),
+			"max_idle_conns_per_host": intRangeShape(-1, math.MaxInt32),
 			"idle_timeout":            span(0),
 		}),
 		"compression":              boolean,
-		"max_conns_per_host":       intRange(0, math.MaxInt32),
+		"max_conns_per_host":       intRangeShape(0, math.MaxInt32),
 		"dial_timeout":             span(0),
 		"dial_fallback_delay":      span(math.MinInt64),
 		"response_header_timeout":  span(0),
 		"expect_continue_timeout":  span(0),
-		"max_response_header_size": intRange(0, maxBuffer),
-		"write_buffer_size":        intRange(0, 1<<20),
-		"read_buffer_size":         intRange(0, 1<<20),
+		"max_response_header_size": intRangeShape(0, maxBuffer),
+		"write_buffer_size":        intRangeShape(0, 1<<20),
+		"read_buffer_size":         intRangeShape(0, 1<<20),
 		"read_timeout":             span(0),
 		"write_timeout":            span(0),
-		"versions":                 listOf(oneOf("1.1", "2", "h2c")),
-		"resolver":                 objectOf(map[string]shape{"addresses": listOf(stringWith(ipAddressProblem))}),
+		"versions":                 listShape(enumShape("1.1", "2", "h2c")),
+		"resolver":                 objectShape(map[string]shape{"addresses": listShape(stringShape(ipAddressProblem))}),
 	})}),
-	"headers": objectOf(map[string]shape{
-		"request": objectOf(map[string]shape{
+	"headers": objectShape(map[string]shape{
+		"request": objectShape(map[string]shape{
 			"add":     headerValues,
 			"set":     headerValues,
-			"delete":  listOf(stringWith(tokenProblem)),
+			"delete":  listShape(stringShape(tokenProblem)),
 			"replace": headerReplacements,
 		}),
-		"response": objectOf(map[string]shape{
+		"response": objectShape(map[string]shape{
 			"add":      headerValues,
 			"set":      headerValues,
-			"delete":   listOf(stringWith(tokenProblem)),
+			"delete":   listShape(stringShape(tokenProblem)),
 			"replace":  headerReplacements,
 			"deferred": boolean,
-			"require":  objectOf(map[string]shape{"status_code": listOf(statusCode), "headers": headerValues}),
+			"require":  objectShape(map[string]shape{"status_code": listShape(statusCode), "headers": headerValues}),
 		}),
 	}),
 	"flush_interval":     span(math.MinInt64),
-	"request_buffers":    intRange(0, maxBuffer),
-	"response_buffers":   intRange(0, maxBuffer),
+	"request_buffers":    intRangeShape(0, maxBuffer),
+	"response_buffers":   intRangeShape(0, maxBuffer),
 	"stream_timeout":     span(0),
-	"stream_buffer_size": intRange(0, 1<<20),
+	"stream_buffer_size": intRangeShape(0, 1<<20),
 	"stream_close_delay": span(0),
 })
 
@@ -238,17 +238,17 @@ func selectionPolicyShape() shape {
 		schema: jsonSchema{"type": "object", "additionalProperties": true},
 		check:  func(at string, v any) []error { return selectionPolicyShape().check(at, v) },
 	}
-	noOptions := objectOf(nil)
+	noOptions := objectShape(nil)
 
-	return taggedUnion("policy", map[string]shape{
+	return taggedUnionShape("policy", map[string]shape{
 		"random": noOptions, "least_conn": noOptions, "round_robin": noOptions, "first": noOptions,
 		"ip_hash": noOptions, "client_ip_hash": noOptions, "uri_hash": noOptions,
-		"random_choose":        objectOf(map[string]shape{"choose": intRange(2, MaxURLs)}),
-		"weighted_round_robin": objectOf(map[string]shape{"weights": listOf(intRange(0, math.MaxInt16))}),
-		"query":                objectOf(map[string]shape{"key": stringWith(literalProblem), "fallback": fallback}),
-		"header":               objectOf(map[string]shape{"field": stringWith(tokenProblem), "fallback": fallback}),
-		"cookie": objectOf(map[string]shape{
-			"name": stringWith(tokenProblem), "max_age": span(0), "fallback": fallback,
+		"random_choose":        objectShape(map[string]shape{"choose": intRangeShape(2, MaxURLs)}),
+		"weighted_round_robin": objectShape(map[string]shape{"weights": listShape(intRangeShape(0, math.MaxInt16))}),
+		"query":                objectShape(map[string]shape{"key": stringShape(literalProblem), "fallback": fallback}),
+		"header":               objectShape(map[string]shape{"field": stringShape(tokenProblem), "fallback": fallback}),
+		"cookie": objectShape(map[string]shape{
+			"name": stringShape(tokenProblem), "max_age": span(0), "fallback": fallback,
 		}),
 	})
 }
@@ -256,13 +256,13 @@ func selectionPolicyShape() shape {
 //nolint:gochecknoglobals // tables
 var (
 	boolean      = shape{schema: jsonSchema{"type": "boolean"}, check: checkBoolean}
-	statusCode   = intRange(1, 599) // 1 to 5 stand for whole classes
-	headerValues = mapOf(tokenProblem, listOf(stringWith(literalProblem)))
+	statusCode   = intRangeShape(1, 599) // 1 to 5 stand for whole classes
+	headerValues = mapShape(tokenProblem, listShape(stringShape(literalProblem)))
 
-	headerReplacements = mapOf(tokenProblem, listOf(objectOf(map[string]shape{
-		"search":        stringWith(literalProblem),
-		"search_regexp": stringWith(func(s string) string { return cmp.Or(literalProblem(s), regexpProblem(s)) }),
-		"replace":       stringWith(literalProblem),
+	headerReplacements = mapShape(tokenProblem, listShape(objectShape(map[string]shape{
+		"search":        stringShape(literalProblem),
+		"search_regexp": stringShape(func(s string) string { return cmp.Or(literalProblem(s), regexpProblem(s)) }),
+		"replace":       stringShape(literalProblem),
 	})))
 )
 
@@ -315,7 +315,7 @@ func ipAddressProblem(s string) string {
 
 // regexpProblem accepts a regular expression within the size limits.
 func regexpProblem(s string) string {
-	if _, err := compileRegexp(s); err != nil {
+	if _, err := compileBoundedRegexp(s); err != nil {
 		return "must be a regular expression: " + err.Error()
 	}
 	return ""
