@@ -42,12 +42,14 @@ func editDistance(a, b string) int {
 	for i := range len(a) {
 		diagonal := row[0]
 		row[0] = i + 1
+		// diagonal is the distance of the two prefixes without a[i] and b[j].
 		for j := range len(b) {
 			cost := diagonal
 			if a[i] != b[j] {
 				cost++
 			}
 			diagonal = row[j+1]
+			// Take the cheapest of a substitution, a deletion and an insertion.
 			row[j+1] = min(cost, diagonal+1, row[j]+1)
 		}
 	}

@@ -74,7 +74,7 @@ func SplitProblems(message string, isKey func(string) bool) (prefix string, prob
 		inPrefix := len(problems) == 0
 
 		switch {
-		case key != "" && (inPrefix || textBeforeKey == ""):
+		case key != "" && (inPrefix || textBeforeKey == ""): // this part starts a new problem
 			prefix += textBeforeKey
 			problems = append(problems, KeyedProblem{Key: key, Text: text})
 		case inPrefix && i > 0:
@@ -94,6 +94,7 @@ const maxKeyTextLength = 1000
 // findKey finds the first key of a resource in text that starts the text or follows ": ", and is followed by ": ". It
 // also returns the text before and after that. A key can itself contain ": ", as the ID of a document can.
 func findKey(text string, isKey func(string) bool) (before, key, after string) {
+	// Try each possible start, and for each of them every later separator as the end.
 	for start := 0; ; {
 		for end := start; end-start < maxKeyTextLength; end += len(keySeparator) {
 			i := strings.Index(text[end:], keySeparator)

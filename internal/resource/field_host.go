@@ -209,6 +209,7 @@ func CanonicalHost(header string) string {
 func NormalHost(header string) (normal string, ok bool) {
 	host := header
 	port := ""
+	// A colon after any closing bracket starts the port, which keeps that colon.
 	if colon := strings.LastIndexByte(header, ':'); colon > strings.LastIndexByte(header, ']') {
 		host = header[:colon]
 		port = header[colon:]
@@ -243,7 +244,7 @@ func NormalHost(header string) (normal string, ok bool) {
 			}
 			previous = c
 		}
-		if previous == '.' && header != "" {
+		if previous == '.' && header != "" { // the last label is empty
 			return "", false
 		}
 	}

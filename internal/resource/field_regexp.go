@@ -30,7 +30,7 @@ func compileBoundedRegexp(pattern string) (*boundedRegexp, error) {
 }
 
 // compileRegexpWithCost is [compileBoundedRegexp] for callers that compile many expressions. It calls spend with the
-// cost of each phase, in the steps of [costBudget].
+// estimated cost of parsing and of compiling, so that the caller can limit the total work; see [costBudget].
 func compileRegexpWithCost(pattern string, spend func(int)) (*boundedRegexp, error) {
 	if len(pattern) > maxRegexp {
 		return nil, fmt.Errorf("it is longer than %d bytes", maxRegexp)

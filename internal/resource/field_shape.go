@@ -86,7 +86,7 @@ func taggedUnionShape(tag string, variants map[string]shape) shape {
 		}
 
 		variantName, ok := m[tag].(string)
-		if variants[variantName].check == nil {
+		if variants[variantName].check == nil { // the tag is missing or unknown
 			if !ok {
 				return errorAt(at+"."+tag, "is required; available: %s", strings.Join(sortedKeys(variants), ", "))
 			}

@@ -88,7 +88,7 @@ func depthExceeds(data []byte, limit int) bool {
 			i++ // skip the escaped character
 		case c == '"':
 			inString = !inString
-		case inString:
+		case inString: // brackets in strings do not count
 		case c == '{' || c == '[':
 			depth++
 			if depth > limit {
@@ -110,7 +110,7 @@ func hasHugeNumber(data []byte) bool {
 			i++ // skip the escaped character
 		case c == '"':
 			inString = !inString
-		case inString:
+		case inString: // digits in strings do not count
 		case c == '-' || (c >= '0' && c <= '9'):
 			number := data[i:]
 			if end := bytes.IndexAny(number, ",]} \t\r\n"); end >= 0 {

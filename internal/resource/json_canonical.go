@@ -107,6 +107,7 @@ func (c *canonicalizer) copyObject() {
 	}
 	c.next() // the closing brace
 
+	// members has each key once, with the span of its last value, so write the object again from those spans.
 	if hasDuplicate {
 		written := slices.Clone(c.out)
 		c.out = c.out[:start+1]
@@ -160,12 +161,13 @@ func (c *canonicalizer) copyUnicodeEscape() {
 
 	if utf16.IsSurrogate(r) {
 		if bytes.HasPrefix(c.in, []byte(`\u`)) {
-			if pair := utf16.DecodeRune(r, parseHex4(c.in[2:6])); pair != utf8.RuneError {
+			if pair := utf16.DecodeRune(r, parseHex4(c.in[2:6])); pair != utf8.RuneError { // the next escape is \u and four digits
 				c.in = c.in[6:]
 				c.out = utf8.AppendRune(c.out, pair)
 				return
 			}
 		}
+		// An unpaired surrogate stays an escape.
 		c.out = append(append(c.out, `\u`...), bytes.ToLower(digits)...)
 		return
 	}
@@ -174,6 +176,7 @@ func (c *canonicalizer) copyUnicodeEscape() {
 		c.out = utf8.AppendRune(c.out, r)
 		return
 	}
+	// Control characters, quotes and backslashes need an escape. Take that of package json, without its quotes.
 	quoted, _ := json.Marshal(string(r)) // a string always encodes
 	c.out = append(c.out, quoted[1:len(quoted)-1]...)
 }
@@ -212,6 +215,7 @@ func (ms *memberSet) add(text []byte, m memberSpan) (replaced bool) {
 	}
 
 	ms.list = append(ms.list, m)
+	// Small objects are searched linearly. Larger ones get an index.
 	if ms.indexByName != nil {
 		ms.indexByName[string(name)] = len(ms.list) - 1
 	} else if len(ms.list) > maxLinearSearch {

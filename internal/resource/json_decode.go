@@ -42,7 +42,7 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 
 	// Input with a version is a response that a program sends back, so its numbers need no units.
 	handWritten := !slices.ContainsFunc(members, func(m member) bool { return m.name == "version" })
-	spellingByField := map[string]string{} // for each field, the spelling that the input has used
+	spellingByField := map[string]string{} // the name or alias by which the input has given each field
 	for _, m := range members {
 		field := kind.findField(m.name, mode)
 		switch {
@@ -55,7 +55,7 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 			hasUnknown = true
 			continue
 		case field == nil:
-			continue
+			continue // an unknown field in Lenient mode, or one that responses add
 		case spellingByField[field.Name] != "":
 			errs = append(errs, Invalid(m.name, "", "is given twice%s", aliasNote(spellingByField[field.Name], m.name)))
 			continue
@@ -72,6 +72,7 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 		return nil, ValidationError(errors.Join(errs...))
 	}
 
+	// Responses show some fields of a route differently from how they are stored, so convert those back.
 	if route, ok := obj.(*Route); ok && !handWritten {
 		route.fromResponse(members)
 	}
@@ -310,6 +311,7 @@ func setField(target reflect.Value, field *Field, m member, handWritten bool) er
 	}
 
 	value := m.value
+	// An alias that ends in _ms gives the duration in milliseconds.
 	if strings.HasSuffix(m.name, "_ms") && field.Type == "duration" {
 		const maxMillis = int64(1<<63-1) / int64(time.Millisecond)
 		var ms int64
@@ -322,7 +324,7 @@ func setField(target reflect.Value, field *Field, m member, handWritten bool) er
 
 	if err := json.Unmarshal(value, target.Addr().Interface()); err != nil {
 		shown := string(value)
-		if field.Quiet {
+		if field.Quiet { // large or secret values are not repeated in errors
 			shown = ""
 		}
 		invalid := Invalid(m.name, shown, "must be %s", typeDescriptions[field.Type])
