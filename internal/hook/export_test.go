@@ -21,5 +21,5 @@ func Methods() map[string][]string {
 func SetQuery(raw, name, value string) string {
 	p := &queryParams{list: parseQuery(raw)}
 	p.set(name, value)
-	return p.raw()
+	return p.rawQuery()
 }

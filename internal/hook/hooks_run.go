@@ -145,7 +145,7 @@ func (f *frame) flush() {
 func (f *frame) endHook(r *js.Run, err error) error {
 	f.refusal.end(f.vm) // settles the outgoing calls that were held because the request was refused
 	if q := f.scope.query; q != nil && q.dirty {
-		f.scope.r.URL.RawQuery = q.raw()
+		f.scope.r.URL.RawQuery = q.rawQuery()
 		q.dirty = false
 	}
 

@@ -46,18 +46,18 @@ func (f *frame) webRequest() *goja.Object {
 		init.Header = handshakeHeader(r.Header)
 	} else if r.Body != nil && r.Body != http.NoBody {
 		f.scope.upload = newUpload(r)
-		f.scope.upload.arrived.Store(r.ContentLength == 0) // over HTTP/2, even an empty body is not http.NoBody
+		f.scope.upload.allArrived.Store(r.ContentLength == 0) // over HTTP/2, even an empty body is not http.NoBody
 
 		body := io.Reader(f.scope.upload)
 		if codings, err := fetch.Codings(r.Header["Content-Encoding"]); err == nil && len(codings) > 0 {
 			body = fetch.Decode(body, codings...)
 			init.Size = -1
 			init.Header = r.Header.Clone()
-			dropEncoded(init.Header)
+			deleteEncodingHeaders(init.Header)
 			delete(init.Header, "Content-Length")
 		}
 		init.Body = clientBody{body}
-		init.TooLarge = tooLarge("request", f.scope.info.MaxBody)
+		init.TooLarge = bodyTooLargeError("request", f.scope.info.MaxBody)
 	}
 	return fetch.NewRequest(f.vm, init)
 }
@@ -90,7 +90,7 @@ func (c *vmCache) environment() goja.Value {
 		env = c.rt.NewObject()
 	}
 
-	secrets := c.vm.Value(secretsKey{}, func(vm *js.VM) any { return secret.Prototype(vm, c.hasEnv) }).(*goja.Object)
+	secrets := c.vm.Value(secretsKey{}, func(vm *js.VM) any { return secret.Prototype(vm, c.hookTakesEnv) }).(*goja.Object)
 	// SetPrototype fails if the script has frozen process.env. A copy is used then.
 	if env.Prototype() != secrets && env.SetPrototype(secrets) != nil {
 		frozen := env
@@ -105,9 +105,9 @@ func (c *vmCache) environment() goja.Value {
 
 type secretsKey struct{}
 
-// hasEnv reports whether the running hook takes an env argument. Other hooks must not see secrets in process.env, even
-// if an earlier hook on this VM did.
-func (c *vmCache) hasEnv() bool {
+// hookTakesEnv reports whether the running hook takes an env argument. Other hooks must not see secrets in process.env,
+// even if an earlier hook on this VM did.
+func (c *vmCache) hookTakesEnv() bool {
 	f, ok := c.vm.Scope().(*frame)
 	if s, isShared := c.vm.Scope().(sharedScope); isShared {
 		f = s.f

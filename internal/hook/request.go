@@ -78,7 +78,7 @@ func (v *requestView) Get(key string) goja.Value {
 	case "tls":
 		return f.tls()
 	case "body": // the whole body as a string, for compatibility with the Rust version of DGate
-		data := f.scope.body.read(f)
+		data := f.scope.body.readOrThrow(f)
 		return f.cache.rt.ToValue(string(data))
 	}
 
@@ -158,7 +158,7 @@ func (f *frame) setPath(path string) {
 		f.vm.ThrowType("request.path: %q does not start with /", path)
 	case introduces("?#"):
 		f.vm.ThrowType("request.path: %q holds a query or fragment; set request.query for the query", path)
-	case introduces(controls):
+	case introduces(controlChars):
 		f.vm.ThrowType("request.path: %q holds control characters", path)
 	}
 
@@ -179,8 +179,8 @@ func (f *frame) setPath(path string) {
 
 var percentEscape = regexp.MustCompile(`%[0-9A-F]{2}`)
 
-// controls are the control characters of ASCII, without the tab.
-const controls = "\x00\x01\x02\x03\x04\x05\x06\x07\x08\n\v\f\r\x0e\x0f\x10\x11\x12\x13\x14\x15\x16\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f\x7f"
+// controlChars are the control characters of ASCII, without the tab.
+const controlChars = "\x00\x01\x02\x03\x04\x05\x06\x07\x08\n\v\f\r\x0e\x0f\x10\x11\x12\x13\x14\x15\x16\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f\x7f"
 
 var requestKeys = []string{"method", "path", "headers", "query", "host", "remoteAddress", "proto", "contentLength"}
 
@@ -216,15 +216,15 @@ func (c *vmCache) requestFunction() goja.Value {
 	}
 
 	fn := c.vm.Func("request", 0, func(goja.FunctionCall) goja.Value { return c.currentFrame().request() })
-	c.vm.Must(fn.SetPrototype(c.rt.ToValue(c.requestFields(fn.Prototype())).(*goja.Object)))
+	c.vm.Must(fn.SetPrototype(c.rt.ToValue(c.newRequestProxy(fn.Prototype())).(*goja.Object)))
 	c.callableRequest = fn
 	return fn
 }
 
-// requestFields returns a Proxy that forwards property accesses on ctx.request to the current request. The Proxy is
+// newRequestProxy returns a Proxy that forwards property accesses on ctx.request to the current request. The Proxy is
 // placed in the prototype chain of ctx.request. A goja.DynamicObject would not work there, because it does not
 // intercept assignments to objects that inherit from it.
-func (c *vmCache) requestFields(functionProto *goja.Object) goja.Proxy {
+func (c *vmCache) newRequestProxy(functionProto *goja.Object) goja.Proxy {
 	return c.rt.NewProxy(c.rt.CreateObject(functionProto), &goja.ProxyTrapConfig{
 		Get: func(target *goja.Object, key string, _ goja.Value) goja.Value {
 			// "then" and "prototype" are not forwarded to the request.
@@ -246,11 +246,11 @@ func (c *vmCache) requestFields(functionProto *goja.Object) goja.Proxy {
 var requestMethods = fetchMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		return f.buffer(f.scope.body.read(f))
+		return f.toArrayBuffer(f.scope.body.readOrThrow(f))
 	}},
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		v, err := c.parseJSON(f.scope.body.read(f))
+		v, err := c.parseJSON(f.scope.body.readOrThrow(f))
 		c.vm.Must(err)
 		return v
 	}},
@@ -267,7 +267,7 @@ var requestMethods = fetchMethods(map[string]method{
 		return goja.Undefined()
 	}},
 }, func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
-	v, err := convert(f.scope.body.read(f))
+	v, err := convert(f.scope.body.readOrThrow(f))
 	f.vm.Must(err)
 	return v
 }, (*vmCache).parseJSON)

@@ -34,7 +34,7 @@ var errBodySent = &js.TypeError{
 // large to copy, the later hook gets an error rather than a partial body.
 func (s *Scope) PassBody() {
 	r := s.r
-	mayBeSmall := r.ContentLength != 0 && r.ContentLength <= smallUpload && r.Body != nil // an unknown length is -1
+	mayBeSmall := r.ContentLength != 0 && r.ContentLength <= maxCopiedBody && r.Body != nil // an unknown length is -1
 	if mayBeSmall && !s.body.loaded && !httpmsg.IsWebSocketConnect(r) {
 		s.upload = newUpload(r)
 		r.Body = s.upload
@@ -69,8 +69,8 @@ type requestBody struct {
 	err         error // the error from the first read; later reads return it too
 }
 
-// read returns the whole decoded body. The request's Body remains readable, with the same content.
-func (b *requestBody) read(f *frame) []byte {
+// readOrThrow returns the whole decoded body. The request's Body remains readable, with the same content.
+func (b *requestBody) readOrThrow(f *frame) []byte {
 	switch {
 	case !b.loaded && b.err == nil:
 		b.load(f)
@@ -92,31 +92,31 @@ func (b *requestBody) load(f *frame) {
 	r := f.scope.r
 	u := f.scope.upload
 	limit := f.scope.info.MaxBody
-	if u == nil || (f.hook != RequestHandler && !u.touched.Load() && u.workDone == nil) {
-		b.receive(f)
+	if u == nil || (f.hook != RequestHandler && !u.readStarted.Load() && u.workDone == nil) {
+		b.readFromClient(f)
 		return
 	}
 
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	switch data, whole := u.whole(); {
-	case f.hook == RequestHandler && !u.touched.Load():
+	switch data, recordedBody := u.whole(); {
+	case f.hook == RequestHandler && !u.readStarted.Load():
 		// b.receive consumes the body and leaves a buffered copy in r.Body. The Workers-style Request object reads from
 		// u, so point u at that copy afterwards.
 		defer func() { u.ReadCloser = r.Body }()
-		b.receive(f)
-	case !whole:
+		b.readFromClient(f)
+	case !recordedBody:
 		b.err = errBodySent
 	case limit > 0 && int64(len(data)) > limit:
-		b.err = tooLarge("request", limit)
+		b.err = bodyTooLargeError("request", limit)
 	default:
 		b.data = data
-		b.decode(f, r.Header, limit)
+		b.decompress(f, r.Header, limit)
 	}
 }
 
-// receive reads the body from the client.
-func (b *requestBody) receive(f *frame) {
+// readFromClient reads the body from the client.
+func (b *requestBody) readFromClient(f *frame) {
 	r := f.scope.r
 	if r.Body == nil || r.Body == http.NoBody || httpmsg.IsWebSocketConnect(r) {
 		b.loaded = true
@@ -125,7 +125,7 @@ func (b *requestBody) receive(f *frame) {
 
 	limit := f.scope.info.MaxBody
 	if limit > 0 && r.ContentLength > limit {
-		b.err = tooLarge("request", limit)
+		b.err = bodyTooLargeError("request", limit)
 		return
 	}
 
@@ -165,25 +165,25 @@ func (b *requestBody) receive(f *frame) {
 	switch {
 	case b.err == nil:
 		r.Body = replayBody{bytes.NewReader(b.data), src} // forward the bytes as received, before they are decoded
-		b.decode(f, r.Header, limit)
+		b.decompress(f, r.Header, limit)
 	case errors.Is(b.err, errBodyLimit):
 		// Put back what was read, so that the request can still be proxied.
 		r.Body = replayBody{io.MultiReader(bytes.NewReader(b.data), src), src}
 		b.data = nil
-		b.err = tooLarge("request", limit)
+		b.err = bodyTooLargeError("request", limit)
 	case ctx.Err() == nil:
 		b.data = nil
 		r.Body = failedBody{src, b.err}
 	}
 }
 
-// decode removes the content coding from the buffered body.
-func (b *requestBody) decode(f *frame, h http.Header, limit int64) {
+// decompress removes the content coding from the buffered body.
+func (b *requestBody) decompress(f *frame, h http.Header, limit int64) {
 	var err error
 	b.data, err = f.decompress(b.data, h["Content-Encoding"], limit)
 	switch {
 	case errors.Is(err, errBodyLimit):
-		b.err = tooLarge("request", limit)
+		b.err = bodyTooLargeError("request", limit)
 	case err != nil:
 		b.err = &brokenRequestError{err}
 	}
@@ -212,7 +212,7 @@ func (b *requestBody) replace(r *http.Request, data []byte) {
 	r.TransferEncoding = nil
 	r.Trailer = nil
 	r.Header.Del("Trailer")
-	dropEncoded(r.Header)
+	deleteEncodingHeaders(r.Header)
 	r.Header["Content-Length"] = []string{strconv.Itoa(len(data))}
 	if len(data) == 0 {
 		r.Body = http.NoBody
@@ -250,13 +250,13 @@ func readAll(r io.Reader, size, limit int64) ([]byte, error) {
 	return data, err
 }
 
-// tooLarge returns the error for a body that exceeds limit. whose is "request", "response" or "upstream".
-func tooLarge(whose string, limit int64) error {
+// bodyTooLargeError returns the error for a body that exceeds limit. whose is "request", "response" or "upstream".
+func bodyTooLargeError(whose string, limit int64) error {
 	return fmt.Errorf("the %s's %w of %d bytes", whose, ErrBodyTooLarge, limit)
 }
 
-// buffer returns a copy of data as an ArrayBuffer, which scripts may modify freely.
-func (f *frame) buffer(data []byte) goja.Value {
+// toArrayBuffer returns a copy of data as an ArrayBuffer, which scripts may modify freely.
+func (f *frame) toArrayBuffer(data []byte) goja.Value {
 	return f.vm.ArrayBuffer(slices.Clone(data))
 }
 

@@ -40,7 +40,7 @@ func (f *frame) url() goja.Value {
 	f.noteHostRead()
 	u := absoluteURL(f.scope.r)
 	if q := f.scope.query; q != nil && q.dirty {
-		u.RawQuery = q.raw()
+		u.RawQuery = q.rawQuery()
 	}
 	return f.cache.str(f.hostTrace().Add(u.String()))
 }
@@ -80,7 +80,7 @@ func (s *Scope) PassThrough(err error) bool {
 	}
 
 	if s.upload != nil {
-		if s.upload.touched.Load() {
+		if s.upload.readStarted.Load() {
 			return false
 		}
 		s.r.Body = s.upload

@@ -69,7 +69,7 @@ func (v *requestView) BeforeWrite(name string) {
 	if strings.HasPrefix(name, "X-Forwarded-") {
 		(*frame)(v).Peer() // records the client's values before they change
 	}
-	if s := v.state(); s != nil {
+	if s := v.requestState(); s != nil {
 		s.writtenHeaders = s.writtenHeaders.with(name)
 	}
 }

@@ -192,7 +192,7 @@ var queryMethods = map[string]method{
 		return c.str(c.queryOf(call.This).params.encode())
 	}},
 	"toString": {Arity: 0, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		return c.str(c.queryOf(call.This).params.raw())
+		return c.str(c.queryOf(call.This).params.rawQuery())
 	}},
 	"keys": {Arity: 0, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		return native.Strings(c.vm, c.queryOf(call.This).params.names())

@@ -46,8 +46,8 @@ func parseQuery(query string) []queryParam {
 
 func (q queryParam) isDeleted() bool { return q.malformed && q.raw == "" }
 
-// positions returns the positions of the parameters with the given name, including malformed ones.
-func (p *queryParams) positions(name string) (at []int) {
+// positionsOf returns the positions of the parameters with the given name, including malformed ones.
+func (p *queryParams) positionsOf(name string) (at []int) {
 	if len(p.list) <= maxScanned {
 		for i, q := range p.list {
 			if q.name == name && !q.isDeleted() {
@@ -68,12 +68,12 @@ func (p *queryParams) positions(name string) (at []int) {
 	return p.index[name]
 }
 
-// first returns the position of the first well-formed parameter with the given name, or -1.
-func (p *queryParams) first(name string) int {
+// firstPositionOf returns the position of the first well-formed parameter with the given name, or -1.
+func (p *queryParams) firstPositionOf(name string) int {
 	if len(p.list) <= maxScanned {
 		return slices.IndexFunc(p.list, func(q queryParam) bool { return q.name == name && !q.malformed })
 	}
-	for _, i := range p.positions(name) {
+	for _, i := range p.positionsOf(name) {
 		if !p.list[i].malformed {
 			return i
 		}
@@ -82,7 +82,7 @@ func (p *queryParams) first(name string) int {
 }
 
 func (p *queryParams) get(name string) (string, bool) {
-	if i := p.first(name); i >= 0 {
+	if i := p.firstPositionOf(name); i >= 0 {
 		return p.list[i].value, true
 	}
 	return "", false
@@ -90,7 +90,7 @@ func (p *queryParams) get(name string) (string, bool) {
 
 func (p *queryParams) values(name string) []string {
 	var values []string
-	for _, i := range p.positions(name) {
+	for _, i := range p.positionsOf(name) {
 		if !p.list[i].malformed {
 			values = append(values, p.list[i].value)
 		}
@@ -102,7 +102,7 @@ func (p *queryParams) values(name string) []string {
 func (p *queryParams) names() []string {
 	var names []string
 	for i := range p.list {
-		if !p.list[i].malformed && p.first(p.list[i].name) == i {
+		if !p.list[i].malformed && p.firstPositionOf(p.list[i].name) == i {
 			names = append(names, p.list[i].name)
 		}
 	}
@@ -111,7 +111,7 @@ func (p *queryParams) names() []string {
 
 // set replaces the values of name, at the position of its first occurrence.
 func (p *queryParams) set(name string, values ...string) {
-	positions := p.positions(name)
+	positions := p.positionsOf(name)
 	p.delete(name)
 	if len(positions) == 0 || len(values) == 0 {
 		for _, v := range values {
@@ -145,15 +145,15 @@ func (p *queryParams) add(name, value string) {
 }
 
 func (p *queryParams) delete(name string) {
-	for _, i := range p.positions(name) {
+	for _, i := range p.positionsOf(name) {
 		p.list[i] = queryParam{malformed: true}
 		p.dirty = true
 	}
 	delete(p.index, name)
 }
 
-// raw returns the query string to send: in order, with untouched parameters unchanged.
-func (p *queryParams) raw() string {
+// rawQuery returns the query string to send: in order, with untouched parameters unchanged.
+func (p *queryParams) rawQuery() string {
 	var b strings.Builder
 	for _, q := range p.list {
 		if q.isDeleted() {

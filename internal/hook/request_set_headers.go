@@ -64,8 +64,8 @@ func (s *State) HasSetHeader(name, value string) bool {
 
 var _ headers.SetWatcher = (*requestView)(nil)
 
-// state returns the State of the request, or nil in background work, which must not access it.
-func (v *requestView) state() *State {
+// requestState returns the State of the request, or nil in background work, which must not access it.
+func (v *requestView) requestState() *State {
 	if v.background.onlyBackgroundRemains() {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (v *requestView) state() *State {
 
 // AfterGet implements [headers.SetWatcher].
 func (v *requestView) AfterGet(name string) {
-	if s := v.state(); s != nil && s.tracksSetHeaders() {
+	if s := v.requestState(); s != nil && s.tracksSetHeaders() {
 		s.extras.readHeaders = s.extras.readHeaders.with(name)
 	}
 }
@@ -82,7 +82,7 @@ func (v *requestView) AfterGet(name string) {
 // AfterSet implements [headers.SetWatcher]. A script that has read the header may only be writing the client's value
 // back, as in a loop over all headers.
 func (v *requestView) AfterSet(name string, values []string) {
-	if s := v.state(); s != nil && s.tracksSetHeaders() && !s.extras.readHeaders.has(name) {
+	if s := v.requestState(); s != nil && s.tracksSetHeaders() && !s.extras.readHeaders.has(name) {
 		s.NoteSetHeader(name, values)
 	}
 }

@@ -16,9 +16,9 @@ import (
 const (
 	// uploadPause is how long an upload may stall before the client is assumed to be waiting for the response.
 	uploadPause = time.Second
-	// smallUpload is the largest request body, in bytes, that is copied so that a later hook can read it again. It is
+	// maxCopiedBody is the largest request body, in bytes, that is copied so that a later hook can read it again. It is
 	// also the largest unread body that is buffered for ctx.waitUntil work after a hook has rejected the request.
-	smallUpload = 64 << 10
+	maxCopiedBody = 64 << 10
 )
 
 var errUploadGone = errors.New("the response ended before the body had arrived")
@@ -28,8 +28,8 @@ var errUploadGone = errors.New("the response ended before the body had arrived")
 // handler returns and net/http closes the body.
 type upload struct {
 	io.ReadCloser
-	touched atomic.Bool // Read has been called
-	arrived atomic.Bool // nothing more will come from the client
+	readStarted atomic.Bool // Read has been called
+	allArrived  atomic.Bool // nothing more will come from the client
 
 	mu        sync.Mutex
 	changed   sync.Cond
@@ -37,7 +37,7 @@ type upload struct {
 	readAhead bytes.Buffer // bytes received from the client, but not yet returned by Read
 	err       error        // returned by Read once the buffer is drained
 	size      int64        // the Content-Length, or -1 if unknown
-	recorded  []byte       // a copy of the received bytes; stops growing beyond smallUpload
+	recorded  []byte       // a copy of the received bytes; stops growing beyond maxCopiedBody
 
 	// The following fields are set by [upload.startBuffering]. workDone is closed when the background work ends.
 	progress chan struct{} // signaled after each read from the client
@@ -52,7 +52,7 @@ func newUpload(r *http.Request) *upload {
 
 // Read implements [io.Reader].
 func (u *upload) Read(p []byte) (int, error) {
-	u.touched.Store(true)
+	u.readStarted.Store(true)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for u.reading && u.readAhead.Len() == 0 && u.err == nil {
@@ -66,12 +66,12 @@ func (u *upload) Read(p []byte) (int, error) {
 	case u.err != nil:
 		return 0, u.err
 	}
-	n := u.receive(p)
+	n := u.readFromClient(p)
 	return n, u.err
 }
 
-// receive reads from the client. The caller holds u.mu, which is released during the read.
-func (u *upload) receive(p []byte) int {
+// readFromClient reads from the client. The caller holds u.mu, which is released during the read.
+func (u *upload) readFromClient(p []byte) int {
 	u.reading = true
 	u.mu.Unlock()
 	n, err := u.ReadCloser.Read(p)
@@ -84,11 +84,11 @@ func (u *upload) receive(p []byte) int {
 	}
 
 	u.err = err
-	if max(u.size, int64(len(u.recorded))) <= smallUpload {
-		u.recorded = append(u.recorded, p[:min(n, smallUpload+1)]...)
+	if max(u.size, int64(len(u.recorded))) <= maxCopiedBody {
+		u.recorded = append(u.recorded, p[:min(n, maxCopiedBody+1)]...)
 	}
 
-	u.arrived.Store(err != nil)
+	u.allArrived.Store(err != nil)
 	select {
 	case u.progress <- struct{}{}:
 	default:
@@ -97,15 +97,15 @@ func (u *upload) receive(p []byte) int {
 }
 
 // whole returns the bytes recorded so far. It also reports whether they are the complete body, which is never the case
-// for a body larger than smallUpload. The caller holds u.mu.
+// for a body larger than maxCopiedBody. The caller holds u.mu.
 func (u *upload) whole() ([]byte, bool) {
 	n := int64(len(u.recorded))
 	reachedEnd := n == u.size || (u.size < 0 && errors.Is(u.err, io.EOF))
-	return u.recorded, n <= smallUpload && reachedEnd
+	return u.recorded, n <= maxCopiedBody && reachedEnd
 }
 
 // isPending reports whether more of the body may still arrive. u may be nil.
-func (u *upload) isPending() bool { return u != nil && !u.arrived.Load() }
+func (u *upload) isPending() bool { return u != nil && !u.allArrived.Load() }
 
 // startBuffering starts a goroutine that reads the rest of the request body into u.readAhead, for use by ctx.waitUntil
 // work. The goroutine pauses while u.readAhead holds more than limit bytes, and stops reading once hookCtx is done.
@@ -127,7 +127,7 @@ func (u *upload) startBuffering(hookCtx context.Context, bodies *js.Bodies, limi
 				continue
 			}
 
-			n := u.receive(buf)
+			n := u.readFromClient(buf)
 			u.readAhead.Write(buf[:n])
 			if more := u.readAhead.Len() - charged; more > 0 {
 				charged += more
@@ -139,9 +139,9 @@ func (u *upload) startBuffering(hookCtx context.Context, bodies *js.Bodies, limi
 	}()
 }
 
-// await waits until the whole body has been buffered or the background work has ended. If untilPause is true, it also
-// stops waiting when the client sends nothing for uploadPause, and then returns true. u may be nil.
-func (u *upload) await(untilPause bool) (paused bool) {
+// awaitBuffered waits until the whole body has been buffered or the background work has ended. If untilPause is true,
+// it also stops waiting when the client sends nothing for uploadPause, and then returns true. u may be nil.
+func (u *upload) awaitBuffered(untilPause bool) (paused bool) {
 	for u.isPending() && u.workDone != nil {
 		var pause <-chan time.Time
 		if untilPause {
@@ -179,9 +179,9 @@ func (f *frame) bufferUpload(failed bool) {
 		return
 	}
 
-	small := s.r.ContentLength >= 0 && s.r.ContentLength <= smallUpload && s.r.Header["Expect"] == nil
+	small := s.r.ContentLength >= 0 && s.r.ContentLength <= maxCopiedBody && s.r.Header["Expect"] == nil
 	rejected := failed || s.status >= http.StatusBadRequest
-	if !rejected || small || u.touched.Load() {
+	if !rejected || small || u.readStarted.Load() {
 		u.startBuffering(f.vm.Context(), f.vm.Bodies(), f.vm.Limits().Body)
 	}
 }

@@ -208,7 +208,7 @@ func (up *upstreamResponse) replaceWith(f *frame, run *js.Run, v goja.Value) err
 		if answer != nil && answer.Scripted() {
 			sent = answer.Pump(f.vm, func(data []byte) error {
 				if up.limit > 0 && int64(generated.Len()+len(data)) > up.limit {
-					return tooLarge("response", up.limit)
+					return bodyTooLargeError("response", up.limit)
 				}
 				generated.Write(data)
 				return nil

@@ -27,7 +27,7 @@ func (s *Scope) SendRest() error {
 	}
 
 	if !s.headerWritten || (answer != nil && answer.Buffered()) {
-		u.await(true) // finish the upload first: many clients stop sending once they have the whole response
+		u.awaitBuffered(true) // finish the upload first: many clients stop sending once they have the whole response
 	}
 
 	switch {
@@ -41,7 +41,7 @@ func (s *Scope) SendRest() error {
 	responded := err == nil && s.headerWritten
 	if responded && u.isPending() && u.workDone != nil {
 		_ = http.NewResponseController(s.w).Flush() // flushing may be unsupported
-		u.await(false)
+		u.awaitBuffered(false)
 	}
 	return err
 }

@@ -148,7 +148,7 @@ func (c *vmCache) parseUpstreamJSON(data []byte) (goja.Value, error) {
 var upstreamMethods = fetchMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		return f.mustUpstream().read(f, func(data []byte) (goja.Value, error) { return f.buffer(data), nil })
+		return f.mustUpstream().read(f, func(data []byte) (goja.Value, error) { return f.toArrayBuffer(data), nil })
 	}},
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.currentFrame()

@@ -236,7 +236,7 @@ func (up *upstreamResponse) content(f *frame) ([]byte, error) {
 	case !bodyAllowed(up.status) && up.load == nil: // in particular, the upgraded connection of a 101 is never read
 		return nil, nil
 	case errors.Is(up.load.err, errBodyLimit):
-		return nil, tooLarge("upstream", up.limit)
+		return nil, bodyTooLargeError("upstream", up.limit)
 	case up.load.err != nil:
 		return nil, &brokenBodyError{up.load.err}
 	}
@@ -259,7 +259,7 @@ func (up *upstreamResponse) decodeBody(f *frame, raw []byte) (_ []byte, err erro
 	data, err := f.decompressResponse(raw, up.encoding, up.limit)
 	switch {
 	case errors.Is(err, errBodyLimit):
-		return nil, tooLarge("upstream", up.limit)
+		return nil, bodyTooLargeError("upstream", up.limit)
 	case err != nil:
 		return nil, &brokenBodyError{err}
 	}

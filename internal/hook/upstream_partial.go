@@ -191,7 +191,7 @@ func (p *partialResponse) wholeBody(firstBody []byte) ([]byte, error) {
 		return firstBody, nil
 	}
 	if limit := p.up.limit; limit > 0 && p.size > limit {
-		return nil, tooLarge("upstream", limit)
+		return nil, bodyTooLargeError("upstream", limit)
 	}
 
 	p.fetchWhole()
@@ -199,7 +199,7 @@ func (p *partialResponse) wholeBody(firstBody []byte) ([]byte, error) {
 	case p.err != nil:
 		return nil, p.err
 	case p.whole.body.exceeded:
-		return nil, tooLarge("upstream", p.up.limit)
+		return nil, bodyTooLargeError("upstream", p.up.limit)
 	}
 	return p.whole.body.data, nil
 }

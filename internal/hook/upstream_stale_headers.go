@@ -44,8 +44,8 @@ func (b *bodyHeaders) dropStale(h http.Header) {
 	}
 }
 
-// dropEncoded removes the request headers that apply only to the body as the client encoded it.
-func dropEncoded(h http.Header) {
+// deleteEncodingHeaders removes the request headers that apply only to the body as the client encoded it.
+func deleteEncodingHeaders(h http.Header) {
 	for _, name := range [...]string{"Content-Encoding", "Content-Md5", "Digest", "Content-Digest", "Repr-Digest"} {
 		delete(h, name)
 	}
