@@ -31,7 +31,7 @@ func RunScheduled(
 	s := NewScope(httpwriter.Discard{}, r, info)
 	f := s.frameOn(vm)
 	f.hook = Scheduled
-	run := vm.StartWith(f.beginHook(true), Scheduled, f, func() []goja.Value {
+	run := vm.StartWith(f.beginHook(true /* detachable */), Scheduled, f, func() []goja.Value {
 		event := f.cache.rt.NewObject()
 		_ = event.Set("cron", schedule) // cannot fail on a new plain object
 		_ = event.Set("scheduledTime", due.UnixMilli())

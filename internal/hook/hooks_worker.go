@@ -18,7 +18,7 @@ func (s *Scope) runWorker(vm *js.VM) error {
 	f := s.frameOn(vm)
 	f.hook = RequestHandler
 	s.unflushed = false
-	run := vm.StartWith(f.beginHook(true), RequestHandler, f, func() []goja.Value {
+	run := vm.StartWith(f.beginHook(true /* detachable */), RequestHandler, f, func() []goja.Value {
 		return []goja.Value{f.webRequest(), f.cache.environment(), f.ctxObject()}
 	})
 	err := f.finishHook(run, (*frame).handleWorkerResult)
