@@ -27,7 +27,7 @@ func RunScheduled(
 		return nil, err
 	}
 
-	info.Late = true
+	info.Late = true // the script may use ctx.waitUntil
 	s := NewScope(httpwriter.Discard{}, r, info)
 	f := s.frameOn(vm)
 	f.hook = Scheduled
@@ -38,11 +38,12 @@ func RunScheduled(
 		return []goja.Value{event, f.cache.environment(), f.ctxObject()}
 	})
 
+	// If the module exports strictSchedule = true, work that is canceled when the job ends becomes this error.
 	var unfinished error
 	if string(vm.Program().Data(strictSchedule)) == "true" {
 		run.RequireFinished(&unfinished)
 	}
-	err = f.finishHook(run, nil)
+	err = f.finishHook(run, nil) // the return value is ignored
 	f.background.hookEnded()
 
 	if finishBackground := s.Linger(); finishBackground != nil {

@@ -37,18 +37,19 @@ func (f *frame) webRequest() *goja.Object {
 		Host:   r.Host,
 		Size:   r.ContentLength,
 		Origin: f.origin,
-		Trace:  f.hostTrace(),
+		Trace:  f.hostTrace(), // marks URLs that are made from the client's host
 		Client: f.scope.info.RemoteAddr,
-		Leaves: f.background.onDisconnect,
+		Leaves: f.background.onDisconnect, // registers a callback for when the client disconnects
 	}
 
-	if httpmsg.IsWebSocketConnect(r) {
+	if httpmsg.IsWebSocketConnect(r) { // a WebSocket over HTTP/2 or HTTP/3
 		init.Header = handshakeHeader(r.Header)
 	} else if r.Body != nil && r.Body != http.NoBody {
 		f.scope.upload = newUpload(r)
 		f.scope.upload.allArrived.Store(r.ContentLength == 0) // over HTTP/2, even an empty body is not http.NoBody
 
 		body := io.Reader(f.scope.upload)
+		// The script gets a compressed body decoded, so the headers that describe the compressed form are removed.
 		if codings, err := fetch.Codings(r.Header["Content-Encoding"]); err == nil && len(codings) > 0 {
 			body = fetch.Decode(body, codings...)
 			init.Size = -1
@@ -117,6 +118,6 @@ func (c *vmCache) hookTakesEnv() bool {
 	if !ok || f.Namespace() == "" {
 		return false
 	}
-	isWorkersFetch := f.hook == RequestHandler && c.vm.Member(RequestHandler)
+	isWorkersFetch := f.hook == RequestHandler && c.vm.Member(RequestHandler) // Member: a method of the default export
 	return f.hook == Scheduled || isWorkersFetch
 }

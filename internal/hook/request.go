@@ -15,7 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// requestView is what ctx.request() returns.
+// requestView is what ctx.request() returns. It is the request's state on one VM (a [frame]), with the methods of a
+// JavaScript object. Properties that scripts add are kept in requestBag.
 type requestView frame
 
 var _ goja.DynamicObject = (*requestView)(nil)
@@ -36,10 +37,11 @@ func (f *frame) IsRequest(v goja.Value) bool {
 // IsRequest reports whether v is the request of the running hook.
 func (s sharedScope) IsRequest(v goja.Value) bool { return s.f.IsRequest(v) }
 
-// Get implements goja.DynamicObject.
+// Get implements goja.DynamicObject. It looks for a built-in property, then for a method, and then for a property that
+// a script has added.
 func (v *requestView) Get(key string) goja.Value {
 	f := (*frame)(v)
-	f.Check()
+	f.Check() // throws if the request is finished
 	r := f.scope.r
 
 	// A script's own property takes precedence over some built-in ones.
@@ -92,7 +94,7 @@ func (v *requestView) Get(key string) goja.Value {
 // properties are kept for later hooks.
 func (v *requestView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
-	f.Check()
+	f.Check() // throws if the request is finished
 	s := f.scope
 	switch key {
 	case "method":
@@ -167,7 +169,7 @@ func (f *frame) setPath(path string) {
 			"assign the decoded path, without encodeURIComponent")
 	}
 
-	escaped := urlpath.Respell(u, path)
+	escaped := urlpath.Respell(u, path) // escapes path, keeping the client's spelling where it is unchanged
 	if escaped != u.EscapedPath() {
 		if urlpath.GoesUp(escaped) {
 			f.vm.ThrowType("request.path: %q has a segment \"..\", which would allow path traversal", path)

@@ -69,7 +69,8 @@ type requestBody struct {
 	err         error // the error from the first read; later reads return it too
 }
 
-// readOrThrow returns the whole decoded body. The request's Body remains readable, with the same content.
+// readOrThrow returns the whole decoded body, and charges it to the hook's memory budget. The request's Body remains
+// readable, with the same content.
 func (b *requestBody) readOrThrow(f *frame) []byte {
 	switch {
 	case !b.loaded && b.err == nil:
@@ -92,6 +93,7 @@ func (b *requestBody) load(f *frame) {
 	r := f.scope.r
 	u := f.scope.upload
 	limit := f.scope.info.MaxBody
+	// The body can be read directly if nothing else has read it, or is buffering it for background work (workDone).
 	if u == nil || (f.hook != RequestHandler && !u.readStarted.Load() && u.workDone == nil) {
 		b.readFromClient(f)
 		return
@@ -101,8 +103,8 @@ func (b *requestBody) load(f *frame) {
 	defer u.mu.Unlock()
 	switch data, recordedBody := u.whole(); {
 	case f.hook == RequestHandler && !u.readStarted.Load():
-		// b.receive consumes the body and leaves a buffered copy in r.Body. The Workers-style Request object reads from
-		// u, so point u at that copy afterwards.
+		// readFromClient consumes the body and leaves a buffered copy in r.Body. The Workers-style Request object reads
+		// from u, so point u at that copy afterwards.
 		defer func() { u.ReadCloser = r.Body }()
 		b.readFromClient(f)
 	case !recordedBody:
@@ -115,7 +117,8 @@ func (b *requestBody) load(f *frame) {
 	}
 }
 
-// readFromClient reads the body from the client.
+// readFromClient reads the body from the client into b.data, or sets b.err. It replaces the request's Body, so that the
+// next reader gets the same bytes or the same error.
 func (b *requestBody) readFromClient(f *frame) {
 	r := f.scope.r
 	if r.Body == nil || r.Body == http.NoBody || httpmsg.IsWebSocketConnect(r) {
@@ -145,7 +148,7 @@ func (b *requestBody) readFromClient(f *frame) {
 	}()
 
 	ctx := f.vm.Context()
-	f.vm.Blocking(func() {
+	f.vm.Blocking(func() { // the wait does not count as CPU time
 		select {
 		case res := <-done:
 			b.data = res.data
@@ -195,7 +198,7 @@ func (b *requestBody) write(f *frame, v goja.Value) {
 	b.replace(f.scope.r, f.bytesArg("writeBody", v))
 }
 
-// replace makes data the body of r.
+// replace makes data the body of r, and corrects the headers that describe the body.
 func (b *requestBody) replace(r *http.Request, data []byte) {
 	old := r.Body
 	b.data = data

@@ -25,7 +25,7 @@ func (v *requestView) SetHost(host string) {
 	v.scope.ensureExtras().hostSet = true
 }
 
-// NoteHostListed implements [headers.HostOwner].
+// NoteHostListed implements [headers.HostOwner]. It records that the script has seen Host in a listing of all headers.
 func (v *requestView) NoteHostListed() { v.scope.listedHost.Store(new(v.scope.r.Host)) }
 
 // ListedHost returns the Host value that the module has seen while listing all headers, or "". fetch does not send it,

@@ -19,12 +19,13 @@ func (s *Scope) SetOrigin(service http.RoundTripper) { s.service = service }
 func (f *frame) noteHostRead() {
 	s := f.scope
 	s.info.State.hostRead = true
+	// The origin tells fetch which host the client has named, and where a Worker's requests to it go.
 	if f.origin == nil && (!s.info.State.hostSet() || s.service != nil) {
 		f.origin = &fetch.Origin{URL: absoluteURL(s.r), Route: s.info.Route, Service: s.service, Loops: f.cdnLoop}
 	}
 }
 
-// hostTrace returns the trace for a URL with the request's current host, or nil if a script has set that host.
+// hostTrace returns the trace that marks a URL as made from the client's host, or nil if a script has set the host.
 func (f *frame) hostTrace() *weburl.Trace {
 	if f.scope.info.State.hostSet() {
 		return nil
@@ -69,13 +70,14 @@ func passThroughOnException(c *vmCache, _ goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// PassThrough reports whether the request goes to the service after its Worker has ended with err, and prepares it for
-// that. It cannot if the response has begun or a part of the body is gone.
+// PassThrough reports whether the request goes to the service after its Worker has failed with err, as asked by
+// ctx.passThroughOnException, and prepares it for that. It cannot if the response has begun or a part of the body is
+// gone.
 func (s *Scope) PassThrough(err error) bool {
 	if !s.passThrough || s.headerWritten {
 		return false
 	}
-	if kind := js.KindOf(err); kind != js.Throw && kind != js.Reject {
+	if kind := js.KindOf(err); kind != js.Throw && kind != js.Reject { // only exceptions count, not exceeded limits
 		return false
 	}
 

@@ -169,7 +169,7 @@ func (c *vmCache) queryOf(this goja.Value) *queryView {
 var queryMethods = map[string]method{
 	"get": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		value, ok := c.queryOf(call.This).params.get(call.Argument(0).String())
-		if !ok && c.vm.Program().StandardObjects() {
+		if !ok && c.vm.Program().StandardObjects() { // the module's objects follow the web standards
 			return goja.Null()
 		}
 		return c.str(value)

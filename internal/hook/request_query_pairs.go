@@ -109,7 +109,7 @@ func (p *queryParams) names() []string {
 	return names
 }
 
-// set replaces the values of name, at the position of its first occurrence.
+// set replaces the values of name, at the position of its first occurrence. A new name goes to the end.
 func (p *queryParams) set(name string, values ...string) {
 	positions := p.positionsOf(name)
 	p.delete(name)
@@ -146,7 +146,7 @@ func (p *queryParams) add(name, value string) {
 
 func (p *queryParams) delete(name string) {
 	for _, i := range p.positionsOf(name) {
-		p.list[i] = queryParam{malformed: true}
+		p.list[i] = queryParam{malformed: true} // marks it as deleted
 		p.dirty = true
 	}
 	delete(p.index, name)

@@ -7,7 +7,8 @@ import (
 )
 
 // Hooks and steps change a request in place, so it does not show where its headers come from. This file records that,
-// for two purposes: logs hide what a module has written, and llm keeps the account that a step has chosen.
+// for two purposes: logs hide what a module has written, and the llm policy keeps the provider account that a step has
+// chosen with a header.
 
 // nameList is a list of header names. It is never modified, so copies of a request can share it.
 type nameList struct {

@@ -50,7 +50,7 @@ func newUpload(r *http.Request) *upload {
 	return u
 }
 
-// Read implements [io.Reader].
+// Read implements [io.Reader]. It returns the bytes that were read ahead, and then reads from the client.
 func (u *upload) Read(p []byte) (int, error) {
 	u.readStarted.Store(true)
 	u.mu.Lock()
@@ -70,7 +70,8 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, u.err
 }
 
-// readFromClient reads from the client. The caller holds u.mu, which is released during the read.
+// readFromClient makes one read from the client, and records a copy of a small body. The caller holds u.mu, which is
+// released during the read.
 func (u *upload) readFromClient(p []byte) int {
 	u.reading = true
 	u.mu.Unlock()
@@ -129,6 +130,8 @@ func (u *upload) startBuffering(hookCtx context.Context, bodies *js.Bodies, limi
 
 			n := u.readFromClient(buf)
 			u.readAhead.Write(buf[:n])
+			// Only growth beyond the buffer's largest size so far is charged. Charging may block, so the lock is
+			// released.
 			if more := u.readAhead.Len() - charged; more > 0 {
 				charged += more
 				u.mu.Unlock()
