@@ -107,7 +107,7 @@ func (x *exchange) healthKey(r *http.Request, entry Entry) entryKey {
 func (x *exchange) tryEntry(
 	out *http.Request, next caddyhttp.Handler, entry Entry, last, tracksHealth bool,
 ) (failed bool, err error) {
-	attempt := policy.Attempt{Service: entry.Service, Last: last, Observe: x.provider.observe}
+	attempt := policy.Attempt{Service: entry.Service, Last: last, Observe: x.provider.meterResponse}
 	if tracksHealth {
 		t := x.healthKey(out, entry)
 		earlierFault := x.state.Fault // a different fault afterwards is this attempt's
@@ -117,7 +117,7 @@ func (x *exchange) tryEntry(
 			if res.StatusCode < http.StatusBadRequest {
 				x.reportEntryHealth(out.Context(), t, nil)
 			}
-			x.provider.observe(res)
+			x.provider.meterResponse(res)
 		}
 		defer func() {
 			fault := x.state.Fault

@@ -18,9 +18,9 @@ const lingerTime = 2 * time.Second
 
 // providerResponse reads the counts from the provider's response, before hooks can change or replace it.
 type providerResponse struct {
-	call    *call
-	cancel  context.CancelCauseFunc
-	lingers atomic.Bool // whether usage is expected soon
+	call         *call
+	cancel       context.CancelCauseFunc
+	expectsUsage atomic.Bool // whether usage is expected soon
 
 	mu     sync.Mutex // a hook may read the body on another goroutine
 	body   io.ReadCloser
@@ -31,93 +31,93 @@ type providerResponse struct {
 
 // detachContext returns a context that ends with that of the client, but lingerTime later if usage is expected. The
 // caller must call release.
-func (u *providerResponse) detachContext(client context.Context) (ctx context.Context, release func()) {
-	ctx, u.cancel = context.WithCancelCause(context.WithoutCancel(client))
+func (pr *providerResponse) detachContext(client context.Context) (ctx context.Context, release func()) {
+	ctx, pr.cancel = context.WithCancelCause(context.WithoutCancel(client))
 	stop := context.AfterFunc(client, func() {
-		if u.lingers.Load() {
+		if pr.expectsUsage.Load() {
 			select {
 			case <-time.After(lingerTime):
 			case <-ctx.Done():
 			}
 		}
-		u.cancel(context.Cause(client))
+		pr.cancel(context.Cause(client))
 	})
 	return ctx, func() {
 		stop()
-		u.cancel(nil)
+		pr.cancel(nil)
 	}
 }
 
-// observe starts to meter a response of the provider. If it is successful, u takes the place of its body.
-func (u *providerResponse) observe(res *http.Response) {
-	u.meter = newMeter(&httpwriter.Recorder{Discard: httpwriter.Discard(res.Header), Body: &u.output}, u.call, nil)
-	u.meter.BeforeHeader(res.StatusCode)
-	if u.meter.reader == nil {
+// meterResponse starts to meter a response of the provider. If it is successful, u takes the place of its body.
+func (pr *providerResponse) meterResponse(res *http.Response) {
+	pr.meter = newMeter(&httpwriter.Recorder{Discard: httpwriter.Discard(res.Header), Body: &pr.output}, pr.call, nil)
+	pr.meter.BeforeHeader(res.StatusCode)
+	if pr.meter.reader == nil {
 		return
 	}
 
-	if u.meter.filtersBody {
+	if pr.meter.filtersBody {
 		res.ContentLength = -1
 	}
-	u.lingers.Store(u.meter.counts.awaitsUsage)
-	u.body = res.Body
-	res.Body = u
+	pr.expectsUsage.Store(pr.meter.counts.awaitsUsage)
+	pr.body = res.Body
+	res.Body = pr
 }
 
 // Read implements [io.Reader].
-func (u *providerResponse) Read(p []byte) (int, error) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
+func (pr *providerResponse) Read(p []byte) (int, error) {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
 
-	for u.output.Len() == 0 && u.err == nil && len(p) > 0 {
-		n := u.receive(p)
-		if !u.meter.filtersBody {
-			return n, u.err
+	for pr.output.Len() == 0 && pr.err == nil && len(p) > 0 {
+		n := pr.readAndCount(p)
+		if !pr.meter.filtersBody {
+			return n, pr.err
 		}
 	}
 
-	if u.output.Len() == 0 {
-		return 0, u.err
+	if pr.output.Len() == 0 {
+		return 0, pr.err
 	}
-	return u.output.Read(p)
+	return pr.output.Read(p)
 }
 
-// receive reads a part of the body into p, and counts it.
-func (u *providerResponse) receive(p []byte) (n int) {
-	n, u.err = u.body.Read(p)
-	if err := u.meter.count(p[:n]); err != nil && u.meter.filtersBody {
-		u.err = err
+// readAndCount reads a part of the body into p, and counts it.
+func (pr *providerResponse) readAndCount(p []byte) (n int) {
+	n, pr.err = pr.body.Read(p)
+	if err := pr.meter.count(p[:n]); err != nil && pr.meter.filtersBody {
+		pr.err = err
 	}
-	if u.err != nil {
-		u.meter.end()
+	if pr.err != nil {
+		pr.meter.end()
 	}
-	u.lingers.Store(u.meter.counts.awaitsUsage && u.err == nil)
+	pr.expectsUsage.Store(pr.meter.counts.awaitsUsage && pr.err == nil)
 	return n
 }
 
 // Close implements [io.Closer]. If usage is still expected, it first reads on for up to lingerTime.
-func (u *providerResponse) Close() error {
-	if u.lingers.Load() {
-		defer time.AfterFunc(lingerTime, func() { u.cancel(nil) }).Stop()
-		u.mu.Lock()
-		for buffer := make([]byte, 4<<10); u.lingers.Load(); u.output.Reset() {
-			u.receive(buffer)
+func (pr *providerResponse) Close() error {
+	if pr.expectsUsage.Load() {
+		defer time.AfterFunc(lingerTime, func() { pr.cancel(nil) }).Stop()
+		pr.mu.Lock()
+		for buffer := make([]byte, 4<<10); pr.expectsUsage.Load(); pr.output.Reset() {
+			pr.readAndCount(buffer)
 		}
-		u.mu.Unlock()
+		pr.mu.Unlock()
 	}
-	return u.body.Close()
+	return pr.body.Close()
 }
 
 // end stops reading, and returns the meter of the response, or nil.
-func (u *providerResponse) end() *meter {
-	u.cancel(nil)
-	u.mu.Lock()
-	defer u.mu.Unlock()
+func (pr *providerResponse) end() *meter {
+	pr.cancel(nil)
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
 
-	u.lingers.Store(false)
-	if u.meter != nil && u.err == nil {
-		u.err = http.ErrBodyReadAfterClose
-		u.meter.end()
+	pr.expectsUsage.Store(false)
+	if pr.meter != nil && pr.err == nil {
+		pr.err = http.ErrBodyReadAfterClose
+		pr.meter.end()
 	}
-	return u.meter
+	return pr.meter
 }

@@ -52,14 +52,14 @@ type Mirror struct {
 	// Maximum number of copies in flight. Further ones are dropped. Default: 64.
 	Concurrency int `json:"concurrency,omitempty"`
 
-	env       *policy.Env
-	logger    *zap.Logger
-	events    *request.Reporter
-	to        *url.URL
-	share     float64           // from 0 to 1
-	transport http.RoundTripper // used with the option to
-	timeout   time.Duration
-	slots     chan struct{} // has a value for each copy in flight
+	env        *policy.Env
+	logger     *zap.Logger
+	events     *request.Reporter
+	to         *url.URL
+	sampleRate float64           // from 0 to 1
+	transport  http.RoundTripper // used with the option to
+	timeout    time.Duration
+	slots      chan struct{} // has a value for each copy in flight
 }
 
 const (
@@ -133,15 +133,15 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 		return err
 	}
 
-	m.share = 1
+	m.sampleRate = 1
 	if m.Share != "" {
-		number, percent := strings.CutSuffix(m.Share, "%")
+		number, hasPercentSign := strings.CutSuffix(m.Share, "%")
 		share, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 		inRange := share > 0 && share <= 100 // false for NaN
-		if err != nil || !percent || !inRange {
+		if err != nil || !hasPercentSign || !inRange {
 			return fmt.Errorf("share: %q must be more than 0%% and at most 100%%, such as 10%%", m.Share)
 		}
-		m.share = share / 100
+		m.sampleRate = share / 100
 	}
 
 	if m.MaxBody < 0 {
@@ -196,10 +196,10 @@ func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 	}
 
 	if m.Service != "" {
-		return next.ServeHTTP(w, gateway.Observe(r, m.observe))
+		return next.ServeHTTP(w, gateway.Observe(r, m.copyForService))
 	}
 	// Recording begins now, and the copy is sent when this function returns.
-	defer m.recordBody(r, m.copyOf(r), m.transport)() // also if the response breaks off
+	defer m.recordBody(r, m.copyForURL(r), m.transport)() // also if the response breaks off
 	return next.ServeHTTP(w, r)
 }
 
@@ -209,15 +209,15 @@ func opensTunnel(r *http.Request) bool {
 
 // isSampled decides at random whether a request belongs to the share that is mirrored.
 func (m *Mirror) isSampled() bool {
-	return m.share >= 1 || rand.Float64() < m.share //nolint:gosec // nothing depends on who guesses it
+	return m.sampleRate >= 1 || rand.Float64() < m.sampleRate //nolint:gosec // nothing depends on who guesses it
 }
 
-// observe copies a request that is about to be proxied.
-func (m *Mirror) observe(copier gateway.Copier, r *http.Request) (done func()) {
+// copyForService copies a request that is about to be proxied.
+func (m *Mirror) copyForService(copier gateway.Copier, r *http.Request) (done func()) {
 	transport, err := copier(r.Context(), m.Service)
 	if err != nil {
 		m.logger.Debug("mirrored request failed", zap.Error(err))
-		m.events.Attempted(r.Context(), m.subject(r), err)
+		m.events.Attempted(r.Context(), m.eventSubject(r), err)
 		request.StateOf(r).Stats.Count(requestsCounter, "failed")
 		return func() {}
 	}
@@ -239,7 +239,7 @@ func (m *Mirror) recordBody(r, mirrored *http.Request, transport http.RoundTripp
 		reqState := request.StateOf(r)
 		data, whole := body.Bytes(r.ContentLength)
 		if !whole {
-			dropCopy(reqState)
+			countDroppedCopy(reqState)
 			return
 		}
 
@@ -252,27 +252,27 @@ func (m *Mirror) recordBody(r, mirrored *http.Request, transport http.RoundTripp
 			}
 			reqState.SetField("mirror", "copied")
 			copiesInFlight.Add(1)
-			go m.send(mirrored, transport, reqState.Stats, m.subject(r))
+			go m.send(mirrored, transport, reqState.Stats, m.eventSubject(r))
 		default:
-			m.events.Warn(r.Context(), m.subject(r), "copies are dropped because concurrency is exhausted", "")
-			dropCopy(reqState)
+			m.events.Warn(r.Context(), m.eventSubject(r), "copies are dropped because concurrency is exhausted", "")
+			countDroppedCopy(reqState)
 		}
 	}
 }
 
-// subject names the mirror in events.
-func (m *Mirror) subject(r *http.Request) event.Subject {
+// eventSubject names the mirror in events.
+func (m *Mirror) eventSubject(r *http.Request) event.Subject {
 	return request.SubjectOf(r.Context(), "mirror", cmp.Or(m.Service, m.To))
 }
 
-// dropCopy records for logs and metrics that a request was not mirrored.
-func dropCopy(reqState *request.State) {
+// countDroppedCopy records for logs and metrics that a request was not mirrored.
+func countDroppedCopy(reqState *request.State) {
 	reqState.SetField("mirror", "dropped")
 	reqState.Stats.Count(requestsCounter, "dropped")
 }
 
-// copyOf returns a copy of the request as it is now, without a body, and addressed to the URL of the option to.
-func (m *Mirror) copyOf(r *http.Request) *http.Request {
+// copyForURL returns a copy of the request as it is now, without a body, and addressed to the URL of the option to.
+func (m *Mirror) copyForURL(r *http.Request) *http.Request {
 	mirrored := (&http.Request{
 		Method: r.Method, URL: m.to.JoinPath("/"), Header: request.EndToEnd(r.Header),
 	}).WithContext(context.WithoutCancel(r.Context()))

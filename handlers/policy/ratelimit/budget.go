@@ -18,8 +18,8 @@ import (
 // isBudget reports whether the limit counts what llm reports after the response.
 func (l *RateLimit) isBudget() bool { return l.Count == ratelimit.Tokens || l.Count == ratelimit.Cost }
 
-// peekMode returns the mode of a claim that decides without counting.
-func (l *RateLimit) peekMode() ratelimit.Mode {
+// decideOnlyMode returns the mode of a claim that decides without counting.
+func (l *RateLimit) decideOnlyMode() ratelimit.Mode {
 	if l.isBudget() {
 		return ratelimit.Below
 	}
@@ -53,8 +53,9 @@ func (p place) service() string {
 	return ""
 }
 
-// skippedLLM reports whether a request was rejected before an earlier llm step, which might choose another service.
-func skippedLLM(state *request.State) bool {
+// wasRejectedBeforeLLM reports whether a request was rejected before an earlier llm step, which might choose another
+// service.
+func wasRejectedBeforeLLM(state *request.State) bool {
 	return state.Extra().BeforeProxy == nil &&
 		slices.ContainsFunc(state.Chain.Source.Steps[:state.Index], func(s resource.Step) bool {
 			return s.Policy == "llm"
@@ -64,20 +65,20 @@ func skippedLLM(state *request.State) bool {
 // serveBudget admits a request while the count is below the limit. It only registers the budget: the policy llm
 // reserves tokens against it after the last step, and [request.State.Charge] charges it.
 func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	where, cl, rule := l.classify(r)
+	where, cl, rule := l.placeClientAndRule(r)
 	state := request.StateOf(r)
 	if !state.ServedBy(where.service()) {
 		return next.ServeHTTP(w, r)
 	}
 
-	claim, _ := l.claim(where, cl, rule)
+	claim, _ := l.newClaim(where, cl, rule)
 	claim.Mode = ratelimit.Below
 	chain := state.Chain
 	index := int(state.Index)
 	header := w.Header()
-	d := rehearsal.Decide(r.Context(), l.env.Limiter, &claim)
+	decision := rehearsal.Decide(r.Context(), l.env.Limiter, &claim)
 	itemIndex := len(header["Ratelimit"])
-	l.addHeaders(header, rule, ratelimit.Decision{Pass: true, Left: d.Left, More: d.More})
+	l.addHeaders(header, rule, ratelimit.Decision{Pass: true, Left: decision.Left, More: decision.More})
 
 	// reject is also called later, if a reservation fails. If d.Pass is true, the budget is not used up but reserved.
 	reject := func(d ratelimit.Decision) error {
@@ -96,19 +97,19 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 		if chain != nil {
 			state.Enter(chain, index)
 		}
-		return policy.Reject(http.StatusTooManyRequests, "the %s in %s %s", rule.budget, l.describeWindow(), reason)
+		return policy.Reject(http.StatusTooManyRequests, "the %s in %s %s", rule.budgetText, l.describeWindow(), reason)
 	}
 
 	isUnconditionalLLM := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
 	extra := state.Extra()
 	// An example is the list of models, which also has those of other services.
 	usesNoTokens := extra.BeforeProxy != nil && r.ContentLength == 0
-	if !d.Pass {
+	if !decision.Pass {
 		// A later llm may choose another service. If it does not, its reservation fails.
 		mayAvoidBudget := where.service() != "" &&
 			(usesNoTokens || slices.ContainsFunc(chain.Source.Steps[index:], isUnconditionalLLM))
 		if !mayAvoidBudget {
-			return reject(d)
+			return reject(decision)
 		}
 	}
 

@@ -47,7 +47,7 @@ func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool
 	}
 
 	address, _, _ := strings.Cut(policy.ClientIP(r), "%") // without the IPv6 zone
-	address = unmap(address)
+	address = unmapIPv4(address)
 	if addr, err := netip.ParseAddr(address); err == nil && addr.Is6() {
 		network, _ := addr.Prefix(64) // one client has at least a /64
 		address = network.String()
@@ -59,15 +59,15 @@ func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool
 func expandBy(repl *caddy.Replacer, by string) string {
 	text, _ := repl.ReplaceFunc(by, func(placeholder string, value any) (any, error) { // only the function could fail
 		if slices.Contains(addressPlaceholders, placeholder) {
-			return unmap(caddy.ToString(value)), nil
+			return unmapIPv4(caddy.ToString(value)), nil
 		}
 		return value, nil
 	})
 	return text
 }
 
-// unmap converts an IPv4-mapped IPv6 address to IPv4.
-func unmap(address string) string {
+// unmapIPv4 converts an IPv4-mapped IPv6 address to IPv4.
+func unmapIPv4(address string) string {
 	if strings.Contains(address, ":") {
 		if addr, err := netip.ParseAddr(address); err == nil && addr.Is4In6() {
 			return addr.Unmap().String()

@@ -39,9 +39,9 @@ type Concurrency struct {
 	// Limits by plan name, as in `{http.auth.user.plan}`.
 	Plans map[string]int `json:"plans,omitempty"`
 
-	env   *policy.Env
-	id    string // the options that identify counts
-	slots *slots
+	env       *policy.Env
+	counterID string // the options that identify counts
+	slots     *slots
 }
 
 // ConcurrencySpec describes the policy concurrency.
@@ -96,9 +96,9 @@ func (c *Concurrency) Provision(ctx caddy.Context) error {
 	}
 
 	// A step is identified by its resource, so its counts survive a new limit. A directive has only its options.
-	c.id = c.By
+	c.counterID = c.By
 	if c.env.Site {
-		c.id = fmt.Sprintf("%d %v %s", c.Limit, c.Plans, c.By)
+		c.counterID = fmt.Sprintf("%d %v %s", c.Limit, c.Plans, c.By)
 	}
 
 	c.slots = policy.Shared(c.env, slotsKey{}, newSlots)
@@ -132,7 +132,7 @@ func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next cad
 	state := request.StateOf(r)
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	cl := clientOf(r, repl, c.By, c.By == "")
-	key := c.key(state, cl)
+	key := c.counterKey(state, cl)
 	limit := c.limitOf(repl)
 
 	// If an earlier step has the same count, the request keeps its one slot.
@@ -155,20 +155,20 @@ func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next cad
 	return err
 }
 
-// key identifies the count of a client at the running step. It never leaves the process, so it needs no SHA-256 as
-// in [ratelimit.NewKey], which would take a third of the step's time.
-func (c *Concurrency) key(state *request.State, cl client) (key ratelimit.Key) {
-	count := struct {
+// counterKey identifies the count of a client at the running step. It never leaves the process, so it needs no SHA-256
+// as in [ratelimit.NewKey], which would take a third of the step's time.
+func (c *Concurrency) counterKey(state *request.State, cl client) (key ratelimit.Key) {
+	counter := struct {
 		where  place
 		id     string
 		client client
-	}{id: c.id, client: cl}
+	}{id: c.counterID, client: cl}
 	if !c.env.Site {
-		count.where = currentPlace(state)
-		count.where.step = "" // it changes with the step's position and options
+		counter.where = currentPlace(state)
+		counter.where.step = "" // it changes with the step's position and options
 	}
 
-	binary.LittleEndian.PutUint64(key[:], maphash.Comparable(c.slots.seed, count))
+	binary.LittleEndian.PutUint64(key[:], maphash.Comparable(c.slots.seed, counter))
 	return key
 }
 

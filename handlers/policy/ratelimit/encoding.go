@@ -57,7 +57,7 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 		l.windowErr = err
 		l.warnings = notes.Warnings
 		if notes.Converted {
-			l.level = state.LevelAccess
+			l.minFeatureLevel = state.LevelAccess
 		}
 	}
 
@@ -68,16 +68,16 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 	}
 
 	if json.Unmarshal(data, &present) == nil && (present.Name != nil || present.Timezone != nil || l.Period != "") {
-		l.level = state.LevelQuotas
+		l.minFeatureLevel = state.LevelQuotas
 	}
 	if present.Count != nil {
-		l.level = state.LevelTokens
+		l.minFeatureLevel = state.LevelTokens
 	}
 	if l.Count == ratelimit.Cost {
-		l.level = state.LevelDeclared
+		l.minFeatureLevel = state.LevelDeclared
 	}
 	if present.SkipGatewayErrors != nil {
-		l.level = state.LevelGatewayErrors
+		l.minFeatureLevel = state.LevelGatewayErrors
 	}
 	return nil
 }

@@ -44,8 +44,11 @@ func (l *RateLimit) countsUsers() bool { return l.By == "" || (l.Name != "" && l
 // SharesCounters reports whether equal limits of other resources count together with this one.
 func (l *RateLimit) SharesCounters() bool { return l.Name != "" }
 
-// key returns the key of a client's counter by its kind and ID. With the zero client, it identifies the limit.
-func (l *RateLimit) key(where place, cl client) ratelimit.Key { return l.keyOf(where, cl.kind, cl.id) }
+// keyByClientID returns the key of a client's counter by its kind and ID. With the zero client, it identifies the
+// limit.
+func (l *RateLimit) keyByClientID(where place, cl client) ratelimit.Key {
+	return l.keyOf(where, cl.kind, cl.id)
+}
 
 // keyOf returns the key of a counter. It begins with what identifies the limit: its name, its step or its owner.
 func (l *RateLimit) keyOf(where place, clientParts ...string) ratelimit.Key {
@@ -54,31 +57,31 @@ func (l *RateLimit) keyOf(where place, clientParts ...string) ratelimit.Key {
 	case l.Name != "":
 		parts = append(parts, "named", where.namespace(), l.Name, l.measure)
 	case where.owner.Kind == "":
-		parts = append(parts, where.step, l.id)
+		parts = append(parts, where.step, l.counterID)
 	default:
-		parts = append(parts, where.owner.Kind, where.owner.Namespace, where.owner.Name, where.when, l.id)
+		parts = append(parts, where.owner.Kind, where.owner.Namespace, where.owner.Name, where.when, l.counterID)
 	}
 	return ratelimit.NewKey(append(parts, clientParts...)...)
 }
 
-// keys returns the counter in which a client counts now. For a user, also has the counter under the other form of its
-// name, which may have counts too.
-func (l *RateLimit) keys(where place, cl client) (key ratelimit.Key, also []ratelimit.Key) {
-	former := l.key(where, cl)
+// counterKeys returns the counter in which a client counts now. For a user, also has the counter under the other form
+// of its name, which may have counts too.
+func (l *RateLimit) counterKeys(where place, cl client) (key ratelimit.Key, also []ratelimit.Key) {
+	formerKey := l.keyByClientID(where, cl)
 	if cl.user.Subject == "" {
-		return former, nil
+		return formerKey, nil
 	}
 
 	key = l.keyOf(where, cl.user.Kind, cl.user.Issuer, cl.user.Subject)
 	if l.env.Limiter.UsesFormerNames() {
-		return former, []ratelimit.Key{key} // another node may learn first that the upgrade is complete
+		return formerKey, []ratelimit.Key{key} // another node may learn first that the upgrade is complete
 	}
-	return key, []ratelimit.Key{former}
+	return key, []ratelimit.Key{formerKey}
 }
 
 // positionKey returns the key that format 2 uses at a step.
 func (l *RateLimit) positionKey(step string, cl client) ratelimit.Key {
-	return ratelimit.NewKey(step, l.id, cl.kind, cl.id)
+	return ratelimit.NewKey(step, l.counterID, cl.kind, cl.id)
 }
 
 // supportsPosition reports whether nodes of format 2 can run the limit as a step.
@@ -89,10 +92,10 @@ func (l *RateLimit) supportsPosition() bool {
 // countsByPosition reports whether requests must be counted where nodes of format 2 look for them.
 func (l *RateLimit) countsByPosition() bool { return l.supportsPosition() && l.env.Limiter.Mixed() }
 
-// claim returns the claim of one request, and the client's key as keys returns it. The claim has another key while
+// newClaim returns the claim of one request, and the client's key as keys returns it. The claim has another key while
 // requests are counted by position.
-func (l *RateLimit) claim(where place, cl client, rule limitRule) (ratelimit.Claim, ratelimit.Key) {
-	key, also := l.keys(where, cl)
+func (l *RateLimit) newClaim(where place, cl client, rule limitRule) (ratelimit.Claim, ratelimit.Key) {
+	key, also := l.counterKeys(where, cl)
 	claim := ratelimit.Claim{Key: key, Also: also, Rule: rule.Rule, Cost: 1, Pool: l.pool}
 	if cl.kind == byAddress {
 		claim.Pool = ratelimit.Addresses
@@ -108,9 +111,9 @@ func (l *RateLimit) claim(where place, cl client, rule limitRule) (ratelimit.Cla
 	}
 
 	// The counters of the limit's earlier positions may still have counts.
-	for _, step := range l.env.Limiter.AppendPositions(make([]string, 0, 2), l.key(where, client{})) {
-		if former := l.positionKey(step, cl); former != claim.Key {
-			claim.Also = append(claim.Also, former)
+	for _, step := range l.env.Limiter.AppendPositions(make([]string, 0, 2), l.keyByClientID(where, client{})) {
+		if positionKey := l.positionKey(step, cl); positionKey != claim.Key {
+			claim.Also = append(claim.Also, positionKey)
 		}
 	}
 	return claim, key
@@ -121,6 +124,6 @@ func (l *RateLimit) burstClaim(shared *ratelimit.Claim, where place, cl client) 
 	if cl.user.Subject != "" && !l.env.Limiter.UsesFormerNames() {
 		cl.id = cl.user.String()
 	}
-	key := ratelimit.NewKey("burst", where.step, l.id, strconv.Itoa(l.Burst), cl.kind, cl.id)
+	key := ratelimit.NewKey("burst", where.step, l.counterID, strconv.Itoa(l.Burst), cl.kind, cl.id)
 	return &ratelimit.Claim{Key: key, Rule: shared.Rule, Cost: 1, Pool: shared.Pool}
 }

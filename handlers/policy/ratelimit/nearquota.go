@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// nearShare is the share of a limit that a consumer must have used to count as near it.
-const nearShare = 0.8
+// nearFraction is the share of a limit that a consumer must have used to count as near it.
+const nearFraction = 0.8
 
 // Quotas are the limits of a namespace that [Usage] lists, prepared to check many consumers. They are for the dgate
 // app.
@@ -38,7 +38,7 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 			continue
 		}
 
-		id := identity{u.key(u.place, client{}), u.RateLimit}
+		id := identity{u.keyByClientID(u.place, client{}), u.RateLimit}
 		if known[id] == nil {
 			known[id] = &sharedUse{limitUse: u}
 			all[u.namespace()] = append(all[u.namespace()], known[id])
@@ -62,10 +62,10 @@ func (qs Quotas) Near(consumer *resource.Consumer) (near []ratelimit.Quota) {
 	for _, u := range qs {
 		cl, _ := u.clientOfConsumer(consumer)
 		rule := u.ruleOf(consumer.Plan)
-		claim, _ := u.claim(u.place, cl, rule)
-		claim.Mode = u.peekMode()
+		claim, _ := u.newClaim(u.place, cl, rule)
+		claim.Mode = u.decideOnlyMode()
 		used := u.env.Limiter.Decide(&claim).Used
-		if used == 0 || float64(used) < nearShare*float64(rule.Limit()) {
+		if used == 0 || float64(used) < nearFraction*float64(rule.Limit()) {
 			continue
 		}
 

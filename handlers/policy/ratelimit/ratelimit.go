@@ -74,27 +74,27 @@ type RateLimit struct {
 	SkipGatewayErrors bool `json:"skip_gateway_errors,omitempty"`
 
 	// UnmarshalJSON sets these.
-	level     int
-	warnings  lint.Findings
-	windowErr error
+	minFeatureLevel int
+	warnings        lint.Findings
+	windowErr       error
 
 	env        *policy.Env
 	windowText string // the window as messages show it
 	measure    string // part of keys: the window, and the unit unless that is requests
-	id         string // the options that identify counters
+	counterID  string // the options that identify counters
 	calendar   *ratelimit.Calendar
 	isBilled   bool           // whether it is a calendar quota of each user, which has totals
 	pool       ratelimit.Pool // the pool that holds the counters for values of By
 
 	defaultRule limitRule
-	plans       map[string]limitRule
+	planRules   map[string]limitRule
 }
 
 // limitRule is a limit with its header values.
 type limitRule struct {
 	ratelimit.Rule
-	name, policy string // for the headers; for a calendar period, policy lacks the period's length
-	budget       string // describes a budget in messages
+	name, policyHeader string // for the headers; for a calendar period, policy lacks the period's length
+	budgetText         string // describes a budget in messages
 }
 
 const policyName = "rate-limit"
@@ -119,13 +119,13 @@ func (*RateLimit) CaddyModule() caddy.ModuleInfo {
 func (l *RateLimit) Provision(ctx caddy.Context) error {
 	l.env.LogWarnings(ctx, l)
 	l.env = cmp.Or(l.env, policy.SiteEnv())
-	return l.prepare()
+	return l.validateAndDerive()
 }
 
 var validName = regexp.MustCompile(`^[\w.-]{0,64}$`)
 
-// prepare validates the options and derives the other fields.
-func (l *RateLimit) prepare() (err error) {
+// validateAndDerive validates the options and derives the other fields.
+func (l *RateLimit) validateAndDerive() (err error) {
 	if l.Limit == 0 {
 		return errors.New("limit is required, and must be at least 1")
 	}
@@ -149,9 +149,9 @@ func (l *RateLimit) prepare() (err error) {
 	if l.defaultRule, err = l.newRule("limit", l.Limit); err != nil {
 		return err
 	}
-	l.plans = make(map[string]limitRule, len(l.Plans))
+	l.planRules = make(map[string]limitRule, len(l.Plans))
 	for plan, limit := range l.Plans {
-		if l.plans[plan], err = l.newRule("plans."+plan, limit); err != nil {
+		if l.planRules[plan], err = l.newRule("plans."+plan, limit); err != nil {
 			return err
 		}
 	}
@@ -206,9 +206,9 @@ func (l *RateLimit) prepareKey() error {
 	_, perUser := l.clientOfConsumer(&resource.Consumer{Name: "any", Plan: "any"})
 	l.isBilled = perUser && l.calendar != nil && !l.env.Site
 
-	l.id = l.measure + " " + l.By
+	l.counterID = l.measure + " " + l.By
 	if l.env.Site {
-		l.id = fmt.Sprint(l.id, l.Limit, l.Burst, l.Plans)
+		l.counterID = fmt.Sprint(l.counterID, l.Limit, l.Burst, l.Plans)
 	}
 
 	switch {
@@ -233,10 +233,10 @@ func (l *RateLimit) newRule(field string, limit int) (r limitRule, err error) {
 	switch l.Count {
 	case ratelimit.Tokens:
 		unit = `;qu="tokens"`
-		r.budget = fmt.Sprintf("budget of %d tokens", limit)
+		r.budgetText = fmt.Sprintf("budget of %d tokens", limit)
 	case ratelimit.Cost: // the headers allow only integers
 		unit = `;qu="cost-millionths"`
-		r.budget = fmt.Sprintf("cost budget of %d", limit)
+		r.budgetText = fmt.Sprintf("cost budget of %d", limit)
 		maxLimit /= ratelimit.Million
 		scale = ratelimit.Million
 	}
@@ -248,21 +248,21 @@ func (l *RateLimit) newRule(field string, limit int) (r limitRule, err error) {
 	if l.calendar != nil {
 		r.Rule = l.calendar.Rule(limit * scale)
 		r.name = fmt.Sprintf(`"%d/%s"`, limit, l.Period)
-		r.policy = fmt.Sprintf("%s;q=%d%s;w=", r.name, r.Limit(), unit)
+		r.policyHeader = fmt.Sprintf("%s;q=%d%s;w=", r.name, r.Limit(), unit)
 		return r, nil
 	}
 
 	window := time.Duration(l.Window)
 	r.Rule = ratelimit.NewRule(limit*scale, l.Burst, window)
 	r.name = fmt.Sprintf(`"%d/%ss"`, limit, formatSeconds(window))
-	r.policy = fmt.Sprintf("%s;q=%d%s;w=%s", r.name, r.Limit(), unit, formatSeconds(window))
+	r.policyHeader = fmt.Sprintf("%s;q=%d%s;w=%s", r.name, r.Limit(), unit, formatSeconds(window))
 	return r, nil
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (l *RateLimit) AdjustTraits(t *policy.Traits) {
 	t.NeedsIdentity = len(l.Plans) > 0 || strings.Contains(l.By, "{http.auth.user.")
-	t.Level = max(t.Level, l.level)
+	t.Level = max(t.Level, l.minFeatureLevel)
 	t.NeedsUsage = l.isBudget()
 }
 

@@ -166,7 +166,7 @@ func CarryOver(limiter *ratelimit.Limiter, table *gateway.Table, plans map[resou
 		for c, plan := range plans {
 			for _, q := range quotas[c.Namespace] {
 				cl, _ := q.clientOfConsumer(&resource.Consumer{Name: c.Name, Plan: plan})
-				limiter.CarryQuota(q.entryOf(c.Name, plan), q.period, q.key(q.place, cl))
+				limiter.CarryQuota(q.entryOf(c.Name, plan), q.period, q.keyByClientID(q.place, cl))
 			}
 			account := ratelimit.Account{Consumer: c.Name}
 			for _, model := range limiter.Models(c.Namespace) {

@@ -22,15 +22,15 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 
 	ctx := r.Context()
 	state := request.StateOf(r)
-	where, cl, rule := l.classify(r)
-	claim, key := l.claim(where, cl, rule)
+	where, cl, rule := l.placeClientAndRule(r)
+	claim, key := l.newClaim(where, cl, rule)
 
 	var d ratelimit.Decision
 	if state.Counted.Has(key) {
 		d = l.decideCounted(r, &claim, where, cl)
 	} else {
 		if claim.Key != key { // it counts by position, perhaps in a table that RecordPositions has not seen
-			l.env.Limiter.AddPosition(l.key(where, client{}), where.step, time.Duration(l.Window))
+			l.env.Limiter.AddPosition(l.keyByClientID(where, client{}), where.step, time.Duration(l.Window))
 		}
 		d = rehearsal.Decide(ctx, l.env.Limiter, &claim)
 	}
@@ -77,7 +77,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 // addHeaders adds the headers RateLimit-Policy, RateLimit and Retry-After for a decision. It returns the item that it
 // has added to RateLimit.
 func (l *RateLimit) addHeaders(header http.Header, rule limitRule, d ratelimit.Decision) string {
-	quota := rule.policy
+	quota := rule.policyHeader
 	remaining := rule.remainingItem(d)
 	if l.calendar != nil {
 		quota += formatSeconds(l.calendar.Length())
@@ -116,16 +116,16 @@ func (l *RateLimit) decideCounted(r *http.Request, claim *ratelimit.Claim, where
 
 // RetryAfter implements [policy.Throttler].
 func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
-	where, cl, rule := l.classify(r)
+	where, cl, rule := l.placeClientAndRule(r)
 	if state := request.StateOf(r); l.isBudget() {
 		// The budget of a service does not apply if another service has served the request, or might have.
-		if !state.ServedBy(where.service()) || (where.service() != "" && skippedLLM(state)) {
+		if !state.ServedBy(where.service()) || (where.service() != "" && wasRejectedBeforeLLM(state)) {
 			return 0
 		}
 	}
 
-	claim, key := l.claim(where, cl, rule)
-	claim.Mode = l.peekMode()
+	claim, key := l.newClaim(where, cl, rule)
+	claim.Mode = l.decideOnlyMode()
 	if request.StateOf(r).Counted.Has(key) && !l.countsByPosition() {
 		claim.Mode = ratelimit.Counted
 	}
@@ -150,8 +150,8 @@ func (l *RateLimit) burstWait(r *http.Request, shared *ratelimit.Claim, where pl
 	return 0
 }
 
-// classify returns where the limit is running, the client of a request, and the rule for its plan.
-func (l *RateLimit) classify(r *http.Request) (where place, cl client, rule limitRule) {
+// placeClientAndRule returns where the limit is running, the client of a request, and the rule for its plan.
+func (l *RateLimit) placeClientAndRule(r *http.Request) (where place, cl client, rule limitRule) {
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	if !l.env.Site {
 		where = currentPlace(request.StateOf(r))
@@ -161,7 +161,7 @@ func (l *RateLimit) classify(r *http.Request) (where place, cl client, rule limi
 }
 
 func (l *RateLimit) ruleOf(plan string) limitRule {
-	if rule, ok := l.plans[plan]; ok && plan != "" {
+	if rule, ok := l.planRules[plan]; ok && plan != "" {
 		return rule
 	}
 	return l.defaultRule

@@ -39,7 +39,7 @@ func limitUses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[limitU
 				l, known := decoded[string(step.Options)]
 				if !known {
 					handler, _, err := Spec().Decode(env, step.Options)
-					if err == nil && handler.(*RateLimit).prepare() == nil {
+					if err == nil && handler.(*RateLimit).validateAndDerive() == nil {
 						l = handler.(*RateLimit)
 					}
 					decoded[string(step.Options)] = l
@@ -57,7 +57,7 @@ func limitUses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[limitU
 func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
 	seen := map[ratelimit.Key]bool{} // two steps with one identity have counted the same requests
 	for u := range limitUses(limiter, table) {
-		if key := u.key(u.place, client{}); u.supportsPosition() && !seen[key] {
+		if key := u.keyByClientID(u.place, client{}); u.supportsPosition() && !seen[key] {
 			seen[key] = true
 			limiter.AddPosition(key, u.step, time.Duration(u.Window))
 		}
@@ -84,10 +84,10 @@ func Usage(
 		}
 
 		rule := u.ruleOf(consumer.Plan)
-		claim, key := u.claim(u.place, cl, rule)
+		claim, key := u.newClaim(u.place, cl, rule)
 		id := row{key, rule.Limit(), u.Timezone}
 		if rows[id] == nil {
-			claim.Mode = u.peekMode()
+			claim.Mode = u.decideOnlyMode()
 			if !u.afterKeyAuth && limiter.Decide(&claim).Used == 0 {
 				continue // unless a site authenticates, the limit counts addresses or the users of tokens
 			}
