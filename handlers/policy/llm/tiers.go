@@ -55,7 +55,7 @@ func requestedTier(body []byte) (tier, error) {
 	}
 
 	// Str is empty for a number, such as the speed of generated speech. A clone does not keep the prompt in memory.
-	return tier{service: strings.Clone(values[0].Str), speed: strings.Clone(values[1].Str)}, nil
+	return tier{service: strings.Clone(values[0].Str), speed: strings.Clone(values[1].Str)}, nil // in the order of the names above
 }
 
 // read takes the tier from a response or an event, if that names one.
@@ -84,7 +84,8 @@ func (p *price) unlistedTier(requested tier) string {
 	return ""
 }
 
-// tierFactor returns the factor for a request and its response. p may be nil.
+// tierFactor returns the factor by which the tier multiplies the cost, given the tiers that the request and its
+// response name. p may be nil.
 func (p *price) tierFactor(requested, served tier) float64 {
 	if p == nil || p.tiers == nil {
 		return 1

@@ -48,23 +48,23 @@ func (pr *providerResponse) detachContext(client context.Context) (ctx context.C
 	}
 }
 
-// meterResponse starts to meter a response of the provider. If it is successful, u takes the place of its body.
+// meterResponse starts to meter a response of the provider. If it is successful, pr takes the place of its body.
 func (pr *providerResponse) meterResponse(res *http.Response) {
-	pr.meter = newMeter(&httpwriter.Recorder{Discard: httpwriter.Discard(res.Header), Body: &pr.output}, pr.call, nil)
+	pr.meter = newMeter(&httpwriter.Recorder{Discard: httpwriter.Discard(res.Header), Body: &pr.output}, pr.call, nil) // no other meter precedes this one
 	pr.meter.BeforeHeader(res.StatusCode)
 	if pr.meter.reader == nil {
 		return
 	}
 
 	if pr.meter.filtersBody {
-		res.ContentLength = -1
+		res.ContentLength = -1 // unknown, because events may be dropped
 	}
 	pr.expectsUsage.Store(pr.meter.counts.awaitsUsage)
 	pr.body = res.Body
 	res.Body = pr
 }
 
-// Read implements [io.Reader].
+// Read implements [io.Reader]. It returns the body as it is, or what the meter has left of it if that filters it.
 func (pr *providerResponse) Read(p []byte) (int, error) {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()

@@ -125,7 +125,7 @@ func (*Mirror) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_mirror", New: func() caddy.Module { return new(Mirror) }}
 }
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. It validates the options, and fills in their defaults.
 func (m *Mirror) Provision(ctx caddy.Context) error {
 	m.env.LogWarnings(ctx, m)
 	m.env = cmp.Or(m.env, policy.SiteEnv())
@@ -195,6 +195,7 @@ func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 		return next.ServeHTTP(w, r)
 	}
 
+	// A copy for a service is made later, when the request is about to be proxied.
 	if m.Service != "" {
 		return next.ServeHTTP(w, gateway.Observe(r, m.copyForService))
 	}
@@ -212,7 +213,8 @@ func (m *Mirror) isSampled() bool {
 	return m.sampleRate >= 1 || rand.Float64() < m.sampleRate //nolint:gosec // nothing depends on who guesses it
 }
 
-// copyForService copies a request that is about to be proxied.
+// copyForService copies a request that is about to be proxied. The function that it returns sends the copy to the
+// service.
 func (m *Mirror) copyForService(copier gateway.Copier, r *http.Request) (done func()) {
 	transport, err := copier(r.Context(), m.Service)
 	if err != nil {
@@ -295,7 +297,8 @@ func (m *Mirror) copyForURL(r *http.Request) *http.Request {
 	return mirrored
 }
 
-// send sends a copy and ignores the response.
+// send sends a copy, and records the result for events and metrics. It discards the response, and frees the copy's
+// slot.
 func (m *Mirror) send(
 	mirrored *http.Request, transport http.RoundTripper, stats *gateway.RouteStats, subject event.Subject,
 ) {

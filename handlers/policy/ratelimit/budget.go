@@ -18,7 +18,7 @@ import (
 // isBudget reports whether the limit counts what llm reports after the response.
 func (l *RateLimit) isBudget() bool { return l.Count == ratelimit.Tokens || l.Count == ratelimit.Cost }
 
-// decideOnlyMode returns the mode of a claim that decides without counting.
+// decideOnlyMode returns the mode of a claim that decides without counting. A claim is a request to the limiter.
 func (l *RateLimit) decideOnlyMode() ratelimit.Mode {
 	if l.isBudget() {
 		return ratelimit.Below
@@ -53,8 +53,8 @@ func (p place) service() string {
 	return ""
 }
 
-// wasRejectedBeforeLLM reports whether a request was rejected before an earlier llm step, which might choose another
-// service.
+// wasRejectedBeforeLLM reports whether an llm step precedes the running step but has not run, because the request was
+// rejected before it. That step might have chosen another service.
 func wasRejectedBeforeLLM(state *request.State) bool {
 	return state.Extra().BeforeProxy == nil &&
 		slices.ContainsFunc(state.Chain.Source.Steps[:state.Index], func(s resource.Step) bool {
@@ -63,7 +63,8 @@ func wasRejectedBeforeLLM(state *request.State) bool {
 }
 
 // serveBudget admits a request while the count is below the limit. It only registers the budget: the policy llm
-// reserves tokens against it after the last step, and [request.State.Charge] charges it.
+// reserves tokens against it after the last step, and [request.State.Charge] charges it. A budget of a service does not
+// apply to a request that another service serves.
 func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	where, cl, rule := l.placeClientAndRule(r)
 	state := request.StateOf(r)
@@ -77,10 +78,11 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 	index := int(state.Index)
 	header := w.Header()
 	decision := rehearsal.Decide(r.Context(), l.env.Limiter, &claim)
-	itemIndex := len(header["Ratelimit"])
+	itemIndex := len(header["Ratelimit"]) // where this limit's item will be in the header
 	l.addHeaders(header, rule, ratelimit.Decision{Pass: true, Left: decision.Left, More: decision.More})
 
-	// reject is also called later, if a reservation fails. If d.Pass is true, the budget is not used up but reserved.
+	// reject is also called later, if a reservation fails. Then d.Pass may be true: the budget is not used up, but what
+	// is left of it is reserved by other requests.
 	reject := func(d ratelimit.Decision) error {
 		reason := "is used up; try again at " + clock.Now().Add(d.More).Round(time.Second).UTC().Format(time.RFC3339)
 		if d.Pass {
@@ -95,17 +97,18 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 
 		state.Limited = true
 		if chain != nil {
-			state.Enter(chain, index)
+			state.Enter(chain, index) // attribute the rejection to this step
 		}
 		return policy.Reject(http.StatusTooManyRequests, "the %s in %s %s", rule.budgetText, l.describeWindow(), reason)
 	}
 
 	isUnconditionalLLM := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
 	extra := state.Extra()
-	// An example is the list of models, which also has those of other services.
+	// After llm has run, a request without a body uses no tokens. An example is the list of models.
 	usesNoTokens := extra.BeforeProxy != nil && r.ContentLength == 0
 	if !decision.Pass {
-		// A later llm may choose another service. If it does not, its reservation fails.
+		// A service's budget that is used up need not reject yet, because a later llm may choose another service. If it
+		// does not, its reservation fails.
 		mayAvoidBudget := where.service() != "" &&
 			(usesNoTokens || slices.ContainsFunc(chain.Source.Steps[index:], isUnconditionalLLM))
 		if !mayAvoidBudget {
@@ -124,6 +127,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 	})
 
 	if l.Count == ratelimit.Cost {
+		// The check runs just before the request is sent, when hooks can no longer change the model.
 		state.Script.SetVeto(func(out *http.Request) error { return requirePrice(state, out) })
 	}
 	return next.ServeHTTP(w, r)
@@ -135,8 +139,8 @@ func requirePrice(state *request.State, r *http.Request) error {
 	// BeforeProxy shows that llm has run. It rejects WebSockets, so an Upgrade header is then only an offer of h2c.
 	onlyReads := r.ContentLength == 0 && (r.Header["Upgrade"] == nil || state.Extra().BeforeProxy != nil)
 
-	switch priced := state.Extra().Priced; {
-	case !limited:
+	switch priced := state.Extra().Priced; { // priced is nil unless llm is serving a call
+	case !limited: // no cost budget applies
 	case priced != nil && !priced(r):
 		return policy.Reject(http.StatusForbidden,
 			"a cost budget applies, but a model of this request has no price: the gateway needs one in llm.models")

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 )
 
-// A client is part of the keys that are saved and sent to other nodes: its kind and ID must not change.
+// A client is part of the counters' keys, which are saved and sent to other nodes: its kind and ID must not change.
 
 // client identifies the requests that count together.
 type client struct {
@@ -40,6 +40,7 @@ func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool
 			return client{kind: byUser, id: id.FormerClient(), user: id.Key()}
 		}
 	} else if text := expandBy(repl, by); text != "" {
+		// The default, spelled out, also identifies a user.
 		if by == defaultBy {
 			return client{kind: byValue, id: text, user: request.IdentityOf(r).Key()}
 		}

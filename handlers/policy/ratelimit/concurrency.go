@@ -76,7 +76,8 @@ func (c *Concurrency) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	}, "plan")
 }
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. It validates the options, and finds the node's counts of requests in
+// flight.
 func (c *Concurrency) Provision(ctx caddy.Context) error {
 	c.env.LogWarnings(ctx, c)
 	c.env = cmp.Or(c.env, policy.SiteEnv())
@@ -127,11 +128,12 @@ func (c *Concurrency) Findings(where policy.LintContext) lint.Findings {
 	}.Findings()
 }
 
-// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+// ServeHTTP implements [caddyhttp.MiddlewareHandler]. It holds one of the client's slots until the request ends, and
+// rejects the request if none is free.
 func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	state := request.StateOf(r)
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
-	cl := clientOf(r, repl, c.By, c.By == "")
+	cl := clientOf(r, repl, c.By, c.By == "") // without the option by, count users
 	key := c.counterKey(state, cl)
 	limit := c.limitOf(repl)
 
@@ -148,6 +150,7 @@ func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next cad
 	}
 	defer c.slots.release(key) // also if a response breaks off, which is a panic
 
+	// Record the slot for later steps, while they run.
 	earlier := state.Counted
 	state.Counted = &request.Counted{Key: key, Earlier: earlier}
 	err := next.ServeHTTP(w, r)

@@ -56,12 +56,13 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 		l.Window = sliding.Window
 		l.windowErr = err
 		l.warnings = notes.Warnings
-		if notes.Converted {
+		if notes.Converted { // the duration is in a form that older nodes cannot read
 			l.minFeatureLevel = state.LevelAccess
 		}
 	}
 
-	// Find the feature level that the options need. An older node rejects a new option even if it is empty.
+	// Find the feature level that the options need: what a node's version must support. An older node rejects a new
+	// option even if it is empty.
 	var present struct {
 		Name, Timezone, Count json.RawMessage
 		SkipGatewayErrors     json.RawMessage `json:"skip_gateway_errors"`

@@ -64,8 +64,8 @@ func (l *RateLimit) keyOf(where place, clientParts ...string) ratelimit.Key {
 	return ratelimit.NewKey(append(parts, clientParts...)...)
 }
 
-// counterKeys returns the counter in which a client counts now. For a user, also has the counter under the other form
-// of its name, which may have counts too.
+// counterKeys returns the counter in which a client counts now. A user has two forms of its name, the one of releases
+// up to 0.5.0 and the current one, so also has the counter under the other form, which may have counts too.
 func (l *RateLimit) counterKeys(where place, cl client) (key ratelimit.Key, also []ratelimit.Key) {
 	formerKey := l.keyByClientID(where, cl)
 	if cl.user.Subject == "" {
@@ -92,8 +92,8 @@ func (l *RateLimit) supportsPosition() bool {
 // countsByPosition reports whether requests must be counted where nodes of format 2 look for them.
 func (l *RateLimit) countsByPosition() bool { return l.supportsPosition() && l.env.Limiter.Mixed() }
 
-// newClaim returns the claim of one request, and the client's key as keys returns it. The claim has another key while
-// requests are counted by position.
+// newClaim returns the claim of one request, which is what the limiter decides on, and the client's key as counterKeys
+// returns it. The claim has another key while requests are counted by position.
 func (l *RateLimit) newClaim(where place, cl client, rule limitRule) (ratelimit.Claim, ratelimit.Key) {
 	key, also := l.counterKeys(where, cl)
 	claim := ratelimit.Claim{Key: key, Also: also, Rule: rule.Rule, Cost: 1, Pool: l.pool}
@@ -119,7 +119,8 @@ func (l *RateLimit) newClaim(where place, cl client, rule limitRule) (ratelimit.
 	return claim, key
 }
 
-// burstClaim returns the claim for the burst of a step whose counter, and so its bucket, belongs to an earlier step.
+// burstClaim returns a separate claim for the burst of a step that shares its counter with an earlier step. The token
+// bucket of that counter enforces only the earlier step's burst.
 func (l *RateLimit) burstClaim(shared *ratelimit.Claim, where place, cl client) *ratelimit.Claim {
 	if cl.user.Subject != "" && !l.env.Limiter.UsesFormerNames() {
 		cl.id = cl.user.String()

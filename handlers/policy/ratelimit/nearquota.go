@@ -22,7 +22,8 @@ type sharedUse struct {
 	owners []string
 }
 
-// QuotasOf returns the quotas of a table by namespace.
+// QuotasOf returns the quotas of a routing table by namespace: the limits that count each consumer over a long window.
+// A limit that several resources share is listed once, with their names.
 func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quotas {
 	type identity struct {
 		key     ratelimit.Key
@@ -32,7 +33,7 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 	all := map[string]Quotas{}
 	known := map[identity]*sharedUse{}
 	for u := range limitUses(limiter, table) {
-		_, perConsumer := u.clientOfConsumer(&resource.Consumer{Name: "any"})
+		_, perConsumer := u.clientOfConsumer(&resource.Consumer{Name: "any"}) // any consumer shows whether the limit counts consumers
 		isShortWindow := u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota
 		if !perConsumer || isShortWindow {
 			continue

@@ -3,11 +3,13 @@
 // Both identify clients as in client.go. The rest of concurrency is in concurrency.go. The files of rate-limit are:
 //
 //   - ratelimit.go, encoding.go and lint.go: the options
-//   - key.go: the keys of counters
-//   - serve.go: limits on requests
+//   - key.go: which requests share a counter, also during an upgrade
+//   - serve.go: limits on requests, the 429 response and the RateLimit headers
 //   - budget.go: limits on tokens and cost
 //   - totals.go: what is billed
 //   - table.go, report.go and nearquota.go: reports on the limits of a routing table, for the dgate app
+//
+// The counting itself, and its sharing between nodes, is in internal/ratelimit. The policy llm reports the tokens.
 package ratelimit
 
 import (
@@ -84,7 +86,7 @@ type RateLimit struct {
 	counterID  string // the options that identify counters
 	calendar   *ratelimit.Calendar
 	isBilled   bool           // whether it is a calendar quota of each user, which has totals
-	pool       ratelimit.Pool // the pool that holds the counters for values of By
+	pool       ratelimit.Pool // the part of the limiter's memory that holds the counters for values of By
 
 	defaultRule limitRule
 	planRules   map[string]limitRule
@@ -211,6 +213,7 @@ func (l *RateLimit) prepareKey() error {
 		l.counterID = fmt.Sprint(l.counterID, l.Limit, l.Burst, l.Plans)
 	}
 
+	// Users and addresses have their own pools of counters. Any other value of by keeps the default pool.
 	switch {
 	case !policyinfo.Placeholder.MatchString(l.By), strings.Contains(l.By, "{http.auth.user."):
 		l.pool = ratelimit.Users
@@ -222,7 +225,8 @@ func (l *RateLimit) prepareKey() error {
 	return nil
 }
 
-// newRule validates a limit, and returns its rule. field is the option's name in messages.
+// newRule validates a limit, and returns its rule with the values for the RateLimit headers. field is the option's name
+// in messages.
 func (l *RateLimit) newRule(field string, limit int) (r limitRule, err error) {
 	maxLimit := ratelimit.MaxLimit
 	scale := 1
@@ -234,7 +238,7 @@ func (l *RateLimit) newRule(field string, limit int) (r limitRule, err error) {
 	case ratelimit.Tokens:
 		unit = `;qu="tokens"`
 		r.budgetText = fmt.Sprintf("budget of %d tokens", limit)
-	case ratelimit.Cost: // the headers allow only integers
+	case ratelimit.Cost: // in millionths, because the headers allow only integers
 		unit = `;qu="cost-millionths"`
 		r.budgetText = fmt.Sprintf("cost budget of %d", limit)
 		maxLimit /= ratelimit.Million
