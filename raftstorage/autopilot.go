@@ -253,7 +253,7 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 		return nil // the server was changed or removed during the reachability check
 	}
 
-	if err := rn.await(rn.raft.AddVoter(server.ID, server.Address, 0, a.timing.change)); err != nil {
+	if err := rn.awaitFuture(rn.raft.AddVoter(server.ID, server.Address, 0, a.timing.change)); err != nil {
 		return changeError("promote server "+next, err)
 	}
 
@@ -285,7 +285,7 @@ func (a *autopilot) demote(ctx context.Context, id string) error {
 	if rn == nil {
 		return nil // raft is stopped or restarting
 	}
-	if err := rn.await(rn.raft.DemoteVoter(raft.ServerID(id), 0, a.timing.change)); err != nil {
+	if err := rn.awaitFuture(rn.raft.DemoteVoter(raft.ServerID(id), 0, a.timing.change)); err != nil {
 		return changeError("demote server "+id, err)
 	}
 

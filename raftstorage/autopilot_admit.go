@@ -134,7 +134,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	if rn == nil {
 		return notLeader()
 	}
-	if err := rn.await(rn.raft.AddNonvoter(
+	if err := rn.awaitFuture(rn.raft.AddNonvoter(
 		raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), 0, a.timing.change,
 	)); err != nil {
 		return changeError("add server "+joiner.ID, err)
@@ -153,7 +153,7 @@ func (a *autopilot) removeServer(ctx context.Context, id string) error {
 	if rn == nil {
 		return notLeader()
 	}
-	if err := rn.await(rn.raft.RemoveServer(raft.ServerID(id), 0, a.timing.change)); err != nil {
+	if err := rn.awaitFuture(rn.raft.RemoveServer(raft.ServerID(id), 0, a.timing.change)); err != nil {
 		return changeError("remove server "+id, err)
 	}
 	return a.deleteRecord(ctx, id)

@@ -176,7 +176,7 @@ func (a *autopilot) writeAddress(server raft.Server, address string) error {
 	} else {
 		future = rn.raft.AddNonvoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
 	}
-	if err := rn.await(future); err != nil {
+	if err := rn.awaitFuture(future); err != nil {
 		return fmt.Errorf("new address of server %s: %w", server.ID, err)
 	}
 

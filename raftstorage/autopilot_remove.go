@@ -128,7 +128,7 @@ func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
 	}
 
 	done := make(chan error, 1)
-	go func() { done <- rn.await(future) }()
+	go func() { done <- rn.awaitFuture(future) }()
 	select {
 	case err := <-done:
 		if err != nil {

@@ -86,7 +86,7 @@ func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
 	// The commit index is valid only if this node is still the leader after reading it.
 	committed := rn.raft.CommitIndex()
 	verified := make(chan error, 1)
-	go func() { verified <- rn.await(rn.raft.VerifyLeader()) }()
+	go func() { verified <- rn.awaitFuture(rn.raft.VerifyLeader()) }()
 	select {
 	case err := <-verified:
 		if err != nil {
@@ -142,7 +142,7 @@ func (rn *raftNode) barrier(ctx context.Context) error {
 		return raft.ErrNotLeader
 	}
 
-	go func() { applied <- rn.await(future) }()
+	go func() { applied <- rn.awaitFuture(future) }()
 	select {
 	case err := <-applied:
 		return err

@@ -207,7 +207,7 @@ func (d *data) initDirectory(c *Cluster, fresh bool) error {
 	case c.bootstrapsAlone() && d.pledge.Promises().Cluster() == "": // and has not promised to join a cluster
 		address := string(localAddress)
 		if c != nil && c.Advertise != "" {
-			address = c.Advertise // raftNode.correctAddress updates this later if needed
+			address = c.Advertise // raftNode.updateOwnAddress updates this later if needed
 		}
 		_, err := d.bootstrapAlone(address)
 		return errors.Join(err, atomicfile.Remove(path))

@@ -57,14 +57,14 @@ func TestCompareStates(t *testing.T) {
 	n = start(t, Config{Dir: dir}) // it remembers what its state is, not what it was
 	must(t, n.Barrier(t.Context()))
 	for what, test := range map[string]struct {
-		theirs            comparison
+		theirs            comparisonRequest
 		diverged, unknown bool
 	}{
-		"the same":              {comparison{index, hash}, false, false},
-		"one change behind":     {comparison{index, old}, true, false},
-		"another state":         {comparison{index, "0123"}, true, false},
-		"before what it knows":  {comparison{before, old}, false, true},
-		"after what it applied": {comparison{index + 1000, hash}, false, true},
+		"the same":              {comparisonRequest{index, hash}, false, false},
+		"one change behind":     {comparisonRequest{index, old}, true, false},
+		"another state":         {comparisonRequest{index, "0123"}, true, false},
+		"before what it knows":  {comparisonRequest{before, old}, false, true},
+		"after what it applied": {comparisonRequest{index + 1000, hash}, false, true},
 	} {
 		compared, diverged := compareStates(n.store.db, test.theirs.Index, test.theirs.Hash)
 		if (diverged != "") != test.diverged || compared == test.unknown {

@@ -249,7 +249,7 @@ func (ms *membership) giveUpServerID(why string) {
 // data, and updates the sender's member record if its details have changed.
 func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 	var caller nodeInfo
-	if err := decode(r, &caller); err != nil {
+	if err := decodeRequest(r, &caller); err != nil {
 		return nil, err
 	}
 	if from.ServerID != caller.ID {

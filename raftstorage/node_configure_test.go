@@ -254,10 +254,10 @@ func TestStuckTransfer(t *testing.T) {
 	cfg.timing.election = 10 * time.Millisecond
 	n := start(t, cfg)
 	m := n.store.raftNode.Load()
-	m.detectStuckTransfer(nil)
+	m.restartIfTransferStuck(nil)
 
 	for n.store.raftNode.Load() == m {
-		m.detectStuckTransfer(raft.ErrLeadershipTransferInProgress)
+		m.restartIfTransferStuck(raft.ErrLeadershipTransferInProgress)
 		if !sleep(t.Context(), time.Millisecond) {
 			t.Fatal("it was not restarted")
 		}

@@ -21,7 +21,7 @@ import (
 type raftNode struct {
 	s             *store
 	raft          *raft.Raft
-	files         *disk.Log // nil if Config.Memory is set
+	logFile       *disk.Log // nil if Config.Memory is set
 	retryingLog   *disk.RetryingStore
 	logs          *disk.LogCache
 	commitNotices commitNotices
@@ -30,7 +30,7 @@ type raftNode struct {
 	port          *peer.Port         // nil if standalone
 	networked     bool               // the node has a cluster port
 
-	ending   atomic.Bool
+	stopping atomic.Bool
 	submitMu sync.RWMutex    // read-locked during calls of runUnlessStopping, which finish waits for
 	ctx      context.Context // canceled when the raftNode is stopped
 	cancel   context.CancelFunc
@@ -38,8 +38,8 @@ type raftNode struct {
 	ended    chan struct{} // closed when raft and all goroutines have exited
 	endOnce  sync.Once
 
-	stopped  chan struct{} // closed when raft has exited
-	stopOnce sync.Once
+	raftExited chan struct{} // closed when raft has exited
+	stopOnce   sync.Once
 
 	ready     chan struct{} // closed once this node, as leader, has first applied its whole log
 	readyOnce sync.Once
@@ -68,14 +68,14 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 
 	rn := &raftNode{
 		s:         s,
-		files:     s.logFile,
+		logFile:   s.logFile,
 		address:   raft.ServerAddress(ep.address),
 		port:      ep.port,
 		networked: c != nil,
 		ready:     make(chan struct{}),
 		ended:     make(chan struct{}),
 	}
-	rn.stopped = make(chan struct{})
+	rn.raftExited = make(chan struct{})
 	rn.ctx, rn.cancel = context.WithCancel(context.Background())
 	rn.retryingLog = s.newRetryingStore(rn.ctx.Done())
 	rn.logs = disk.NewLogCache(rn.retryingLog)
@@ -109,19 +109,19 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
 	rn.raft = r
-	if err := rn.checkServers(); err != nil {
+	if err := rn.checkLogIsOwn(); err != nil {
 		return nil, err
 	}
 
 	r.RegisterObserver(raft.NewObserver(observations, false, func(o *raft.Observation) bool {
-		_, leader := o.Data.(raft.LeaderObservation)
-		_, state := o.Data.(raft.RaftState)
-		return leader || state
+		_, isLeaderChange := o.Data.(raft.LeaderObservation)
+		_, isStateChange := o.Data.(raft.RaftState)
+		return isLeaderChange || isStateChange
 	}))
 	s.raftNode.Store(rn)
 
 	rn.wg.Go(func() { rn.followLeadership(notify, observations) })
-	rn.startLoop(rn.maintain)
+	rn.startLoop(rn.maintainLog)
 	if rn.networked {
 		rn.startLoop(rn.logLeaderChanges)
 		rn.startLoop(rn.sendCommitNotices)
@@ -221,9 +221,9 @@ func (rn *raftNode) servers() []raft.Server {
 	return future.Configuration().Servers
 }
 
-// checkServers returns an error if this node is standalone and its raft configuration lists only another server, which
+// checkLogIsOwn returns an error if this node is standalone and its raft configuration lists only another server, which
 // means that the log belongs to that server.
-func (rn *raftNode) checkServers() error {
+func (rn *raftNode) checkLogIsOwn() error {
 	servers := rn.servers()
 	if len(servers) == 1 && servers[0].ID != rn.s.id() && !rn.networked {
 		return fmt.Errorf(
@@ -248,7 +248,7 @@ func (rn *raftNode) followLeadership(notify <-chan bool, observations <-chan raf
 
 	previous := leader{}
 	for {
-		current := rn.leader()
+		current := rn.currentLeader()
 		if current != previous {
 			stopTasks()
 			rn.s.leadership.set(current)
@@ -272,8 +272,8 @@ func (rn *raftNode) followLeadership(notify <-chan bool, observations <-chan raf
 	}
 }
 
-// leader returns the current leader according to raft.
-func (rn *raftNode) leader() leader {
+// currentLeader returns the current leader according to raft.
+func (rn *raftNode) currentLeader() leader {
 	if rn.raft.State() == raft.Leader {
 		return leader{self: true, id: rn.s.id(), term: rn.raft.CurrentTerm()}
 	}

@@ -12,7 +12,7 @@ import (
 // drainProposals stops new proposals and barriers from reaching raft, and waits for the pending ones to complete. It
 // gives up if storage is failing, or after drainTimeout in case the disk hangs.
 func (rn *raftNode) drainProposals() {
-	if rn.ending.Swap(true) {
+	if rn.stopping.Swap(true) {
 		return // this has already run, and a stopped raft would never complete the barrier below
 	}
 
@@ -32,7 +32,7 @@ func (rn *raftNode) drainProposals() {
 	barrierDone := make(chan struct{})
 	go func() {
 		defer close(barrierDone)
-		_ = rn.await(rn.raft.Barrier(drainTimeout)) // the barrier completes only after all pending entries
+		_ = rn.awaitFuture(rn.raft.Barrier(drainTimeout)) // the barrier completes only after all pending entries
 	}()
 
 	for {
@@ -52,12 +52,12 @@ func (rn *raftNode) drainProposals() {
 // drainTimeout bounds raftNode.drainProposals. Raft never completes proposals that are still queued when it stops.
 const drainTimeout = 5 * time.Second
 
-// await waits for a future, or until raft exits. Raft abandons the futures in its buffered channels when it stops, so
-// their Error method alone would block forever. Their field ShutdownCh prevents that, but raft leaves it nil. It is set
-// by reflection, because the futures' types are unexported.
-func (rn *raftNode) await(future raft.Future) error {
+// awaitFuture waits for a future, or until raft exits. Raft abandons the futures in its buffered channels when it
+// stops, so their Error method alone would block forever. Their field ShutdownCh prevents that, but raft leaves it nil.
+// It is set by reflection, because the futures' types are unexported.
+func (rn *raftNode) awaitFuture(future raft.Future) error {
 	if shutdown := reflect.Indirect(reflect.ValueOf(future)).FieldByName("ShutdownCh"); shutdown.CanSet() {
-		shutdown.Set(reflect.ValueOf(rn.stopped))
+		shutdown.Set(reflect.ValueOf(rn.raftExited))
 	}
 	return future.Error()
 }
@@ -82,7 +82,7 @@ func (rn *raftNode) shutdown() error {
 			err = t.Close()
 		}
 
-		rn.stopOnce.Do(func() { close(rn.stopped) })
+		rn.stopOnce.Do(func() { close(rn.raftExited) })
 		rn.wg.Wait()
 		rn.endOnce.Do(func() { close(rn.ended) })
 		done <- err

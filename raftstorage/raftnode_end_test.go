@@ -14,7 +14,7 @@ func TestAbandonedFuturesEnd(t *testing.T) {
 	for range 32 { // a stopped raft chooses at random between rejecting a future and queuing it
 		for _, future := range []raft.Future{m.raft.VerifyLeader(), m.raft.LeadershipTransfer(), m.raft.Barrier(0)} {
 			m.wg.Go(func() { // like the leader's loops, which end waits for
-				if err := m.await(future); !errors.Is(err, raft.ErrRaftShutdown) {
+				if err := m.awaitFuture(future); !errors.Is(err, raft.ErrRaftShutdown) {
 					t.Errorf("%T: got %v, want %v", future, err, raft.ErrRaftShutdown)
 				}
 			})

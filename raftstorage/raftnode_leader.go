@@ -27,7 +27,7 @@ func (rn *raftNode) runLeader(ctx context.Context) {
 		}
 	}
 
-	if err := rn.correctAddress(ctx); err != nil { // autopilot retries this
+	if err := rn.updateOwnAddress(ctx); err != nil { // autopilot retries this
 		rn.s.log().Warn("the address of this leader is not known to its cluster yet", zap.Error(err))
 	}
 	if rn.s.cfg.noBackgroundTasks {
@@ -69,15 +69,15 @@ func (rn *raftNode) ensureClusterID(ctx context.Context) error {
 	return rn.s.proposeFirstCommand(ctx)
 }
 
-// correctAddress writes this leader's advertised address to the raft configuration if it differs. For example, a
+// updateOwnAddress writes this leader's advertised address to the raft configuration if it differs. For example, a
 // formerly standalone node is still listed with the placeholder [localAddress].
-func (rn *raftNode) correctAddress(context.Context) error {
+func (rn *raftNode) updateOwnAddress(context.Context) error {
 	if !rn.networked {
 		return nil
 	}
 	for _, server := range rn.servers() {
 		if server.ID == rn.s.id() && server.Suffrage == raft.Voter && server.Address != rn.address {
-			return rn.await(rn.raft.AddVoter(server.ID, rn.address, 0, rn.s.cfg.timing.propose))
+			return rn.awaitFuture(rn.raft.AddVoter(server.ID, rn.address, 0, rn.s.cfg.timing.propose))
 		}
 	}
 	return nil
@@ -93,7 +93,7 @@ func (rn *raftNode) stepDown(ctx context.Context) error {
 	defer rn.transferring.Store(false)
 
 	done := make(chan error, 1)
-	go func() { done <- rn.await(rn.transferToAny(ctx)) }() // bounded by the election timeout
+	go func() { done <- rn.awaitFuture(rn.transferToAny(ctx)) }() // bounded by the election timeout
 	select {
 	case err := <-done:
 		return err
@@ -151,7 +151,7 @@ func (rn *raftNode) findSuccessor(ctx context.Context) (next raft.Server, found 
 func (rn *raftNode) runUnlessStopping(f func()) bool {
 	rn.submitMu.RLock()
 	defer rn.submitMu.RUnlock()
-	if rn.ending.Load() {
+	if rn.stopping.Load() {
 		return false
 	}
 	f()

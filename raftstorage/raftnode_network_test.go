@@ -248,7 +248,7 @@ func TestStrangers(t *testing.T) {
 		t.Errorf("%d services, status %+v", len(got), a.nodes[1].Status())
 	}
 
-	err := b.nodes[0].store.rpc.call(t.Context(), st.Address, "compare", comparison{}, nil)
+	err := b.nodes[0].store.rpc.call(t.Context(), st.Address, "compare", comparisonRequest{}, nil)
 	if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), b.nodes[0].Status().ClusterID) {
 		t.Errorf("asked: %v", err)
 	}

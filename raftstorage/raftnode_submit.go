@@ -40,7 +40,7 @@ func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome,
 	go func() {
 		var res result
 		for _, f := range futures {
-			res.err = rn.await(f)
+			res.err = rn.awaitFuture(f)
 			if res.err != nil {
 				break
 			}
@@ -51,7 +51,7 @@ func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome,
 
 	select {
 	case res := <-done:
-		rn.detectStuckTransfer(res.err)
+		rn.restartIfTransferStuck(res.err)
 		return res.outcome, res.err
 	case <-rn.ctx.Done():
 		return state.Outcome{}, raft.ErrRaftShutdown
@@ -60,9 +60,9 @@ func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome,
 	}
 }
 
-// detectStuckTransfer is called with the result of each proposal. A leadership transfer can hang forever, so it
+// restartIfTransferStuck is called with the result of each proposal. A leadership transfer can hang forever, so it
 // restarts raft once proposals have failed with ErrLeadershipTransferInProgress for three election timeouts.
-func (rn *raftNode) detectStuckTransfer(err error) {
+func (rn *raftNode) restartIfTransferStuck(err error) {
 	if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		rn.stuckSince.Store(nil)
 		return
@@ -80,11 +80,11 @@ func (rn *raftNode) detectStuckTransfer(err error) {
 
 	if rn.restarting.CompareAndSwap(false, true) {
 		rn.s.log().Error("leadership transfer is stuck; restarting raft")
-		go rn.s.restartStuck() // not tracked in rn.wg, because the restart waits for rn.wg
+		go rn.s.restartStuckRaft() // not tracked in rn.wg, because the restart waits for rn.wg
 	}
 }
 
-func (s *store) restartStuck() {
+func (s *store) restartStuckRaft() {
 	if err := s.restartRaft(func() error { return nil }); err != nil && !s.stopped() {
 		s.log().Error("restart raft", zap.Error(err))
 	}

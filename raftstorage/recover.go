@@ -34,7 +34,7 @@ func (n *Node) Recover(ctx context.Context, lastIndexSeen uint64) error {
 func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 	rn := s.raftNode.Load()
 	r := rn.raft
-	l := rn.leader()
+	l := rn.currentLeader()
 	servers := rn.servers()
 	self, member := findServer(servers, string(s.id()))
 	switch last := r.LastIndex(); {

@@ -61,8 +61,8 @@ func toWire(err error) wireError {
 	return w
 }
 
-// error rebuilds the original error.
-func (w wireError) error() error {
+// toError rebuilds the original error.
+func (w wireError) toError() error {
 	e := &resource.Error{Code: cmp.Or(w.Code, resource.Internal), Message: w.Message}
 	for _, f := range w.Fields {
 		field := f.FieldError
@@ -73,7 +73,7 @@ func (w wireError) error() error {
 
 	e.Err = wireCauses[w.Cause]
 	if w.Op != nil && w.Op.Error != nil {
-		e.Err = errors.Join(e.Err, &state.OpError{Op: w.Op.Op, Key: w.Op.Key, Err: w.Op.Error.error()})
+		e.Err = errors.Join(e.Err, &state.OpError{Op: w.Op.Op, Key: w.Op.Key, Err: w.Op.Error.toError()})
 	}
 	return e
 }

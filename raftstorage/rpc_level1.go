@@ -11,33 +11,33 @@ import (
 // This file provides compatibility with members at feature level 1. Delete this file when level 1 is no longer
 // supported.
 
-// comparison asks the leader to compare its state hash at Index with Hash. Only members at feature level 1 send it;
-// newer members include the hash in their periodic status report.
-type comparison struct {
+// comparisonRequest asks the leader to compare its state hash at Index with Hash. Only members at feature level 1 send
+// it; newer members include the hash in their periodic status report.
+type comparisonRequest struct {
 	Index uint64 `json:"index"`
 	Hash  string `json:"hash"`
 }
 
-// verdict is the response to a comparison. It is empty if the states match.
-type verdict struct {
+// comparisonResponse is the response to a comparison. It is empty if the states match.
+type comparisonResponse struct {
 	Diverged string `json:"diverged,omitempty"`
 	Unknown  bool   `json:"unknown,omitempty"` // the leader has no hash for that index, or not yet
 }
 
 // serveCompare compares the state of another member with that of this leader.
-func (s *store) serveCompare(_ context.Context, _ peer.Identity, theirs comparison) (any, error) {
+func (s *store) serveCompare(_ context.Context, _ peer.Identity, theirs comparisonRequest) (any, error) {
 	compared, diverged := compareStates(s.db, theirs.Index, theirs.Hash)
-	return verdict{Diverged: diverged, Unknown: !compared}, nil
+	return comparisonResponse{Diverged: diverged, Unknown: !compared}, nil
 }
 
-// levelBeats is the first feature level at which a node renews its lock session by rewriting the session record. Level
-// 1 uses keepalive RPCs instead, and a level 1 leader expires sessions that send none. While the cluster has a level 1
-// member, newer nodes therefore renew in both ways. They also do not expire that member's sessions, which they
+// levelSessionBeats is the first feature level at which a node renews its lock session by rewriting the session record.
+// Level 1 uses keepalive RPCs instead, and a level 1 leader expires sessions that send none. While the cluster has a
+// level 1 member, newer nodes therefore renew in both ways. They also do not expire that member's sessions, which they
 // recognize by the missing Beat counter.
-const levelBeats = 2
+const levelSessionBeats = 2
 
 // Calls reports whether any member still renews its session with keepalive RPCs.
-func (g storeLocks) Calls() bool { return !g.s.membership.allSupportLevel(levelBeats) }
+func (g storeLocks) Calls() bool { return !g.s.membership.allSupportLevel(levelSessionBeats) }
 
 // KeepAlive renews a lock session with a keepalive RPC to the leader.
 func (g storeLocks) KeepAlive(ctx context.Context, session string) error {

@@ -49,8 +49,8 @@ func advertisedAddress(c *Cluster, listening net.Addr) (string, error) {
 		return "", fmt.Errorf("cluster: %w", err)
 	}
 
-	given := c.Advertise != ""
-	if given {
+	isConfigured := c.Advertise != ""
+	if isConfigured {
 		host = strings.Trim(c.Advertise, "[]")
 		if h, p, err := net.SplitHostPort(c.Advertise); err == nil {
 			host = h
@@ -58,15 +58,15 @@ func advertisedAddress(c *Cluster, listening net.Addr) (string, error) {
 		}
 	}
 
-	configured, _, _ := net.SplitHostPort(c.Listen) // Cluster.check has validated the address
+	listenHost, _, _ := net.SplitHostPort(c.Listen) // Cluster.check has validated the address
 	switch ip := net.ParseIP(host); {
-	case ip != nil && ip.IsUnspecified() && given:
+	case ip != nil && ip.IsUnspecified() && isConfigured:
 		return "", fmt.Errorf("cluster: advertise %s is not an address that others can reach", c.Advertise)
 	case ip != nil && ip.IsUnspecified():
 		if host, err = ownAddress(); err != nil {
 			return "", err
 		}
-	case isLoopback(host) && !isLoopback(configured):
+	case isLoopback(host) && !isLoopback(listenHost):
 		return "", fmt.Errorf(
 			"cluster: advertise %s can be reached from this machine only, and listen is %s: advertise another address, or listen on 127.0.0.1",
 			host,
@@ -83,20 +83,20 @@ func ownAddress() (string, error) {
 		return "", fmt.Errorf("cluster: addresses of this machine: %w", err)
 	}
 
-	var found string
+	var firstIPv6 string
 	for _, a := range all {
 		n, ok := a.(*net.IPNet)
 		switch {
 		case !ok || !n.IP.IsGlobalUnicast():
 		case n.IP.To4() != nil:
 			return n.IP.String(), nil
-		case found == "":
-			found = n.IP.String()
+		case firstIPv6 == "":
+			firstIPv6 = n.IP.String()
 		}
 	}
 
-	if found == "" {
+	if firstIPv6 == "" {
 		return "", errors.New("cluster: this machine has no address that others can reach: set advertise")
 	}
-	return found, nil
+	return firstIPv6, nil
 }

@@ -38,11 +38,11 @@ func (s *store) retryingStore() *disk.RetryingStore {
 // checkLogFile records a storage failure while raft.db is missing from its path or has been replaced. Writes cannot
 // detect that: they still succeed on the open file, but the data is lost when the file is closed.
 func (rn *raftNode) checkLogFile() {
-	if rn.files == nil || rn.ctx.Err() != nil { // a repair moves the file while raft is stopped
+	if rn.logFile == nil || rn.ctx.Err() != nil { // a repair moves the file while raft is stopped
 		return
 	}
 
-	moved, err := rn.files.Moved()
+	moved, err := rn.logFile.Moved()
 	if moved {
 		err = &goneError{dir: rn.s.cfg.Dir, err: err}
 	}

@@ -66,9 +66,9 @@ func (st *snapshotStats) trailingLogs() uint64 {
 	return uint64(min(max(trailingBytes/averageSize, minTrailing), maxTrailing))
 }
 
-// maintain takes a snapshot whenever the log has grown enough (see Config.SnapshotBytes), and keeps raft's settings up
-// to date with [raftNode.tune]. It runs until ctx is done.
-func (rn *raftNode) maintain(ctx context.Context) {
+// maintainLog takes a snapshot whenever the log has grown enough (see Config.SnapshotBytes), and keeps raft's settings
+// up to date with [raftNode.tune]. It runs until ctx is done.
+func (rn *raftNode) maintainLog(ctx context.Context) {
 	s := rn.s
 	var retry <-chan time.Time
 	for {
