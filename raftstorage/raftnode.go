@@ -84,7 +84,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	if c == nil {
 		rn.address = localAddress
 		_, inmem := raft.NewInmemTransport(localAddress)
-		rn.transport = &loopback{inmem, rn.retryingLog.Start}
+		rn.transport = &loopback{InmemTransport: inmem, starting: rn.retryingLog.Start}
 	} else {
 		rn.transport = wire.New(wire.Options{
 			Port: ep.port.Raft(), Advertise: rn.address, Addresses: &s.addresses, Self: s.id,
@@ -113,7 +113,8 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 		return nil, err
 	}
 
-	r.RegisterObserver(raft.NewObserver(observations, false, func(o *raft.Observation) bool {
+	const blocking = false // drop observations if the channel is full
+	r.RegisterObserver(raft.NewObserver(observations, blocking, func(o *raft.Observation) bool {
 		_, isLeaderChange := o.Data.(raft.LeaderObservation)
 		_, isStateChange := o.Data.(raft.RaftState)
 		return isLeaderChange || isStateChange
