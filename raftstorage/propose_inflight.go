@@ -43,7 +43,7 @@ func (c *inFlightCommands) reserve(size int) error {
 	return nil
 }
 
-// release ends a command that admit has accepted.
+// release ends a command that reserve has accepted.
 func (c *inFlightCommands) release(size int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -59,6 +59,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	if err == nil {
 		s.cancelInterruptedRecovery(conf.Servers)
 	}
+	// A new node that has nobody to join, and has promised no cluster to join it, forms a cluster of its own.
 	if err == nil && len(conf.Servers) == 0 && c.bootstrapsAlone() && s.membership.boundClusterID() == "" {
 		conf, err = s.bootstrapAlone(cmp.Or(ep.address, string(localAddress)))
 	}
@@ -255,7 +256,7 @@ func (rn *raftNode) followLeadership(notify <-chan bool, observations <-chan raf
 			rn.s.leadership.set(current)
 			if current.self {
 				rn.hasLed.Store(true)
-				wake(rn.s.snapshotStats.wake)
+				wake(rn.s.snapshotStats.wake) // maintainLog restores the usual timeouts
 				var ctx context.Context
 				ctx, stopTasks = context.WithCancel(rn.ctx)
 				tasks.Go(func() { rn.runLeader(ctx) })
@@ -285,7 +286,7 @@ func (rn *raftNode) currentLeader() leader {
 	return leader{id: id, address: string(rn.s.addresses.Of(id, address))}
 }
 
-// sleep waits for span. It returns false if ctx is done first.
+// sleep waits for d. It returns false if ctx is done first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -20,11 +20,11 @@ func (rn *raftNode) forgetDeparted(ctx context.Context) {
 			_, found := findServer(servers, id)
 			return found
 		}
-		rn.transport.(*wire.Transport).Retain(isMember)
+		rn.transport.(*wire.Transport).Retain(isMember) // closes the connections to all others
 
 		for id, w := range ms.contacts.knownAddresses() {
 			// A server that was seen recently may be in a configuration that this node has yet to receive.
-			if !isMember(id) && w.Age > ms.timing.deadEphemeral.Milliseconds() {
+			if !isMember(id) && w.Age > ms.timing.deadEphemeral.Milliseconds() { // Age is how long ago its address was seen
 				ms.contacts.forget(id)
 			}
 		}

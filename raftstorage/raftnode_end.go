@@ -78,7 +78,7 @@ func (rn *raftNode) shutdown() error {
 				err = t.Close() // unblocks raft's network calls
 			}
 			err = errors.Join(err, stopped.Error())
-		} else if t, ok := rn.transport.(raft.WithClose); ok {
+		} else if t, ok := rn.transport.(raft.WithClose); ok { // raft never started
 			err = t.Close()
 		}
 

@@ -135,7 +135,7 @@ func (rn *raftNode) findSuccessor(ctx context.Context) (next raft.Server, found 
 			canLead := followsUs && info.storesEntries() && !info.Edge
 			if canLead && info.Last >= committed {
 				healthy <- voter
-				cancel()
+				cancel() // one is enough, so end the other queries
 			}
 		})
 	}

@@ -22,7 +22,7 @@ func (rn *raftNode) submit(ctx context.Context, entries [][]byte) (outcome state
 	return outcome, err
 }
 
-// apply does the work of [raftNode.submit].
+// apply passes a command's entries to raft, and waits until the last one is applied, raft stops or ctx is done.
 func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome, error) {
 	type result struct {
 		outcome state.Outcome

@@ -30,7 +30,8 @@ func (n *Node) Recover(ctx context.Context, lastIndexSeen uint64) error {
 	return s.recover(ctx, lastIndexSeen)
 }
 
-// recover implements [Node.Recover].
+// recover implements [Node.Recover]. After checking that the cluster has really lost its quorum, it appends a raft
+// configuration with only this server, and waits until a new cluster ID is committed.
 func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 	rn := s.raftNode.Load()
 	r := rn.raft
@@ -40,7 +41,7 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 	switch last := r.LastIndex(); {
 	case len(servers) == 0:
 		return resource.Errorf(resource.Conflict, "this node has nothing to recover: it has not been in a cluster yet")
-	case !member && s.pledge.Promises().Recovering == "":
+	case !member && s.pledge.Promises().Recovering == "": // unless an earlier recovery is unfinished
 		return resource.Errorf(resource.Conflict, "this node was removed from its cluster")
 	case s.membership.gaveUpServerID():
 		return resource.Errorf(resource.Conflict, "another process is server %s now", s.id())
@@ -90,6 +91,7 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 	voters := votersOf(servers)
 	infos, errs := s.membership.queryMembers(ctx, servers)
 
+	// Count the voters that respond, and those that are running but disagree with this node about credentials.
 	alive := 0
 	rejecting := 0
 	mismatch := ""
@@ -102,7 +104,7 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 				"server %s follows the leader %s, so the cluster has quorum: fix this node's connection to it", info.ID,
 				info.Leader,
 			)
-		case servers[i].Suffrage != raft.Voter:
+		case servers[i].Suffrage != raft.Voter: // non-voters do not count toward the quorum
 		case active:
 			alive++
 		case why != "":
@@ -143,6 +145,7 @@ func (s *store) finishRecovery(ctx context.Context) error {
 	if s.db.ClusterID() != id {
 		ctx, cancel := context.WithTimeout(ctx, ms.timing.change)
 		defer cancel()
+		// Anew makes resource versions jump past all earlier ones, which the lost servers may have assigned too.
 		if _, err := s.propose(ctx, state.Command{
 			ClusterID: id, ReplaceID: true, Anew: s.membership.allSupportLevel(state.LevelAnew),
 			Ops: []state.Op{{Key: recoveredKey(s.db.ClusterID()), Data: []byte("true")}},

@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// This file provides compatibility with members at feature level 1. Delete this file when level 1 is no longer
-// supported.
+// This file provides compatibility with members at feature level 1, the oldest version of the cluster protocol. Delete
+// this file when level 1 is no longer supported.
 
 // comparisonRequest asks the leader to compare its state hash at Index with Hash. Only members at feature level 1 send
 // it; newer members include the hash in their periodic status report.

@@ -42,7 +42,8 @@ func applyCredentials(cred *peer.Credentials, c *Cluster) error {
 	return nil
 }
 
-// advertisedAddress returns the address at which peers reach this node.
+// advertisedAddress returns the address at which peers reach this node. It is c.Advertise if that is set, and otherwise
+// the address that is listened on. A wildcard such as 0.0.0.0 is replaced by one of this machine's addresses.
 func advertisedAddress(c *Cluster, listening net.Addr) (string, error) {
 	host, port, err := net.SplitHostPort(listening.String())
 	if err != nil {
