@@ -25,8 +25,8 @@ func formerProject(e adminapi.Effect) (project string) {
 
 // takeoverWarnings returns warnings about what --adopt does to the projects that lose members.
 func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
-	listed, _ := listedIn(p.Files)
-	former := map[string]bool{}
+	listed, _ := listedKeysAndScopes(p.Files)
+	formerProjects := map[string]bool{}
 	changesPaths := func(d resource.Difference) bool { return strings.HasPrefix(d.Field, "paths") }
 	for _, e := range p.Effects.Each {
 		key, _ := e.Target()
@@ -35,7 +35,7 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 			continue
 		}
 
-		former[project] = true
+		formerProjects[project] = true
 		if slices.ContainsFunc(e.Fields, changesPaths) {
 			found = append(found, lint.AdoptionMovesRoute.At(
 				key, "paths", "%s is taken from project %s, and gets other paths; if it is another route, rename yours",
@@ -44,7 +44,7 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 		}
 	}
 
-	for _, project := range slices.Sorted(maps.Keys(former)) {
+	for _, project := range slices.Sorted(maps.Keys(formerProjects)) {
 		unlisted, err := client.Unlisted(ctx, project, maps.Keys(listed))
 		if err != nil {
 			return nil, err

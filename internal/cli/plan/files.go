@@ -19,11 +19,11 @@ import (
 
 // Input holds the flags of commands that read resource files.
 type Input struct {
-	names    []string
-	env      []string
-	envfiles []string
-	Prune    bool
-	Adopt    bool
+	fileNames []string
+	env       []string
+	envfiles  []string
+	Prune     bool
+	Adopt     bool
 
 	Check func(manifest.Files) error // if set, it can refuse the files before anything is sent
 
@@ -41,7 +41,7 @@ func (in *Input) Register(s *session.Session, cmd *cobra.Command) {
 // RegisterSources adds the flags that deploy shares with apply and diff.
 func (in *Input) RegisterSources(s *session.Session, cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(
-		&in.names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', or -; may be repeated",
+		&in.fileNames, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', or -; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(
 		&in.env, "env", nil,
@@ -61,7 +61,7 @@ func (in *Input) RegisterSources(s *session.Session, cmd *cobra.Command) {
 func (in *Input) WithPlan(
 	s *session.Session, cmd *cobra.Command, args []string, use func(*adminclient.Client, *Plan) error,
 ) error {
-	names := append(in.names, args...)
+	names := append(in.fileNames, args...)
 	switch {
 	case len(names) == 0:
 		return errors.New("input error: no files; specify them with -f <file>")
@@ -89,7 +89,7 @@ func (in *Input) WithPlan(
 
 	files, err := reader.Read(names)
 	if err != nil && !slices.Contains(names, manifest.Stdin) {
-		files, err = readForReview(s, cmd, reader, names, err)
+		files, err = rereadWithoutSecrets(s, cmd, reader, names, err)
 	}
 	status.Clear()
 	s.Warn(manifest.Unread(names)...)
@@ -138,7 +138,7 @@ func (in *Input) WithPlan(
 		return err
 	}
 
-	warnings, err := p.adoptionWarnings(cmd.Context(), client)
+	warnings, err := p.neverAdoptedWarnings(cmd.Context(), client)
 	if err != nil {
 		return err
 	}
@@ -150,20 +150,20 @@ func (in *Input) WithPlan(
 func (in *Input) Plan(
 	ctx context.Context, s *session.Session, client *adminclient.Client, files manifest.Files,
 ) (*Plan, error) {
-	if err := checkGuards(ctx, s, client, files); err != nil {
+	if err := checkGuardsInStoredNamespace(ctx, s, client, files); err != nil {
 		return nil, err
 	}
 
 	p := &Plan{Files: files, status: s.StatusLine(), limits: s.Limits}
-	requirements, err := readRequirements(ctx, client, files)
+	requiredNamespaces, err := readRequiredNamespaces(ctx, client, files)
 	if err != nil {
 		return nil, err
 	}
-	removals, err := planRemovals(ctx, s, client, files, requirements, in.Prune)
+	removals, err := planRemovals(ctx, s, client, files, requiredNamespaces, in.Prune)
 	if err != nil {
 		return nil, err
 	}
-	if p.Ops, err = meetRequirements(ctx, s, client, requirements, removals); err != nil {
+	if p.Ops, err = planRequiredNamespaces(ctx, s, client, requiredNamespaces, removals); err != nil {
 		return nil, err
 	}
 
@@ -179,19 +179,19 @@ func (in *Input) Plan(
 		}
 	}
 
-	locate := files.Resources.Places().Located
+	addPlaceInFile := files.Resources.Places().Located
 	for _, r := range files.Resources { // the server gets only the hashes of keys and tokens
-		s.WarnAt(lint.Guessable(r.Object), locate)
+		s.WarnAt(lint.Guessable(r.Object), addPlaceInFile)
 	}
-	s.WarnAt(files.Warnings, locate)
-	s.WarnAt(p.Effects.Warnings, locate)
+	s.WarnAt(files.Warnings, addPlaceInFile)
+	s.WarnAt(p.Effects.Warnings, addPlaceInFile)
 
 	if in.Adopt {
 		found, err := p.takeoverWarnings(ctx, client)
 		if err != nil {
 			return nil, err
 		}
-		s.WarnAt(found, locate)
+		s.WarnAt(found, addPlaceInFile)
 	}
 	return p, nil
 }

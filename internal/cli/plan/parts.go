@@ -14,9 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// split divides the operations at the given indexes of p.Ops into batches, which also hold indexes of p.Ops. If
-// deleteFirst is true, deletions other than those of documents come first.
-func (p *Plan) split(limits divide.Limits, indexes []int, deleteFirst bool) ([]divide.Batch, error) {
+// splitIntoBatches divides the operations at the given indexes of p.Ops into batches, which also hold indexes of p.Ops.
+// If deleteFirst is true, deletions other than those of documents come first.
+func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst bool) ([]divide.Batch, error) {
 	ops := make([]divide.Op, len(indexes))
 	for i, n := range indexes {
 		op := p.Ops[n]
@@ -51,7 +51,7 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 		all[i] = i
 	}
 
-	batches, err := p.split(p.limits, all, false)
+	batches, err := p.splitIntoBatches(p.limits, all, false)
 	if err != nil {
 		return err
 	}
@@ -61,12 +61,12 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 		return err
 	}
 
-	changed, err := p.compare(ctx, client, batches)
+	changed, err := p.findChangedOps(ctx, client, batches)
 	if adminclient.Unsupported(err) {
 		// The server cannot say which operations change nothing, so all are sent.
-		batches, err = p.split(p.limits, all, true)
+		batches, err = p.splitIntoBatches(p.limits, all, true)
 	} else if err == nil {
-		batches, err = p.split(p.limits, changed, false)
+		batches, err = p.splitIntoBatches(p.limits, changed, false)
 	}
 	if err != nil {
 		return err
@@ -80,24 +80,24 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 		}
 	}
 
-	across, err := p.warningsAcrossParts(ctx, client)
+	acrossParts, err := p.warningsAcrossParts(ctx, client)
 	if err != nil {
 		return err
 	}
-	others, err := p.warningsOfOmitted(ctx, client, changed)
+	ofOmitted, err := p.warningsOfOmitted(ctx, client, changed)
 	if err != nil {
 		return err
 	}
 
-	p.Effects.Warnings = slices.Concat(p.Effects.Warnings, across, others).Unique()
+	p.Effects.Warnings = slices.Concat(p.Effects.Warnings, acrossParts, ofOmitted).Unique()
 	p.Effects.JSON, err = json.Marshal(
 		adminapi.Applied{Index: p.Effects.Index, Results: p.Effects.Each, ReadOnly: p.Effects.ReadOnly},
 	)
 	return err
 }
 
-// record stores the effects that the server has returned for the operations with the given indexes.
-func (p *Plan) record(indexes []int, effects *adminclient.Effects) {
+// recordEffects stores the effects that the server has returned for the operations with the given indexes.
+func (p *Plan) recordEffects(indexes []int, effects *adminclient.Effects) {
 	for i, n := range indexes {
 		p.Effects.Each[n] = effects.Each[i]
 	}
@@ -112,20 +112,20 @@ func (p *Plan) planBatch(ctx context.Context, client *adminclient.Client, indexe
 	}
 	effects, err := client.Plan(ctx, divide.Pick(p.Ops, indexes))
 	if err == nil {
-		p.record(indexes, effects)
+		p.recordEffects(indexes, effects)
 	}
 	return err
 }
 
-// compare returns the indexes of the operations that have an effect, and puts the others into p.omitted.
-func (p *Plan) compare(ctx context.Context, client *adminclient.Client, batches []divide.Batch) ([]int, error) {
+// findChangedOps returns the indexes of the operations that have an effect, and puts the others into p.omitted.
+func (p *Plan) findChangedOps(ctx context.Context, client *adminclient.Client, batches []divide.Batch) ([]int, error) {
 	for i, batch := range batches {
 		p.status.Set("comparing batch %d of %d", i+1, len(batches))
 		effects, err := client.Compare(ctx, divide.Pick(p.Ops, batch.Ops))
 		if err != nil {
 			return nil, err
 		}
-		p.record(batch.Ops, effects)
+		p.recordEffects(batch.Ops, effects)
 	}
 
 	var changed []int
@@ -149,7 +149,7 @@ func (p *Plan) warningsOfOmitted(
 	}
 
 	// Half of a transaction is for the change, and half for a batch of unchanged resources.
-	halves, err := p.split(p.limits.Half(), changed, false)
+	halves, err := p.splitIntoBatches(p.limits.Half(), changed, false)
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +157,7 @@ func (p *Plan) warningsOfOmitted(
 		changed = nil
 	}
 
-	batches, err := p.split(p.limits.Half(), p.omitted, false)
+	batches, err := p.splitIntoBatches(p.limits.Half(), p.omitted, false)
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +192,7 @@ func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, in
 		return nil
 	}
 
-	batches, err := p.split(p.limits, indexes, false)
+	batches, err := p.splitIntoBatches(p.limits, indexes, false)
 	if err != nil {
 		return err
 	}
@@ -216,7 +216,7 @@ func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, in
 // transactions, even after an error.
 func (p *Plan) Apply(
 	ctx context.Context, client *adminclient.Client, warn func(...lint.Finding),
-) (indexes []uint64, err error) {
+) (historyIndexes []uint64, err error) {
 	if err := p.CheckOmitted(ctx, client); err != nil {
 		return nil, err
 	}
@@ -227,7 +227,7 @@ func (p *Plan) Apply(
 		effects, err := client.Apply(ctx, divide.Pick(ops, part))
 		p.status.Clear()
 		if err != nil && i > 0 {
-			return indexes, fmt.Errorf(
+			return historyIndexes, fmt.Errorf(
 				"%w; this was batch %d of %d, and earlier batches were applied: apply the files again for the rest",
 				p.ApplyError(err), i+1, len(p.Parts),
 			)
@@ -238,18 +238,18 @@ func (p *Plan) Apply(
 
 		warn(effects.Warnings...)
 		if Differs(effects) {
-			indexes = append(indexes, effects.Index)
+			historyIndexes = append(historyIndexes, effects.Index)
 		}
 	}
-	return indexes, nil
+	return historyIndexes, nil
 }
 
 // warningsAcrossParts plans the routing changes of all parts together. Parts that are harmless alone can open a
 // path in combination: one deletes a guarded route, and another adds a wider one.
 func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Client) (lint.Findings, error) {
-	var routing []int
-	routedParts := map[int]bool{}
-	additive := true // a new route opens the same requests whichever other routes are added
+	var routingOps []int
+	partsWithRouting := map[int]bool{}
+	onlyAdds := true // a new route opens the same requests whichever other routes are added
 	for i, part := range p.Parts {
 		for _, n := range part {
 			effect := p.Effects.Each[n]
@@ -260,19 +260,19 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 			}
 
 			if kind.Routed || kind.Name == "secret" { // policies need their secrets
-				routing = append(routing, n)
+				routingOps = append(routingOps, n)
 			}
 			if kind.Routed {
-				routedParts[i] = true
-				additive = additive && effect.Action == adminapi.Created && kind.Name != "domain"
+				partsWithRouting[i] = true
+				onlyAdds = onlyAdds && effect.Action == adminapi.Created && kind.Name != "domain"
 			}
 		}
 	}
-	if len(routedParts) < 2 || additive {
+	if len(partsWithRouting) < 2 || onlyAdds {
 		return nil, nil
 	}
 
-	batches, err := p.split(p.limits, routing, false)
+	batches, err := p.splitIntoBatches(p.limits, routingOps, false)
 	if err != nil {
 		return nil, err
 	}
@@ -284,7 +284,7 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 		}, nil
 	}
 
-	together, err := client.Plan(ctx, divide.Pick(p.Ops, routing))
+	together, err := client.Plan(ctx, divide.Pick(p.Ops, routingOps))
 	if err != nil {
 		return nil, err
 	}

@@ -22,10 +22,10 @@ func planRemovals(
 	s *session.Session,
 	client *adminclient.Client,
 	files manifest.Files,
-	requirements []requirement,
+	requirements []requiredNamespace,
 	prune bool,
 ) ([]adminclient.Operation, error) {
-	listed, inScope := listedIn(files)
+	listed, inScope := listedKeysAndScopes(files)
 	for _, r := range requirements {
 		if r.stored != nil && r.RequiredBy(r.stored.Project) { // the project used to list it
 			listed[r.Key()] = true
@@ -51,18 +51,18 @@ func planRemovals(
 	var found lint.Findings
 	var err error
 	if files.Project != "" {
-		ops, found, err = unlistedMembers(ctx, client, files.Project, listed, inScope, prune)
+		ops, found, err = pruneProject(ctx, client, files.Project, listed, inScope, prune)
 	} else if prune {
 		inScope.add(selected, "")
-		ops, found, err = unlistedInScope(ctx, client, files.Kinds, listed, inScope)
+		ops, found, err = pruneWithoutProject(ctx, client, files.Kinds, listed, inScope)
 	}
 	status.Clear()
 	s.Warn(found...)
 	return ops, err
 }
 
-// listedIn returns the keys of the files' resources, and the namespaces and collections that they are in.
-func listedIn(files manifest.Files) (map[resource.Key]bool, scopes) {
+// listedKeysAndScopes returns the keys of the files' resources, and the namespaces and collections that they are in.
+func listedKeysAndScopes(files manifest.Files) (map[resource.Key]bool, scopes) {
 	listed := map[resource.Key]bool{}
 	inScope := scopes{}
 	for _, r := range files.Resources {
@@ -77,17 +77,17 @@ func listedIn(files manifest.Files) (map[resource.Key]bool, scopes) {
 	return listed, inScope
 }
 
-// adoptionWarnings warns about resources that the files may have listed before they declared their project. For
+// neverAdoptedWarnings warns about resources that the files may have listed before they declared their project. For
 // example, a key that is removed in the commit that adds the declaration never becomes a member, so --prune never
 // deletes it.
-func (p *Plan) adoptionWarnings(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
-	getsOwner := func(d resource.Difference) bool { return d.Field == "project" && string(d.Old) == `""` }
-	adopted := func(e adminapi.Effect) bool { return slices.ContainsFunc(e.Fields, getsOwner) }
+func (p *Plan) neverAdoptedWarnings(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
+	getsFirstProject := func(d resource.Difference) bool { return d.Field == "project" && string(d.Old) == `""` }
+	adopted := func(e adminapi.Effect) bool { return slices.ContainsFunc(e.Fields, getsFirstProject) }
 	if !slices.ContainsFunc(p.Effects.Each, adopted) {
 		return nil, nil
 	}
 
-	listed, inScope := listedIn(p.Files)
+	listed, inScope := listedKeysAndScopes(p.Files)
 	stored, err := client.Unlisted(ctx, "", maps.Keys(listed))
 	if err != nil {
 		return nil, err
@@ -104,9 +104,9 @@ func (p *Plan) adoptionWarnings(ctx context.Context, client *adminclient.Client)
 	return found.Few(), nil
 }
 
-// unlistedMembers asks the server which members of a project the files no longer list. With prune, it returns the
+// pruneProject asks the server which members of a project the files no longer list. With prune, it returns the
 // operations that remove them. Without, it only warns about them.
-func unlistedMembers(
+func pruneProject(
 	ctx context.Context, client *adminclient.Client, project string, listed map[resource.Key]bool, inScope scopes,
 	prune bool,
 ) (ops []adminclient.Operation, found lint.Findings, err error) {
@@ -145,8 +145,8 @@ func unlistedMembers(
 	return ops, slices.Concat(members.Warnings, found.Unique().Few()), nil
 }
 
-// unlistedInScope is --prune without a project. It deletes by kind and namespace, in reverse dependency order.
-func unlistedInScope(
+// pruneWithoutProject is --prune without a project. It deletes by kind and namespace, in reverse dependency order.
+func pruneWithoutProject(
 	ctx context.Context, client *adminclient.Client, kinds map[string]bool,
 	listed map[resource.Key]bool, inScope scopes,
 ) (ops []adminclient.Operation, found lint.Findings, err error) {

@@ -14,19 +14,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// requirement is a namespace that files require, and its state on the server.
-type requirement struct {
+// requiredNamespace is a namespace that files require, and its state on the server.
+type requiredNamespace struct {
 	required.Namespace
 	stored *resource.Namespace // nil if there is none
 }
 
-// readRequirements fetches the stored state of each namespace that the files require.
-func readRequirements(ctx context.Context, client *adminclient.Client, files manifest.Files) ([]requirement, error) {
-	var requirements []requirement
+// readRequiredNamespaces fetches the stored state of each namespace that the files require.
+func readRequiredNamespaces(ctx context.Context, client *adminclient.Client, files manifest.Files) ([]requiredNamespace, error) {
+	var requirements []requiredNamespace
 	for _, n := range files.Resources.Required() {
 		data, err := client.Get(ctx, n.Key())
 		if err != nil && resource.CodeOf(err) == resource.NotFound {
-			requirements = append(requirements, requirement{Namespace: n})
+			requirements = append(requirements, requiredNamespace{Namespace: n})
 			continue
 		}
 
@@ -40,29 +40,29 @@ func readRequirements(ctx context.Context, client *adminclient.Client, files man
 
 		stored.Project = ProjectOf(data)
 		stored.Version = gjson.GetBytes(data, "version").Uint()
-		requirements = append(requirements, requirement{Namespace: n, stored: stored})
+		requirements = append(requirements, requiredNamespace{Namespace: n, stored: stored})
 	}
 	return requirements, nil
 }
 
-// meetRequirements returns the operations that give the required namespaces the safe defaults.
-func meetRequirements(
+// planRequiredNamespaces returns the operations that give the required namespaces the safe defaults.
+func planRequiredNamespaces(
 	ctx context.Context,
 	s *session.Session,
 	client *adminclient.Client,
-	requirements []requirement,
+	requirements []requiredNamespace,
 	removals []adminclient.Operation,
 ) (ops []adminclient.Operation, _ error) {
 	for _, r := range requirements {
-		next, err := r.Meet(r.stored, func() (map[string]string, error) {
+		updated, err := r.Meet(r.stored, func() (map[string]string, error) {
 			return routeOwners(ctx, client, r.Name, removals)
 		})
 		if err != nil {
 			return nil, err
 		}
 
-		if next != nil {
-			ops = append(ops, adminclient.Operation{Put: next, Adopt: true, Version: &next.Version})
+		if updated != nil {
+			ops = append(ops, adminclient.Operation{Put: updated, Adopt: true, Version: &updated.Version})
 		}
 		s.Warn(r.Warnings(r.stored)...)
 	}

@@ -14,17 +14,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// readForReview reads the files again, without their secret values, after a first read has failed with cause. It
+// rereadWithoutSecrets reads the files again, without their secret values, after a first read has failed with cause. It
 // returns cause unless only those values were missing and the token has the role read, which can neither compare nor
 // apply them.
-func readForReview(
-	s *session.Session, cmd *cobra.Command, reader manifest.Reader, names []string, cause error,
+func rereadWithoutSecrets(
+	s *session.Session, cmd *cobra.Command, reader manifest.Reader, names []string, firstErr error,
 ) (manifest.Files, error) {
 	reader.WithoutSecrets = true
 	reader.NeedsCertificates = true
 	files, err := reader.Read(names)
 	if err != nil {
-		return files, cause
+		return files, firstErr
 	}
 
 	var access struct{ Role string }
@@ -32,7 +32,7 @@ func readForReview(
 		return json.Unmarshal(data, &access)
 	})
 	if err != nil || access.Role != resource.RoleRead {
-		return files, cause
+		return files, firstErr
 	}
 
 	fmt.Fprintf(

@@ -68,7 +68,7 @@ func (p *Plan) maskVariables(showVariables bool) ([]adminapi.Effect, json.RawMes
 
 // Show prints a plan for people, or as -o asks for.
 func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
-	defer showUnchecked(s, cmd, p)
+	defer printReadTokenLimits(s, cmd, p)
 	effects, data, err := p.maskVariables(s.Flags.ShowVariables)
 	if err != nil {
 		return err
@@ -102,8 +102,8 @@ var ErrReadOnly = errors.New(
 	"applying needs the role write, and the token has the role read; it can use diff or --dry-run",
 )
 
-// showUnchecked says what the plan of a read token has left out.
-func showUnchecked(s *session.Session, cmd *cobra.Command, p *Plan) {
+// printReadTokenLimits says what the plan of a read token has left out.
+func printReadTokenLimits(s *session.Session, cmd *cobra.Command, p *Plan) {
 	var uncompared, uncompiled []string
 	for _, e := range p.Effects.Each {
 		if len(e.Uncompared) > 0 {
