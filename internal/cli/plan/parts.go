@@ -14,6 +14,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
+// Values of the parameter deleteFirst of [Plan.splitIntoBatches].
+const (
+	usualOrder     = false
+	deletionsFirst = true
+)
+
 // splitIntoBatches divides the operations at the given indexes of p.Ops into batches, which also hold indexes of p.Ops.
 // If deleteFirst is true, deletions other than those of documents come first.
 func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst bool) ([]divide.Batch, error) {
@@ -51,7 +57,7 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 		all[i] = i
 	}
 
-	batches, err := p.splitIntoBatches(p.limits, all, false)
+	batches, err := p.splitIntoBatches(p.limits, all, usualOrder)
 	if err != nil {
 		return err
 	}
@@ -64,9 +70,9 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 	changed, err := p.findChangedOps(ctx, client, batches)
 	if adminclient.Unsupported(err) {
 		// The server cannot say which operations change nothing, so all are sent.
-		batches, err = p.splitIntoBatches(p.limits, all, true)
+		batches, err = p.splitIntoBatches(p.limits, all, deletionsFirst)
 	} else if err == nil {
-		batches, err = p.splitIntoBatches(p.limits, changed, false)
+		batches, err = p.splitIntoBatches(p.limits, changed, usualOrder)
 	}
 	if err != nil {
 		return err
@@ -149,7 +155,7 @@ func (p *Plan) warningsOfOmitted(
 	}
 
 	// Half of a transaction is for the change, and half for a batch of unchanged resources.
-	halves, err := p.splitIntoBatches(p.limits.Half(), changed, false)
+	halves, err := p.splitIntoBatches(p.limits.Half(), changed, usualOrder)
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +163,7 @@ func (p *Plan) warningsOfOmitted(
 		changed = nil
 	}
 
-	batches, err := p.splitIntoBatches(p.limits.Half(), p.omitted, false)
+	batches, err := p.splitIntoBatches(p.limits.Half(), p.omitted, usualOrder)
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +198,7 @@ func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, in
 		return nil
 	}
 
-	batches, err := p.splitIntoBatches(p.limits, indexes, false)
+	batches, err := p.splitIntoBatches(p.limits, indexes, usualOrder)
 	if err != nil {
 		return err
 	}
@@ -272,7 +278,7 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 		return nil, nil
 	}
 
-	batches, err := p.splitIntoBatches(p.limits, routingOps, false)
+	batches, err := p.splitIntoBatches(p.limits, routingOps, usualOrder)
 	if err != nil {
 		return nil, err
 	}
