@@ -23,7 +23,8 @@ func formerProject(e adminapi.Effect) (project string) {
 	return project
 }
 
-// takeoverWarnings returns warnings about what --adopt does to the projects that lose members.
+// takeoverWarnings returns warnings about what --adopt does to the projects that lose members: routes that get other
+// paths as they are taken over, and members that are left behind.
 func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
 	listed, _ := listedKeysAndScopes(p.Files)
 	formerProjects := map[string]bool{}
@@ -60,7 +61,7 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 		}
 
 		for _, key := range remaining {
-			if key.Kind != "" {
+			if key.Kind != "" { // a warning may name no resource
 				found = append(found, lint.LeftInProject.At(
 					key, "", "%s is not listed, and stays in project %s; if you are renaming that, list or delete it",
 					key, project,
@@ -68,5 +69,5 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 			}
 		}
 	}
-	return found.Few(), nil
+	return found.Few(), nil // only the first of each rule, and a count of the others
 }

@@ -20,7 +20,7 @@ import (
 // Input holds the flags of commands that read resource files.
 type Input struct {
 	fileNames []string
-	env       []string
+	env       []string // the variables that --env allows in any value
 	envfiles  []string
 	Prune     bool
 	Adopt     bool
@@ -57,7 +57,8 @@ func (in *Input) RegisterSources(s *session.Session, cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&s.Flags.Follow, "follow", s.Flags.Follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
 }
 
-// WithPlan reads files, has the server make a plan, and calls use with it.
+// WithPlan reads the resource files that -f and args name, has the server plan the changes, prints the warnings, and
+// calls use with the plan. It applies nothing itself.
 func (in *Input) WithPlan(
 	s *session.Session, cmd *cobra.Command, args []string, use func(*adminclient.Client, *Plan) error,
 ) error {
@@ -68,7 +69,7 @@ func (in *Input) WithPlan(
 	case s.Flags.Namespace == session.AllNamespaces:
 		return session.ErrAllNamespaces
 	}
-	if err := s.CheckOutput(nil); err != nil {
+	if err := s.CheckOutput(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
 	if err := s.LoadEnv(cmd, in.envfiles); err != nil {
@@ -88,11 +89,13 @@ func (in *Input) WithPlan(
 	}
 
 	files, err := reader.Read(names)
+	// Secret values may be all that is missing, and a read-only token does not need them. Standard input cannot be read
+	// again.
 	if err != nil && !slices.Contains(names, manifest.Stdin) {
 		files, err = rereadWithoutSecrets(s, cmd, reader, names, err)
 	}
 	status.Clear()
-	s.Warn(manifest.Unread(names)...)
+	s.Warn(manifest.Unread(names)...) // files that a directory or pattern seems to include, but does not
 	if err != nil {
 		// Local secrets must not reach a server by accident, so .env is only suggested.
 		_, statErr := os.Stat(".env")
@@ -107,6 +110,7 @@ func (in *Input) WithPlan(
 	if len(files.Unmatched) > 0 { // --prune would take this for files that list nothing
 		return fmt.Errorf("no file matches %s", strings.Join(files.Unmatched, ", "))
 	}
+	// Passed are the files in directories that were passed over.
 	for _, name := range files.Passed {
 		fmt.Fprintf(s.Stderr, "skipped: %s lists no resources\n", name)
 	}
@@ -124,6 +128,7 @@ func (in *Input) WithPlan(
 	}
 	defer client.Close()
 	client = client.Via(adminclient.FromFile)
+	// For deploy, this fails if the server is too old.
 	if err := client.CheckUnattended(cmd.Context()); err != nil {
 		return err
 	}
@@ -155,6 +160,7 @@ func (in *Input) Plan(
 	}
 
 	p := &Plan{Files: files, status: s.StatusLine(), limits: s.Limits}
+	// Files with an edition require safe settings of the namespaces that they use but do not list.
 	requiredNamespaces, err := readRequiredNamespaces(ctx, client, files)
 	if err != nil {
 		return nil, err
@@ -171,11 +177,11 @@ func (in *Input) Plan(
 		p.Ops = append(p.Ops, adminclient.Operation{Put: r.Object, Adopt: in.Adopt})
 	}
 	p.Ops = append(p.Ops, removals...)
-	p.Effects = &adminclient.Effects{JSON: []byte(`{"results":[]}`)}
+	p.Effects = &adminclient.Effects{JSON: []byte(`{"results":[]}`)} // the result if there are no operations
 
 	if len(p.Ops) > 0 {
 		if err := p.Ask(ctx, client); err != nil {
-			return nil, files.Resources.Locate(err)
+			return nil, files.Resources.Locate(err) // adds the places in the files
 		}
 	}
 

@@ -31,6 +31,8 @@ func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst
 			ops[i].First = deleteFirst && op.Delete.Kind != "document"
 			continue
 		}
+		// A put displaces the stored resources that conflict with it, such as the same route under its former name.
+		// Their deletion must be in the same batch.
 		for _, name := range p.Effects.Each[n].Displaces {
 			key := op.Put.Key()
 			key.Name = name
@@ -39,14 +41,16 @@ func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst
 	}
 
 	batches, err := limits.Split(ops)
+	// Split has numbered the positions in ops. These are translated back to indexes of p.Ops.
 	for i, batch := range batches {
 		batches[i] = divide.Batch{Ops: divide.Pick(indexes, batch.Ops), DryRun: divide.Pick(indexes, batch.DryRun)}
 	}
 	return batches, err
 }
 
-// Ask has the server make the plan. If the operations do not fit in one transaction, it drops those that change
-// nothing, and divides the rest only if that is still too much.
+// Ask has the server plan p.Ops, and sets p.Effects and p.Parts. If the operations do not fit in one transaction, it
+// leaves out those that change nothing, and divides the rest only if that is still too much. Each batch then becomes
+// one part, that is, one transaction.
 func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 	p.status.Set("planning")
 	defer p.status.Clear()
@@ -81,6 +85,7 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 	for i, batch := range batches {
 		p.status.Set("planning batch %d of %d", i+1, len(batches))
 		p.Parts = append(p.Parts, batch.Ops)
+		// DryRun has the batch's operations, and what they need from earlier batches, which are not applied yet.
 		if err := p.planBatch(ctx, client, batch.DryRun); err != nil {
 			return err
 		}
@@ -159,7 +164,7 @@ func (p *Plan) warningsOfOmitted(
 	if err != nil {
 		return nil, err
 	}
-	if len(halves) > 1 {
+	if len(halves) > 1 { // the change does not fit in its half, so the batches are planned without it
 		changed = nil
 	}
 
@@ -218,8 +223,8 @@ func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, in
 	return nil
 }
 
-// Apply makes the changes of the plan, with one atomic transaction for each part. It returns the indexes of the
-// transactions, even after an error.
+// Apply makes the changes of the plan, with one atomic transaction for each part. It returns the history's index of
+// each transaction that changed something, even after an error.
 func (p *Plan) Apply(
 	ctx context.Context, client *adminclient.Client, warn func(...lint.Finding),
 ) (historyIndexes []uint64, err error) {
@@ -265,6 +270,7 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 				continue
 			}
 
+			// Routed kinds are those from which the gateway builds its routing table.
 			if kind.Routed || kind.Name == "secret" { // policies need their secrets
 				routingOps = append(routingOps, n)
 			}
@@ -274,6 +280,7 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 			}
 		}
 	}
+	// If the routing changes are all in one part, or only add resources, the plans of the parts have said everything.
 	if len(partsWithRouting) < 2 || onlyAdds {
 		return nil, nil
 	}

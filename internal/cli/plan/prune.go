@@ -26,8 +26,9 @@ func planRemovals(
 	prune bool,
 ) ([]adminclient.Operation, error) {
 	listed, inScope := listedKeysAndScopes(files)
+	// A namespace that the project used to list, and now only requires, must not be pruned.
 	for _, r := range requirements {
-		if r.stored != nil && r.RequiredBy(r.stored.Project) { // the project used to list it
+		if r.stored != nil && r.RequiredBy(r.stored.Project) {
 			listed[r.Key()] = true
 		}
 	}
@@ -53,7 +54,7 @@ func planRemovals(
 	if files.Project != "" {
 		ops, found, err = pruneProject(ctx, client, files.Project, listed, inScope, prune)
 	} else if prune {
-		inScope.add(selected, "")
+		inScope.add(selected, "") // the namespace of -n is pruned even if nothing is listed in it
 		ops, found, err = pruneWithoutProject(ctx, client, files.Kinds, listed, inScope)
 	}
 	status.Clear()
@@ -88,7 +89,7 @@ func (p *Plan) neverAdoptedWarnings(ctx context.Context, client *adminclient.Cli
 	}
 
 	listed, inScope := listedKeysAndScopes(p.Files)
-	stored, err := client.Unlisted(ctx, "", maps.Keys(listed))
+	stored, err := client.Unlisted(ctx, "", maps.Keys(listed)) // "": those of no project that came from files
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +146,8 @@ func pruneProject(
 	return ops, slices.Concat(members.Warnings, found.Unique().Few()), nil
 }
 
-// pruneWithoutProject is --prune without a project. It deletes by kind and namespace, in reverse dependency order.
+// pruneWithoutProject returns the deletions of --prune for files that declare no project, in reverse dependency order:
+// the unlisted resources without a project, of the kinds that the files list, in the namespaces of inScope.
 func pruneWithoutProject(
 	ctx context.Context, client *adminclient.Client, kinds map[string]bool,
 	listed map[resource.Key]bool, inScope scopes,
@@ -172,7 +174,7 @@ func pruneWithoutProject(
 	}
 
 	// The rest only produces warnings, from what the history says about which resources came from files.
-	stored, err := client.Unlisted(ctx, "", maps.Keys(listed))
+	stored, err := client.Unlisted(ctx, "", maps.Keys(listed)) // "": those of no project that came from files
 	if adminclient.Unsupported(err) || resource.CodeOf(err) == resource.TooLarge {
 		return ops, nil, nil // only the advice is missing
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// requiredNamespace is a namespace that files require, and its state on the server.
+// requiredNamespace is a namespace that files use without listing it, and its state on the server.
 type requiredNamespace struct {
 	required.Namespace
 	stored *resource.Namespace // nil if there is none
@@ -54,6 +54,8 @@ func planRequiredNamespaces(
 	removals []adminclient.Operation,
 ) (ops []adminclient.Operation, _ error) {
 	for _, r := range requirements {
+		// Meet returns nil if the stored namespace has the required settings. It fails if setting them would affect the
+		// routes of another project.
 		updated, err := r.Meet(r.stored, func() (map[string]string, error) {
 			return routeOwners(ctx, client, r.Name, removals)
 		})

@@ -14,14 +14,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// rereadWithoutSecrets reads the files again, without their secret values, after a first read has failed with cause. It
-// returns cause unless only those values were missing and the token has the role read, which can neither compare nor
-// apply them.
+// rereadWithoutSecrets reads the files again, without their secret values, after a first read has failed with firstErr.
+// It returns firstErr unless only those values were missing and the token has the role read, which can neither compare
+// nor apply them.
 func rereadWithoutSecrets(
 	s *session.Session, cmd *cobra.Command, reader manifest.Reader, names []string, firstErr error,
 ) (manifest.Files, error) {
 	reader.WithoutSecrets = true
-	reader.NeedsCertificates = true
+	reader.NeedsCertificates = true // without them, the plan would show their removal
 	files, err := reader.Read(names)
 	if err != nil {
 		return files, firstErr

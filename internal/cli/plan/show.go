@@ -39,6 +39,7 @@ func Print(s *session.Session, data json.RawMessage) error {
 // maskVariables returns the effects and the JSON of the plan. Unless showVariables is true, it hides the values that
 // came from variables, which the server cannot distinguish from other values.
 func (p *Plan) maskVariables(showVariables bool) ([]adminapi.Effect, json.RawMessage, error) {
+	// A template is a field whose value in the file has a variable, such as {env.X}.
 	templates := map[resource.Key][]resource.Template{}
 	for _, r := range p.Files.Resources {
 		if r.Templates != nil {
@@ -140,6 +141,7 @@ func ShowChange(s *session.Session, action, kind string, key map[string]string, 
 	fmt.Fprintf(s.Stdout, "%s %s\n", sign, NameOf(kind, key))
 	for _, d := range fields {
 		text := describeDifference(kind, d, s.Flags.ShowValues)
+		// A terminal gets friendlier text for the zero time, and a note about a tag that the user never set.
 		if s.Terminal {
 			text = strings.ReplaceAll(text, "0001-01-01T00:00:00Z", "(none)")
 			isDefaultNamespace := kind == "namespace" && key["name"] == resource.DefaultNamespace
@@ -149,6 +151,7 @@ func ShowChange(s *session.Session, action, kind string, key map[string]string, 
 		}
 		fmt.Fprintf(s.Stdout, "    %s\n", text)
 
+		// Lines is a unified diff, for a field that holds a file.
 		for line := range strings.Lines(d.Lines) {
 			expanded := strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")
 			fmt.Fprintf(s.Stdout, "        %s\n", display.Line(expanded))
