@@ -19,7 +19,7 @@ import (
 func Normalize(r *http.Request) {
 	NormalizeHost(r)
 	RestoreEscapes(r)
-	setUpgrade(r)
+	normalizeUpgrade(r)
 	DropConnectionFields(r.Header)
 }
 
@@ -50,10 +50,10 @@ func NormalizeHost(r *http.Request) {
 	}
 }
 
-// setUpgrade adds the Upgrade header of HTTP/1.1 to a WebSocket request over HTTP/2 or HTTP/3, for conditions and
+// normalizeUpgrade adds the Upgrade header of HTTP/1.1 to a WebSocket request over HTTP/2 or HTTP/3, for conditions and
 // modules that check it. It removes an offer such as h2c: if the upstream accepted it, the client's later requests
 // would pass through the tunnel without routing or policies.
-func setUpgrade(r *http.Request) {
+func normalizeUpgrade(r *http.Request) {
 	if httpmsg.IsWebSocketConnect(r) {
 		r.Header.Set("Upgrade", "websocket")
 	} else if slices.ContainsFunc(r.Header["Upgrade"], offersHTTP.MatchString) {

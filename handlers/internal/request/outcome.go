@@ -11,8 +11,8 @@ import (
 
 // Conclude decides the outcome of a request that has ended with err, which may be nil, and stores it in the state. It
 // returns the status that the request counts as. scripted reports whether its route runs modules.
-func (s *State) Conclude(w *Writer, err error, scripted bool) (status int) {
-	s.Result, status = s.decideOutcome(w, err, scripted)
+func (s *State) Conclude(w *Writer, err error, runsModules bool) (status int) {
+	s.Result, status = s.decideOutcome(w, err, runsModules)
 	if s.BodyTimeout || errors.Is(err, httpmsg.ErrBodyTimeout) {
 		s.Reason = httpmsg.ErrBodyTimeout.Error()
 	}
@@ -21,7 +21,7 @@ func (s *State) Conclude(w *Writer, err error, scripted bool) (status int) {
 
 // decideOutcome returns who is responsible for how a request has ended, and the status that it counts as. The first
 // case that applies decides.
-func (s *State) decideOutcome(w *Writer, err error, scripted bool) (tail.Outcome, int) {
+func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outcome, int) {
 	status := w.FinalStatus(err)
 	proxyStatus := int(s.Attempts.Status)
 	upload, _ := w.ResponseWriter.(*Upload)
@@ -37,7 +37,7 @@ func (s *State) decideOutcome(w *Writer, err error, scripted bool) (tail.Outcome
 	case proxyStatus != 0 && (s.Outcome == tail.Upstream || s.Script.Failure == nil):
 		return s.Outcome, proxyStatus
 	case errors.Is(s.Script.Failure, httpmsg.ErrStalled),
-		js.KindOf(s.Script.Failure) == js.Timeout && upload.unfinished():
+		js.KindOf(s.Script.Failure) == js.Timeout && upload.isPartlyRead():
 		return tail.Client, http.StatusRequestTimeout
 	case s.Script.Failure != nil && aborted:
 		return tail.Script, http.StatusInternalServerError
@@ -46,7 +46,7 @@ func (s *State) decideOutcome(w *Writer, err error, scripted bool) (tail.Outcome
 	case s.Outcome == tail.Upstream || s.Outcome == tail.Gateway: // also if a hook or a cache has made up for it
 		return s.Outcome, status
 	case aborted && status < http.StatusBadRequest:
-		return s.concludeAborted(w, clientLeft, scripted)
+		return s.decideAbortedOutcome(w, clientLeft, runsModules)
 	case status < http.StatusBadRequest:
 		return tail.Success, status
 	case status == httpmsg.StatusClientClosed:
@@ -55,7 +55,7 @@ func (s *State) decideOutcome(w *Writer, err error, scripted bool) (tail.Outcome
 		return tail.Policy, status
 	case status < http.StatusInternalServerError:
 		return tail.Client, status
-	case scripted && (err == nil || causedByScript(err)):
+	case runsModules && (err == nil || causedByScript(err)):
 		return tail.Script, status
 	}
 	return tail.Gateway, status
@@ -67,15 +67,15 @@ func causedByScript(err error) bool {
 	return kind != 0 && kind != js.Busy
 }
 
-// concludeAborted decides the outcome of a response that has broken off after its header, where no upstream is at
+// decideAbortedOutcome decides the outcome of a response that has broken off after its header, where no upstream is at
 // fault.
-func (s *State) concludeAborted(w *Writer, clientLeft, scripted bool) (tail.Outcome, int) {
+func (s *State) decideAbortedOutcome(w *Writer, clientLeft, runsModules bool) (tail.Outcome, int) {
 	switch {
 	case clientLeft && w.Header().Get("Content-Length") == "": // leaving is the normal end of a stream
 		return tail.Success, w.Status
 	case !clientLeft && s.Policy != "":
 		return tail.Policy, http.StatusBadGateway
-	case !clientLeft && scripted:
+	case !clientLeft && runsModules:
 		return tail.Script, http.StatusInternalServerError
 	}
 	return tail.Client, httpmsg.StatusClientClosed

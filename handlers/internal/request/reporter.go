@@ -20,11 +20,11 @@ type Reporter struct{ log func() *event.Log }
 // NewReporter returns the reporter for a policy, which finds the event log in the shared values. If site is true, the
 // policy is a site's directive and uses the event log of the dgate app. Without that app, and in test gateways, events
 // are only logged.
-func NewReporter(ctx caddy.Context, site bool, values *sync.Map) *Reporter {
+func NewReporter(ctx caddy.Context, isSiteDirective bool, values *sync.Map) *Reporter {
 	logger := ctx.Logger()
 	// The lookup waits for the first request, because a later handler may be what loads the app.
 	return &Reporter{sync.OnceValue(func() *event.Log {
-		if site {
+		if isSiteDirective {
 			app, _ := ctx.AppIfConfigured("dgate") // nil on error
 			if app, ok := app.(event.LogHolder); ok {
 				return app.Events()

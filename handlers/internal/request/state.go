@@ -97,7 +97,7 @@ func (f *optionalState) clone() *optionalState {
 	return out
 }
 
-func (f *optionalState) all() []field {
+func (f *optionalState) fields() []field {
 	if f == nil {
 		return nil
 	}
@@ -184,7 +184,7 @@ func (s *State) allFields(yield func(field) bool) {
 		{"upstream", s.Upstream()},
 		{"policy", s.Policy},
 	}
-	for _, list := range [...][]field{standard, s.optional.all()} {
+	for _, list := range [...][]field{standard, s.optional.fields()} {
 		for _, f := range list {
 			if f.value != "" && !yield(f) {
 				return

@@ -43,13 +43,13 @@ const (
 //     rest for the next request, so End discards it.
 type Upload struct {
 	caddyhttp.ResponseWriterWrapper
-	request  *http.Request
-	body     uploadBody
-	status   int
-	written  int  // bytes of the response, counted until settled
-	settled  bool // the unread body needs no further protection
-	scripted bool // a module may read the body after any status
-	duplex   bool // net/http leaves the unread body to End
+	request     *http.Request
+	body        uploadBody
+	status      int
+	written     int  // bytes of the response, counted until settled
+	protected   bool // the unread body needs no further protection
+	runsModules bool // a module may read the body after any status
+	duplex      bool // net/http leaves the unread body to End
 }
 
 // uploadBody is the body of the request.
@@ -69,7 +69,7 @@ type uploadBody struct {
 
 // GuardUpload replaces the body of r, and returns the writer for its response. The caller must call End. It returns nil
 // for a request that needs no protection. scripted says whether a module may read the body after any status.
-func GuardUpload(w http.ResponseWriter, r *http.Request, scripted bool) *Upload {
+func GuardUpload(w http.ResponseWriter, r *http.Request, runsModules bool) *Upload {
 	bodyless := r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody
 	inMemory := r.GetBody != nil
 	if r.ProtoMajor != 1 || bodyless || inMemory {
@@ -77,7 +77,7 @@ func GuardUpload(w http.ResponseWriter, r *http.Request, scripted bool) *Upload 
 	}
 
 	u := &Upload{
-		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, request: r, scripted: scripted,
+		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, request: r, runsModules: runsModules,
 	}
 
 	u.body.src = r.Body
@@ -122,42 +122,42 @@ func (b *uploadBody) Close() error {
 func (u *Upload) WriteHeader(status int) {
 	if u.status == 0 && httpwriter.Final(status) {
 		u.status = status
-		u.settled = status == http.StatusSwitchingProtocols
-		u.settle(false, false)
+		u.protected = status == http.StatusSwitchingProtocols
+		u.protectUnreadBody(false, false)
 	}
 	u.ResponseWriter.WriteHeader(status)
 }
 
 // Write implements [http.ResponseWriter].
 func (u *Upload) Write(p []byte) (int, error) {
-	if !u.settled {
+	if !u.protected {
 		u.written += len(p)
-		u.settle(u.written > bufferedBeforeHeader, u.lacksLength())
+		u.protectUnreadBody(u.written > bufferedBeforeHeader, u.lacksLength())
 	}
 	return u.ResponseWriter.Write(p)
 }
 
 // ReadFrom implements [io.ReaderFrom].
 func (u *Upload) ReadFrom(r io.Reader) (int64, error) {
-	u.settle(true, u.lacksLength())
+	u.protectUnreadBody(true, u.lacksLength())
 	return u.ResponseWriterWrapper.ReadFrom(r)
 }
 
 // FlushError supports [http.ResponseController].
 func (u *Upload) FlushError() error {
-	u.settle(true, true)
+	u.protectUnreadBody(true, true)
 	return http.NewResponseController(u.ResponseWriter).Flush()
 }
 
 func (u *Upload) lacksLength() bool { return u.Header()["Content-Length"] == nil }
 
-// settle protects the unread part of the body, in one of the ways that [Upload] describes. sending says that net/http
-// is about to send the header, and so would wait for a short body too. streaming says that the response may be one
-// direction of a two-way stream.
-func (u *Upload) settle(sending, streaming bool) {
+// protectUnreadBody protects the unread part of the body, in one of the ways that [Upload] describes. sending says that
+// net/http is about to send the header, and so would wait for a short body too. streaming says that the response may be
+// one direction of a two-way stream.
+func (u *Upload) protectUnreadBody(sendingHeader, streaming bool) {
 	b := &u.body
-	u.settled = u.settled || b.fullyRead.Load()
-	if u.settled {
+	u.protected = u.protected || b.fullyRead.Load()
+	if u.protected {
 		return
 	}
 
@@ -166,12 +166,12 @@ func (u *Upload) settle(sending, streaming bool) {
 		defer b.mu.Unlock()
 		switch {
 		case b.readStarted.Load(), u.request.Header["Expect"] != nil:
-		case u.status >= http.StatusBadRequest && !u.scripted: // a rejection needs no body
+		case u.status >= http.StatusBadRequest && !u.runsModules: // a rejection needs no body
 			b.closed.Store(true)
 			u.limitWaitForUnusedBody()
 			keepConn = true
 		case b.remaining < 0 || b.remaining > maxDrained: // the body is not short
-		case !sending: // the decision can wait
+		case !sendingHeader: // the decision can wait
 			b.mayBeDiscarded.Store(true)
 			return
 		case streaming: // the client may wait for the response before it sends the rest
@@ -190,7 +190,7 @@ func (u *Upload) settle(sending, streaming bool) {
 		}
 	}
 
-	u.settled = true
+	u.protected = true
 	if !keepConn {
 		u.closeConnection()
 	}
@@ -239,12 +239,12 @@ func (u *Upload) End() {
 		}
 		// Caddy's wrapper hides from net/http that the client awaits 100 Continue, so each would wait for the other.
 		if u.request.Header["Expect"] == nil {
-			if !u.settled {
+			if !u.protected {
 				u.limitWaitForUnusedBody()
 			}
 			return
 		}
-	case u.interrupt():
+	case u.interruptRead():
 		// Wait for the read to fail. Otherwise the server would lift its deadline, and then wait for the client.
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -254,22 +254,22 @@ func (u *Upload) End() {
 
 // drain discards the rest of the body, and reports whether the connection can take another request.
 func (u *Upload) drain() bool {
-	timer := time.AfterFunc(drainTime, func() { u.interrupt() })
+	timer := time.AfterFunc(drainTime, func() { u.interruptRead() })
 	u.body.mu.Lock()
 	defer u.body.mu.Unlock()
 	_, err := io.Copy(io.Discard, u.body.src)
 	return timer.Stop() && err == nil && u.request.Context().Err() == nil
 }
 
-// interrupt makes a pending read fail, and reports whether it could.
-func (u *Upload) interrupt() bool {
+// interruptRead makes a pending read fail, and reports whether it could.
+func (u *Upload) interruptRead() bool {
 	return http.NewResponseController(u.ResponseWriter).SetReadDeadline(time.Unix(1, 0)) == nil
 }
 
 // Cause replaces the 499 of a request whose body the server has timed out with a 408. The failing read cancels the
 // request before it returns, which ends a waiting hook as if the client had left. u and err may be nil.
 func (u *Upload) Cause(err error) error {
-	if !u.unfinished() || StatusOf(err) != httpmsg.StatusClientClosed {
+	if !u.isPartlyRead() || StatusOf(err) != httpmsg.StatusClientClosed {
 		return err
 	}
 
@@ -290,8 +290,8 @@ func (u *Upload) Cause(err error) error {
 	return err
 }
 
-// unfinished reports whether the body has been asked for, and has not all arrived. u may be nil.
-func (u *Upload) unfinished() bool {
+// isPartlyRead reports whether the body has been asked for, and has not all arrived. u may be nil.
+func (u *Upload) isPartlyRead() bool {
 	return u != nil && u.body.readStarted.Load() && !u.body.fullyRead.Load()
 }
 

@@ -7,30 +7,31 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// replayCold compares the versions as they behave once values in dgate/storage have expired, because a hit skips the
-// code that computes the value. The first pair of replays has an empty cache, and each further pair keeps one more of
-// the hits. That is needed because without an earlier value, such as a session, a request may never get to a later one.
-func (c *comparison) replayCold(hits []any) (all []pairResult) {
+// replayWithExpiredStorage compares the versions as they behave once values in dgate/storage have expired, because a
+// hit skips the code that computes the value. The first pair of replays has an empty cache, and each further pair keeps
+// one more of the hits. That is needed because without an earlier value, such as a session, a request may never get to
+// a later one.
+func (c *comparison) replayWithExpiredStorage(hits []any) (all []pairResult) {
 	sameCode := c.live.Err == nil && c.cand.Err == nil && c.live.Match.SameCode(c.cand.Match)
 	for i := range hits {
 		cold := *c
 		cold.expired = func(key any) bool { return !slices.Contains(hits[:i], key) }
-		v := cold.replayBoth()
-		v.Cold = true
+		result := cold.replayBoth()
+		result.Cold = true
 
-		if v.undecided != "" {
-			if sameCode && len(v.cand.view.Used()) == 0 {
+		if result.undecided != "" {
+			if sameCode && len(result.cand.view.Used()) == 0 {
 				continue // an unchanged computation, such as fetching a token, says nothing about the change
 			}
-			v.undecided += ", once dgate/storage has no value"
+			result.undecided += ", once dgate/storage has no value"
 		}
-		all = append(all, v)
+		all = append(all, result)
 	}
 	return all
 }
 
-// worse returns the result that matters more to the user, or a if they matter equally.
-func worse(a, b pairResult) pairResult {
+// moreSevere returns the result that matters more to the user, or a if they matter equally.
+func moreSevere(a, b pairResult) pairResult {
 	if b.severity() > a.severity() {
 		a, b = b, a
 	}
@@ -41,16 +42,16 @@ func worse(a, b pairResult) pairResult {
 }
 
 // severity ranks a result by how much it matters to the user.
-func (v pairResult) severity() int {
+func (p pairResult) severity() int {
 	const same, undecided, upstream, response, failure = 0, 1, 2, 3, 4
 	switch {
-	case v.undecided != "":
+	case p.undecided != "":
 		return undecided
-	case !differs(v.Difference):
+	case !differs(p.Difference):
 		return same
-	case v.Impact == candidate.ImpactUpstream:
+	case p.Impact == candidate.ImpactUpstream:
 		return upstream
-	case v.Error == "":
+	case p.Error == "":
 		return response
 	}
 	return failure

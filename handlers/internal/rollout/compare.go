@@ -23,14 +23,14 @@ import (
 // cand name what belongs to each of the two.
 type comparison struct {
 	replayer
-	recording  *recording
-	live, cand MatchResult
-	table      *gateway.Table // the live one
-	status     int            // the status that the client got
-	reaches    func() []int   // see [Request.reaches]
-	affected   bool           // false if only a cached value may have kept the request from using a change
+	recording        *recording
+	live, cand       MatchResult
+	table            *gateway.Table // the live one
+	status           int            // the status that the client got
+	reachableChanges func() []int   // see [Request.reaches]
+	affected         bool           // false if only a cached value may have kept the request from using a change
 
-	expired func(key any) bool // set by replayCold
+	expired func(key any) bool // set by replayWithExpiredStorage
 }
 
 // rehearsalState is shared by the requests of one rehearsal.
@@ -53,55 +53,55 @@ type pairResult struct {
 
 // compare replays the request against both tables and adds the result to the tally.
 func (c *comparison) compare() {
-	v := c.replayBoth()
+	result := c.replayBoth()
 	tally := c.candidate.Tally
-	if v.undecided != "" && !c.affected { // both versions did the same with the cached values
-		v.Difference = candidate.Difference{}
-		v.undecided = ""
+	if result.undecided != "" && !c.affected { // both versions did the same with the cached values
+		result.Difference = candidate.Difference{}
+		result.undecided = ""
 	}
 
-	exercised := c.exercised(v.live, v.cand)
-	if v.undecided == "" {
-		for _, cold := range c.replayCold(v.cand.hits) {
-			v = worse(v, cold)
+	exercised := c.exercisedChanges(result.live, result.cand)
+	if result.undecided == "" {
+		for _, cold := range c.replayWithExpiredStorage(result.cand.hits) {
+			result = moreSevere(result, cold)
 			if cold.undecided == "" {
-				exercised = append(exercised, c.exercised(cold.live, cold.cand)...)
+				exercised = append(exercised, c.exercisedChanges(cold.live, cold.cand)...)
 			} else {
-				tally.Reached(c.exercised(cold.live, cold.cand))
+				tally.Reached(c.exercisedChanges(cold.live, cold.cand))
 			}
 		}
 	}
 
-	if v.undecided != "" {
-		tally.Reached(append(exercised, c.reaches()...))
-		tally.Undecided(v.undecided)
+	if result.undecided != "" {
+		tally.Reached(append(exercised, c.reachableChanges()...))
+		tally.Undecided(result.undecided)
 		return
 	}
 
 	tally.Exercised(exercised)
-	if !differs(v.Difference) {
+	if !differs(result.Difference) {
 		tally.Same()
 		return
 	}
 
-	example := c.recording.example(v.cand.reason)
-	if v.cand.hookErr != nil {
-		example.Detail = v.cand.hookErr.Error()
+	example := c.recording.example(result.cand.reason)
+	if result.cand.hookErr != nil {
+		example.Detail = result.cand.hookErr.Error()
 	}
-	if strings.Contains(v.Parts, responseBody) {
-		example.Body = diffBodies(v.live.body, v.cand.body, &c.state.secrets)
+	if strings.Contains(result.Parts, responseBody) {
+		example.Body = diffBodies(result.live.body, result.cand.body, &c.state.secrets)
 	}
 	if !c.candidate.Record.Unattended {
-		v.ClientParts = ""
+		result.ClientParts = ""
 	}
-	tally.Differs(v.Difference, example)
+	tally.Differs(result.Difference, example)
 }
 
-func (c *comparison) replayBoth() (v pairResult) {
-	v.live = c.replayLive()
-	v.cand = c.replayCandidate(v.live)
-	v.Difference, v.undecided = c.judge(v.live, v.cand)
-	return v
+func (c *comparison) replayBoth() (result pairResult) {
+	result.live = c.replayLive()
+	result.cand = c.replayCandidate(result.live)
+	result.Difference, result.undecided = c.judge(result.live, result.cand)
+	return result
 }
 
 func (c *comparison) newRun() *rehearsal.Run {
@@ -184,8 +184,8 @@ func (c *comparison) replayLive() *outcome {
 	return result
 }
 
-// exercised returns the positions of the changes that the request has used, or no longer uses.
-func (c *comparison) exercised(live, cand *outcome) []int {
+// exercisedChanges returns the positions of the changes that the request has used, or no longer uses.
+func (c *comparison) exercisedChanges(live, cand *outcome) []int {
 	view := cmp.Or(cand.view, c.candidate.Overlay.View(overlay.Baseline))
 	view.Use(c.candidate.Domains(c.table, c.live.Match, c.recording.request.Host)...)
 	view.Use(c.cand.Match.Resources(cand.ran, cand.upstream != "")...)
@@ -244,12 +244,12 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 // both replays got equally far.
 func clientParts(live, cand *outcome) (names []string) {
 	if live.stopped == cand.stopped {
-		names = append(live.response.differing(cand.response), live.effects.differing(cand.effects)...)
+		names = append(live.response.differingNames(cand.response), live.effects.differingNames(cand.effects)...)
 	}
 	if cand.buffered.Load() && !live.buffered.Load() {
 		names = append(names, "response buffering")
 	}
-	return append(names, live.delivery.differing(cand.delivery)...)
+	return append(names, live.delivery.differingNames(cand.delivery)...)
 }
 
 // upstreamParts names the differences in the upstream request and in settings. It exempts only what the gateway itself
@@ -262,12 +262,12 @@ func upstreamParts(live, cand *outcome) (names []string) {
 		}
 
 		sent := headParts(cand.head)
-		unexplained := headParts(adapted).differing(sent)
-		names = slices.DeleteFunc(headParts(live.head).differing(sent), func(name string) bool {
+		unexplained := headParts(adapted).differingNames(sent)
+		names = slices.DeleteFunc(headParts(live.head).differingNames(sent), func(name string) bool {
 			return !slices.Contains(unexplained, name)
 		})
 	}
-	return slices.Concat(names, live.sending.differing(cand.sending), live.settings.differing(cand.settings))
+	return slices.Concat(names, live.sending.differingNames(cand.sending), live.settings.differingNames(cand.settings))
 }
 
 func differs(d candidate.Difference) bool {

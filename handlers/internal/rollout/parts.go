@@ -82,7 +82,7 @@ type responseRecorder struct {
 	body  []byte      // the beginning of the body
 	begun atomic.Bool // set at the first byte of the body
 
-	decodes bool // whether the body counts without its content coding
+	compareDecoded bool // whether the body counts without its content coding
 }
 
 func newResponseRecorder(header http.Header) *responseRecorder {
@@ -107,7 +107,7 @@ func (w *responseRecorder) bodyDigest() string {
 	asSent := string(w.hash.Sum(nil))
 	codings, err := fetch.Codings(w.Sent["Content-Encoding"])
 	isWhole := len(w.body) == w.Size
-	if !w.decodes || err != nil || len(codings) != 1 || !isWhole {
+	if !w.compareDecoded || err != nil || len(codings) != 1 || !isWhole {
 		return asSent
 	}
 
@@ -145,8 +145,8 @@ func (w *responseRecorder) parts() parts {
 	return p
 }
 
-// differing returns the sorted names of the parts that differ.
-func (p parts) differing(other parts) (names []string) {
+// differingNames returns the sorted names of the parts that differ.
+func (p parts) differingNames(other parts) (names []string) {
 	for name, value := range p {
 		if otherValue, ok := other[name]; !ok || otherValue != value {
 			names = append(names, name)

@@ -68,8 +68,8 @@ func (q *Queue) work() {
 	}
 }
 
-// stateOf returns the state of a candidate's rehearsal, which is kept until the rehearsal ends.
-func (q *Queue) stateOf(id string, live *chain.Set, rehearser *gateway.Rehearser) *rehearsalState {
+// ensureState returns the state of a candidate's rehearsal, which is kept until the rehearsal ends.
+func (q *Queue) ensureState(id string, live *chain.Set, rehearser *gateway.Rehearser) *rehearsalState {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.states == nil {

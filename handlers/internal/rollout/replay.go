@@ -93,7 +93,7 @@ type replayer struct {
 func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
 	result := new(outcome)
 	recorder := newResponseRecorder(http.Header{})
-	recorder.decodes = rp.candidate.Record.Rules >= candidate.Rules2
+	recorder.compareDecoded = rp.candidate.Record.Rules >= candidate.Rules2
 
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()

@@ -318,18 +318,18 @@ func (req *Request) queueReplay(status int, live *request.State) bool {
 	}
 
 	rehearser := req.env.Gateway.Rehearser(id)
-	state := req.env.Queue.stateOf(id, req.env.Chains, rehearser)
+	state := req.env.Queue.ensureState(id, req.env.Chains, rehearser)
 	req.recording.start.Secrets = &state.secrets
 
 	c := &comparison{
-		replayer:  replayer{rehearser: rehearser, state: state, candidate: req.candidate},
-		recording: req.recording,
-		live:      req.live,
-		cand:      req.cand,
-		table:     req.env.Table,
-		status:    status,
-		affected:  req.affected(),
-		reaches:   req.open.Reaches,
+		replayer:         replayer{rehearser: rehearser, state: state, candidate: req.candidate},
+		recording:        req.recording,
+		live:             req.live,
+		cand:             req.cand,
+		table:            req.env.Table,
+		status:           status,
+		affected:         req.affected(),
+		reachableChanges: req.open.Reaches,
 	}
 	return req.env.Queue.add(func() {
 		defer tally.End()

@@ -27,7 +27,7 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 	}
 
 	queue := env.Queue
-	if queue.stateOf("a", env.Chains, env.Gateway.Rehearser("a")) == nil {
+	if queue.ensureState("a", env.Chains, env.Gateway.Rehearser("a")) == nil {
 		t.Fatal("the rehearsal has no state")
 	}
 	env.Gateway.EndRehearsal("a")
