@@ -36,7 +36,8 @@ func NormalizeHost(r *http.Request) {
 		return
 	}
 
-	// An earlier handler may have copied the request, in which case the replacer still reads the original.
+	// An earlier handler may have copied the request, in which case the replacer still reads the original. So the
+	// host's placeholders are computed for the new host, in a replacer of their own, and then set explicitly.
 	fresh := caddy.NewEmptyReplacer()
 	caddyhttp.PrepareRequest(&http.Request{URL: r.URL, Host: host}, fresh, nil, nil)
 	keys := []string{"http.request.host", "http.request.hostport"}
@@ -89,6 +90,7 @@ func DropConnectionFields(h http.Header) {
 		return
 	}
 
+	// Remove the listed headers, and then their names from Connection, which keeps only options such as close.
 	dropped := false
 	for name := range ConnectionFields(h) {
 		if !isConnectionOption(name) {

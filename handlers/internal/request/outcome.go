@@ -10,7 +10,7 @@ import (
 )
 
 // Conclude decides the outcome of a request that has ended with err, which may be nil, and stores it in the state. It
-// returns the status that the request counts as. scripted reports whether its route runs modules.
+// returns the status that the request counts as. runsModules says whether its route runs modules.
 func (s *State) Conclude(w *Writer, err error, runsModules bool) (status int) {
 	s.Result, status = s.decideOutcome(w, err, runsModules)
 	if s.BodyTimeout || errors.Is(err, httpmsg.ErrBodyTimeout) {
@@ -23,9 +23,9 @@ func (s *State) Conclude(w *Writer, err error, runsModules bool) (status int) {
 // case that applies decides.
 func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outcome, int) {
 	status := w.FinalStatus(err)
-	proxyStatus := int(s.Attempts.Status)
+	proxyStatus := int(s.Attempts.Status) // what the proxy has counted the request as, or 0
 	upload, _ := w.ResponseWriter.(*Upload)
-	aborted := !w.Complete && err == nil
+	aborted := !w.Complete && err == nil // the handler is panicking, as to break off a response
 	clientLeft := w.Request.Context().Err() != nil
 
 	blamedOnLeaving := clientLeft && proxyStatus == httpmsg.StatusClientClosed && s.Outcome == tail.Client
@@ -34,8 +34,10 @@ func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outc
 	}
 
 	switch {
+	// The proxy's verdict stands, unless a script has failed and the upstream is not to blame.
 	case proxyStatus != 0 && (s.Outcome == tail.Upstream || s.Script.Failure == nil):
 		return s.Outcome, proxyStatus
+		// A script has waited in vain for the client's body.
 	case errors.Is(s.Script.Failure, httpmsg.ErrStalled),
 		js.KindOf(s.Script.Failure) == js.Timeout && upload.isPartlyRead():
 		return tail.Client, http.StatusRequestTimeout

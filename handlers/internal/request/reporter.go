@@ -17,9 +17,8 @@ import (
 // Reporter records the events of a policy.
 type Reporter struct{ log func() *event.Log }
 
-// NewReporter returns the reporter for a policy, which finds the event log in the shared values. If site is true, the
-// policy is a site's directive and uses the event log of the dgate app. Without that app, and in test gateways, events
-// are only logged.
+// NewReporter returns the reporter for a policy, which finds the event log in the shared values. A site's directive
+// uses the event log of the dgate app instead. Without that app, and in test gateways, events are only logged.
 func NewReporter(ctx caddy.Context, isSiteDirective bool, values *sync.Map) *Reporter {
 	logger := ctx.Logger()
 	// The lookup waits for the first request, because a later handler may be what loads the app.

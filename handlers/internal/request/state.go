@@ -1,12 +1,16 @@
 // Package request holds the per-request state that handlers and policies share, and helpers for requests,
 // responses and errors.
 //
-//   - The [State] is in state.go, with extra.go and chain.go. outcome.go and event.go describe a finished request.
-//   - Who the client is: identity.go, login.go, claims.go, passidentity.go, credentials.go and address.go. What it is
-//     charged: account.go and budgets.go.
-//   - Requests are prepared in normalize.go, and copied in detached.go and inherit.go. Their bodies are handled in
-//     upload.go, bodyidle.go and body.go.
-//   - Responses go through writer.go and globalheaders.go. errors.go and problem.go turn errors into responses.
+//   - The [State] is in state.go, with extra.go and chain.go. outcome.go decides who is to blame for a finished
+//     request, and event.go describes it for tail. reporter.go records the events of policies.
+//   - Who the client is: identity.go, login.go, claims.go, passidentity.go and address.go. credentials.go keeps the
+//     client's credentials from LLM providers.
+//   - Token and cost budgets are reserved and charged in budgets.go, for the account in account.go.
+//   - Requests are prepared in normalize.go, and copied for background work in detached.go and inherit.go.
+//   - Request bodies: upload.go handles responses that begin before the body is read, bodyidle.go limits pauses
+//     (read_body_idle), and body.go keeps copies.
+//   - Responses go through writer.go and globalheaders.go. errors.go logs errors and finds their status, problem.go
+//     writes them as JSON or gRPC, and location.go builds redirects.
 package request
 
 import (

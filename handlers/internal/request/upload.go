@@ -46,7 +46,7 @@ type Upload struct {
 	request     *http.Request
 	body        uploadBody
 	status      int
-	written     int  // bytes of the response, counted until settled
+	written     int  // bytes of the response, counted until the body is protected
 	protected   bool // the unread body needs no further protection
 	runsModules bool // a module may read the body after any status
 	duplex      bool // net/http leaves the unread body to End
@@ -68,7 +68,7 @@ type uploadBody struct {
 }
 
 // GuardUpload replaces the body of r, and returns the writer for its response. The caller must call End. It returns nil
-// for a request that needs no protection. scripted says whether a module may read the body after any status.
+// for a request that needs no protection. runsModules says whether a module may read the body after any status.
 func GuardUpload(w http.ResponseWriter, r *http.Request, runsModules bool) *Upload {
 	bodyless := r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody
 	inMemory := r.GetBody != nil
@@ -103,6 +103,7 @@ func (b *uploadBody) Read(p []byte) (int, error) {
 	}
 
 	if err == io.EOF { //nolint:errorlint // readers return it unwrapped
+		// The body ends early because net/http has discarded a part of it.
 		if b.remaining > 0 && b.mayBeDiscarded.Load() {
 			return n, io.ErrUnexpectedEOF
 		}
@@ -123,7 +124,7 @@ func (u *Upload) WriteHeader(status int) {
 	if u.status == 0 && httpwriter.Final(status) {
 		u.status = status
 		u.protected = status == http.StatusSwitchingProtocols
-		u.protectUnreadBody(false, false)
+		u.protectUnreadBody(false, false) // the header is not sent yet, and nothing is streamed
 	}
 	u.ResponseWriter.WriteHeader(status)
 }
@@ -139,21 +140,21 @@ func (u *Upload) Write(p []byte) (int, error) {
 
 // ReadFrom implements [io.ReaderFrom].
 func (u *Upload) ReadFrom(r io.Reader) (int64, error) {
-	u.protectUnreadBody(true, u.lacksLength())
+	u.protectUnreadBody(true, u.lacksLength()) // the header will be sent
 	return u.ResponseWriterWrapper.ReadFrom(r)
 }
 
 // FlushError supports [http.ResponseController].
 func (u *Upload) FlushError() error {
-	u.protectUnreadBody(true, true)
+	u.protectUnreadBody(true, true) // the header is sent, and the response may be a stream
 	return http.NewResponseController(u.ResponseWriter).Flush()
 }
 
 func (u *Upload) lacksLength() bool { return u.Header()["Content-Length"] == nil }
 
-// protectUnreadBody protects the unread part of the body, in one of the ways that [Upload] describes. sending says that
-// net/http is about to send the header, and so would wait for a short body too. streaming says that the response may be
-// one direction of a two-way stream.
+// protectUnreadBody keeps net/http from silently discarding the unread part of the body, in one of the ways that
+// [Upload] describes. sendingHeader says that net/http is about to send the header, and so would wait for a short body
+// too. streaming says that the response may be one direction of a two-way stream.
 func (u *Upload) protectUnreadBody(sendingHeader, streaming bool) {
 	b := &u.body
 	u.protected = u.protected || b.fullyRead.Load()
@@ -165,7 +166,7 @@ func (u *Upload) protectUnreadBody(sendingHeader, streaming bool) {
 	if b.mu.TryLock() { // it fails while a read is pending
 		defer b.mu.Unlock()
 		switch {
-		case b.readStarted.Load(), u.request.Header["Expect"] != nil:
+		case b.readStarted.Load(), u.request.Header["Expect"] != nil: // only closing the connection is safe
 		case u.status >= http.StatusBadRequest && !u.runsModules: // a rejection needs no body
 			b.closed.Store(true)
 			u.limitWaitForUnusedBody()
@@ -224,6 +225,7 @@ func (u *Upload) End() {
 		return
 	}
 
+	// Each case returns if the connection can be kept. The lock is free unless a read is pending.
 	switch {
 	case u.duplex: // the response has not announced a close
 		if u.drain() {
@@ -234,6 +236,7 @@ func (u *Upload) End() {
 		if b.readStarted.Load() {
 			break
 		}
+		// Nothing has read the body, so the error routes get the original.
 		if u.request.Body == io.ReadCloser(b) {
 			u.request.Body = b.src
 		}
@@ -273,6 +276,7 @@ func (u *Upload) Cause(err error) error {
 		return err
 	}
 
+	// The lock is held until the failing read returns, which may never happen, so another goroutine waits for it.
 	result := make(chan error, 1)
 	go func() {
 		u.body.mu.Lock()

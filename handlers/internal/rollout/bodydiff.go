@@ -47,6 +47,7 @@ func newSecretRedactor(secrets *sync.Map) *strings.Replacer {
 			encoder := json.NewEncoder(&quoted)
 			encoder.SetEscapeHTML(false) // as in JSON.stringify
 			_ = encoder.Encode(value)    // it cannot fail for a string
+			// The JSON form is added without its quotes and the encoder's newline.
 			values = append(values, value, strings.TrimSuffix(quoted.String()[1:], "\"\n"))
 		}
 	}

@@ -7,10 +7,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// replayWithExpiredStorage compares the versions as they behave once values in dgate/storage have expired, because a
-// hit skips the code that computes the value. The first pair of replays has an empty cache, and each further pair keeps
-// one more of the hits. That is needed because without an earlier value, such as a session, a request may never get to
-// a later one.
+// replayWithExpiredStorage compares the versions as they behave once values in dgate/storage have expired ("cold"),
+// because a hit skips the code that computes the value. hits has the keys that the request has found there. The first
+// pair of replays has an empty cache, and each further pair keeps one more of the hits. That is needed because without
+// an earlier value, such as a session, a request may never get to a later one.
 func (c *comparison) replayWithExpiredStorage(hits []any) (all []pairResult) {
 	sameCode := c.live.Err == nil && c.cand.Err == nil && c.live.Match.SameCode(c.cand.Match)
 	for i := range hits {
@@ -35,6 +35,7 @@ func moreSevere(a, b pairResult) pairResult {
 	if b.severity() > a.severity() {
 		a, b = b, a
 	}
+	// If only the upstream request is known to differ, keep any reason why the effect on the response is unknown.
 	if differs(a.Difference) && a.Impact == candidate.ImpactUpstream {
 		a.Unknown = cmp.Or(a.Unknown, b.Unknown, b.undecided)
 	}

@@ -27,7 +27,7 @@ type comparison struct {
 	live, cand       MatchResult
 	table            *gateway.Table // the live one
 	status           int            // the status that the client got
-	reachableChanges func() []int   // see [Request.reaches]
+	reachableChanges func() []int   // positions of the changes that the request may use
 	affected         bool           // false if only a cached value may have kept the request from using a change
 
 	expired func(key any) bool // set by replayWithExpiredStorage
@@ -51,7 +51,8 @@ type pairResult struct {
 	undecided  string // why the replays are inconclusive, or ""
 }
 
-// compare replays the request against both tables and adds the result to the tally.
+// compare replays the request against both tables, and adds the result to the candidate's tally: same, different or
+// undecided. It also records which changes the request has exercised, or, if it is undecided, merely reached.
 func (c *comparison) compare() {
 	result := c.replayBoth()
 	tally := c.candidate.Tally
@@ -91,6 +92,7 @@ func (c *comparison) compare() {
 	if strings.Contains(result.Parts, responseBody) {
 		example.Body = diffBodies(result.live.body, result.cand.body, &c.state.secrets)
 	}
+	// Only a rehearsal that nobody attends needs to know which parts clients see.
 	if !c.candidate.Record.Unattended {
 		result.ClientParts = ""
 	}
@@ -115,7 +117,7 @@ func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecid
 	respondsItself := cand.undecided == "" && cand.upstream == ""
 	if live.undecided != "" && respondsItself && cand.status != c.status {
 		// The candidate rejects a request that was served.
-		return describeDifference(&outcome{Names: live.Names, status: c.status}, cand, nil), ""
+		return describeDifference(&outcome{Names: live.Names, status: c.status}, cand, nil), "" // nil: no parts are known to vary
 	}
 
 	undecided = cmp.Or(cand.undecided, live.undecided)
@@ -140,7 +142,8 @@ func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecid
 	switch {
 	case !differs(d):
 		return d, "route " + live.Route + ": " + variesMessage
-	case d.Impact == candidate.ImpactResponse:
+	case d.Impact == candidate.ImpactResponse: // clients see the difference, so nothing is unknown
+		// Otherwise only the upstream request differs. Unknown says why an effect on clients cannot be ruled out.
 	case len(toClient) > 0:
 		d.Unknown = variesMessage
 	default:
@@ -197,10 +200,11 @@ func (c *comparison) exercisedChanges(live, cand *outcome) []int {
 	return view.Used()
 }
 
-// describeDifference describes how the candidate would handle a request differently, apart from the varying parts.
+// describeDifference describes how the candidate would handle a request differently. It ignores the parts named in
+// varying, which differ even between identical requests.
 func describeDifference(live, cand *outcome, varying []string) (d candidate.Difference) {
 	d = candidate.Difference{Namespace: cmp.Or(live.Namespace, cand.Namespace), Route: live.Route, NewRoute: cand.Route}
-	if !cand.stopped {
+	if !cand.stopped { // it has run to the end, so its status is known
 		d.Status = live.status
 		d.NewStatus = cand.status
 	}
@@ -219,12 +223,12 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 	switch {
 	case d.Status != d.NewStatus:
 		d.Policy = cand.policy
-	case cand.upstream != "" && live.upstream == "":
+	case cand.upstream != "" && live.upstream == "": // only the candidate calls an upstream
 		d.Status = live.status
-	case cand.upstream == "" && live.upstream != "":
+	case cand.upstream == "" && live.upstream != "": // only the live version does
 		d.Upstream = live.upstream
 		d.Policy = cand.policy
-	default:
+	default: // both or neither do, so compare part by part
 		names := slices.DeleteFunc(clientParts(live, cand), varies)
 		d.ClientParts = strings.Join(names, ", ")
 		if len(names) == 0 && d.Error == "" {

@@ -82,7 +82,7 @@ type responseRecorder struct {
 	body  []byte      // the beginning of the body
 	begun atomic.Bool // set at the first byte of the body
 
-	compareDecoded bool // whether the body counts without its content coding
+	compareDecoded bool // the body is compared without its content coding
 }
 
 func newResponseRecorder(header http.Header) *responseRecorder {
