@@ -6,7 +6,7 @@ import (
 )
 
 var collectionKind = Kind{
-	Name: "collection", Plural: "collections", Aliases: []string{"col"}, Scope: InNamespace, MaxBody: smallBody,
+	Name: "collection", Plural: "collections", Aliases: []string{"col"}, Scope: InNamespace, MaxBody: defaultMaxBody,
 	Help:          "A set of documents that modules read and write, and the schema that they follow.",
 	Fingerprinted: "schema and type",
 	New:           func() Object { return &Collection{Visibility: Private, Type: TypeDocument} },

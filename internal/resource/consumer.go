@@ -6,7 +6,7 @@ import (
 )
 
 var consumerKind = Kind{
-	Name: "consumer", Plural: "consumers", Scope: InNamespace, Level: 4, MaxBody: smallBody,
+	Name: "consumer", Plural: "consumers", Scope: InNamespace, Level: 4, MaxBody: defaultMaxBody,
 	Help: "An API client, such as a customer, partner or application, that the key-auth policy identifies by its keys.",
 	New:  func() Object { return new(Consumer) },
 	Examples: map[string][]string{

@@ -9,7 +9,7 @@ import (
 )
 
 var documentKind = Kind{
-	Name: "document", Plural: "documents", Aliases: []string{"doc"}, Scope: InCollection, MaxBody: smallBody,
+	Name: "document", Plural: "documents", Aliases: []string{"doc"}, Scope: InCollection, MaxBody: defaultMaxBody,
 	Help: "JSON data with an id, in a collection.",
 	New:  func() Object { return new(Document) },
 	Examples: map[string][]string{

@@ -8,7 +8,7 @@ import (
 )
 
 var domainKind = Kind{
-	Name: "domain", Plural: "domains", Aliases: []string{"dom"}, Scope: InNamespace, Routed: true, MaxBody: smallBody,
+	Name: "domain", Plural: "domains", Aliases: []string{"dom"}, Scope: InNamespace, Routed: true, MaxBody: defaultMaxBody,
 	Help: "Host names that belong to a namespace, and their TLS certificates.",
 	New:  func() Object { return &Domain{TLS: TLSAuto} },
 	Examples: map[string][]string{

@@ -248,14 +248,14 @@ func (k *Kind) ExpiresAt(obj Object) (at Time) {
 func newKinds(definitions ...Kind) []*Kind {
 	all := make([]*Kind, len(definitions))
 	for i := range definitions {
-		definitions[i].Fields = fieldsOf(reflect.TypeOf(definitions[i].New()).Elem())
+		definitions[i].Fields = fieldsFromStructTags(reflect.TypeOf(definitions[i].New()).Elem())
 		all[i] = &definitions[i]
 	}
 	return all
 }
 
-// fieldsOf reads the tags json (name), dgate (options), label and help of a resource's struct.
-func fieldsOf(t reflect.Type) []Field {
+// fieldsFromStructTags reads the tags json (name), dgate (options), label and help of a resource's struct.
+func fieldsFromStructTags(t reflect.Type) []Field {
 	var fields []Field
 	for _, structField := range reflect.VisibleFields(t) {
 		name, _, _ := strings.Cut(structField.Tag.Get("json"), ",")
@@ -265,7 +265,7 @@ func fieldsOf(t reflect.Type) []Field {
 
 		f := Field{
 			Name:  name,
-			Type:  typeName(structField.Type),
+			Type:  fieldTypeName(structField.Type),
 			Help:  structField.Tag.Get("help"),
 			Label: structField.Tag.Get("label"),
 			index: structField.Index,
@@ -302,8 +302,8 @@ func fieldsOf(t reflect.Type) []Field {
 	return fields
 }
 
-// typeName returns the [Field.Type] for a Go type.
-func typeName(t reflect.Type) string {
+// fieldTypeName returns the [Field.Type] for a Go type.
+func fieldTypeName(t reflect.Type) string {
 	switch {
 	case t == reflect.TypeFor[Duration]():
 		return "duration"

@@ -34,23 +34,23 @@ func ProjectID(declared, namespace string) (string, error) {
 	return namespace + "/" + name, nil
 }
 
-// projectMember begins the last JSON member of a stored resource that has a project. Because the project is part of the
-// stored data, backups, candidates and the history keep it without knowing about it.
-const projectMember = `,"project":"`
+// projectMemberPrefix begins the last JSON member of a stored resource that has a project. Because the project is part
+// of the stored data, backups, candidates and the history keep it without knowing about it.
+const projectMemberPrefix = `,"project":"`
 
 // ProjectMark returns the bytes with which [Encode] ends the JSON of each resource in a project.
-func ProjectMark(project string) []byte { return []byte(projectMember + project + `"}`) }
+func ProjectMark(project string) []byte { return []byte(projectMemberPrefix + project + `"}`) }
 
 // MayHaveProject is a fast filter for stored data. It is true for every resource that has a project, and perhaps for
 // others.
-func MayHaveProject(data []byte) bool { return bytes.Contains(data, []byte(projectMember)) }
+func MayHaveProject(data []byte) bool { return bytes.Contains(data, []byte(projectMemberPrefix)) }
 
 // ProjectOf returns the project of a resource that [Encode] wrote, or "". It reads only the end of the data.
 func ProjectOf(data []byte) string {
-	const longest = len(projectMember) + 2*MaxNameLength + len(`/"}`) // with "namespace/name" as the value
-	tail, isString := bytes.CutSuffix(data[max(len(data)-longest, 0):], []byte(`"}`))
+	const longest = len(projectMemberPrefix) + 2*MaxNameLength + len(`/"}`) // with "namespace/name" as the value
+	tail, endsWithString := bytes.CutSuffix(data[max(len(data)-longest, 0):], []byte(`"}`))
 	valueStart := bytes.LastIndexByte(tail, '"') + 1
-	if !isString || !bytes.HasSuffix(tail[:valueStart], []byte(projectMember)) {
+	if !endsWithString || !bytes.HasSuffix(tail[:valueStart], []byte(projectMemberPrefix)) {
 		return ""
 	}
 	return string(tail[valueStart:])

@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// smallBody is the [Kind.MaxBody] of all kinds but modules: 1.5 MiB.
-const smallBody = 3 << 19
+// defaultMaxBody is the [Kind.MaxBody] of all kinds but modules: 1.5 MiB.
+const defaultMaxBody = 3 << 19
 
 // namespaceRef returns the reference that every resource in a namespace has to that namespace.
 func namespaceRef(namespace string) Reference {

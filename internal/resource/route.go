@@ -11,7 +11,7 @@ import (
 )
 
 var routeKind = Kind{
-	Name: "route", Plural: "routes", Aliases: []string{"rt"}, Scope: InNamespace, Routed: true, MaxBody: smallBody,
+	Name: "route", Plural: "routes", Aliases: []string{"rt"}, Scope: InNamespace, Routed: true, MaxBody: defaultMaxBody,
 	Help: "Hosts, paths and methods to match, the service to proxy to, and the modules to run.",
 	New:  func() Object { return new(Route) },
 	Examples: map[string][]string{

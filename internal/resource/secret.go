@@ -9,7 +9,7 @@ import (
 
 var secretKind = Kind{
 	Name: "secret", Plural: "secrets", Aliases: []string{"sec"}, Scope: InNamespace, Credential: true,
-	MaxBody: smallBody,
+	MaxBody: defaultMaxBody,
 	Help:    "An encrypted value that only modules, policies and services in its namespace can use.",
 	New:     func() Object { return new(Secret) },
 	Examples: map[string][]string{

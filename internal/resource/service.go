@@ -10,7 +10,7 @@ import (
 )
 
 var serviceKind = Kind{
-	Name: "service", Plural: "services", Aliases: []string{"svc"}, Scope: InNamespace, Routed: true, MaxBody: smallBody,
+	Name: "service", Plural: "services", Aliases: []string{"svc"}, Scope: InNamespace, Routed: true, MaxBody: defaultMaxBody,
 	Help: "One or more upstream URLs that routes proxy to.",
 	New:  func() Object { return &Service{Retries: 3} },
 	Examples: map[string][]string{

@@ -7,7 +7,7 @@ import (
 )
 
 var tokenKind = Kind{
-	Name: "token", Plural: "tokens", Scope: Global, Credential: true, Level: 7, MaxBody: smallBody,
+	Name: "token", Plural: "tokens", Scope: Global, Credential: true, Level: 7, MaxBody: defaultMaxBody,
 	Help: "A bearer token for the admin API, with a role (RBAC). Only its hash is stored.",
 	New:  func() Object { return &Token{Namespaces: []string{Everywhere}} },
 	Examples: map[string][]string{
