@@ -55,7 +55,8 @@ type Kind struct {
 	Routed bool
 	// Credential is set for kinds that grant access. A revoked resource of such a kind must not come back by accident.
 	Credential bool
-	// Level is the feature level that introduced the kind, or 0 if every version knows it.
+	// Level is the feature level that introduced the kind, or 0 if every version knows it. Feature levels number the
+	// releases' features, and one can be used once all nodes of the cluster support it.
 	Level int
 	// MaxBody is the maximum size of one resource's JSON in a request, in bytes.
 	MaxBody int64
@@ -274,7 +275,7 @@ func fieldsFromStructTags(t reflect.Type) []Field {
 		f.Toggle = structField.Type == reflect.TypeFor[Toggle]()
 		for opt := range strings.SplitSeq(structField.Tag.Get("dgate"), ",") {
 			switch key, value, _ := strings.Cut(opt, "="); key {
-			case "":
+			case "": // the struct field has no options
 			case "required":
 				f.Required = true
 			case "quiet":
@@ -346,6 +347,7 @@ func snakeCase(s string) string {
 	for i, r := range s {
 		upper := r >= 'A' && r <= 'Z'
 		afterUpper := i > 0 && s[i-1] >= 'A' && s[i-1] <= 'Z'
+		// A run of capitals, as in DGate, starts only one word.
 		if upper && i > 0 && !afterUpper {
 			b.WriteByte('_')
 		}
