@@ -172,7 +172,7 @@ func (b *body) size() int64 {
 // be read only on the VM's goroutine.
 func (b *body) reader() io.ReadCloser {
 	if b.src != nil {
-		b.src.sent = true
+		b.src.handedToSender = true
 		return b.src
 	}
 	return memoryReader{bytes.NewReader(b.data), b.data}

@@ -91,7 +91,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	req.trace = nil
 
 	c.setForwarded(vm, req)
-	req.countLoop(vm, what)
+	req.addLoopHopOrThrow(vm, what)
 	return req, &service{base: base, transport: transport}
 }
 
@@ -107,9 +107,9 @@ type LoopScope interface {
 	Loops() []string
 }
 
-// countLoop sets r's CDN-Loop header to the incoming request's value plus one hop. It throws if there are already
-// maxLoops hops. A loop can occur because a service may point back to the calling route.
-func (r *Request) countLoop(vm *js.VM, what string) {
+// addLoopHopOrThrow sets r's CDN-Loop header to the incoming request's value plus one hop. It throws if there are
+// already maxLoops hops. A loop can occur because a service may point back to the calling route.
+func (r *Request) addLoopHopOrThrow(vm *js.VM, what string) {
 	var hops []string
 	if scope, ok := vm.Scope().(LoopScope); ok {
 		hops = scope.Loops()

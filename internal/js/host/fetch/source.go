@@ -94,13 +94,13 @@ func (x *exchange) wrapError(err error) error {
 
 // source is a body that is backed by a Go reader. It belongs to a fetched response or to a hook's incoming request.
 type source struct {
-	r            io.Reader
-	size         int64     // -1 if unknown
-	exchange     *exchange // the fetch that produced this body, or nil
-	tooLargeErr  error     // returned if the body is too large to buffer; nil selects a generic error
-	stillEncoded bool      // r yields encoded bytes, because the Content-Encoding is unsupported
-	sent         bool      // the source is the body of an outgoing request or response, which another goroutine reads
-	err          error     // the error that ended reading
+	r              io.Reader
+	size           int64     // -1 if unknown
+	exchange       *exchange // the fetch that produced this body, or nil
+	tooLargeErr    error     // returned if the body is too large to buffer; nil selects a generic error
+	stillEncoded   bool      // r yields encoded bytes, because the Content-Encoding is unsupported
+	handedToSender bool      // the source is the body of an outgoing request or response, which another goroutine reads
+	err            error     // the error that ended reading
 }
 
 // Read implements io.Reader.
@@ -129,7 +129,7 @@ func (s *source) Close() error {
 }
 
 // Open implements [js.Unread]. It reports whether the script can still read the body of a fetched response.
-func (s *source) Open() bool { return !s.sent && s.exchange.ctx.Err() == nil }
+func (s *source) Open() bool { return !s.handedToSender && s.exchange.ctx.Err() == nil }
 
 // Buffer implements [js.Unread]. It reads the rest of a fetched response into memory, so that the script can read it
 // after the hook call has ended.

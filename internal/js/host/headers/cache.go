@@ -18,14 +18,14 @@ const maxNames = 512
 
 // cache holds the state that all header objects ([View]) of one VM share.
 type cache struct {
-	vm      *js.VM
-	members native.Members[*cache]
-	proto   *goja.Object
-	names   map[string]string // maps header names as scripts spell them to their canonical form
-	lowered map[string]string // maps canonical names to lower case
-	empty   goja.Value
-	class   *native.VMClass // nil until Headers is first used
-	last    *View           // the View on which a method was last looked up; a fast path for cache.viewOf
+	vm           *js.VM
+	members      native.Members[*cache]
+	proto        *goja.Object
+	names        map[string]string // maps header names as scripts spell them to their canonical form
+	lowered      map[string]string // maps canonical names to lower case
+	empty        goja.Value
+	class        *native.VMClass // nil until Headers is first used
+	lastUsedView *View           // the View on which a method was last looked up; a fast path for cache.viewOf
 }
 
 type cacheKey struct{}
@@ -44,7 +44,7 @@ func cacheOf(vm *js.VM) *cache {
 
 // Forget drops the VM's reference to the most recently used View. Call it when a hook call has ended, so that an idle
 // VM does not keep the last request in memory.
-func Forget(vm *js.VM) { cacheOf(vm).last = nil }
+func Forget(vm *js.VM) { cacheOf(vm).lastUsedView = nil }
 
 // prototype returns the prototype for [View.Open]. Without standard objects, it only provides Symbol.iterator, because
 // goja's dynamic objects cannot have symbol keys.
@@ -154,11 +154,11 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 
 	c := cacheOf(vm)
 	if view, ok := native.Data[*View](v); ok {
-		view.check()
+		view.checkAccess()
 		for name := range view.header { // the copy may lose the mark Incoming
 			view.noteRead(name)
 		}
-		return view.read().Clone()
+		return view.headerForReading().Clone()
 	}
 
 	obj, ok := v.(*goja.Object)

@@ -37,7 +37,7 @@ func (c *cache) headersClass() *native.VMClass {
 				init := call.Argument(0)
 				h := From(c.vm, "Headers", init)
 				if original, ok := native.Data[*View](init); ok {
-					original.copyHost(h)
+					original.addHostToCopy(h)
 				}
 				return &View{cache: c, isStandard: true, header: h, Incoming: AreIncoming(init)}
 			},
@@ -53,7 +53,7 @@ var webMethods = map[string]native.Method[*cache]{
 	"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 		name := c.nameArg("headers.get", call)
 		v := c.viewOf(call.This)
-		values := v.values(name)
+		values := v.readValues(name)
 		if len(values) == 0 && !v.has(name) {
 			return goja.Null()
 		}
@@ -80,7 +80,7 @@ var webMethods = map[string]native.Method[*cache]{
 	"clone": {Call: func(c *cache, call goja.FunctionCall) goja.Value {
 		v := c.viewOf(call.This)
 		h := v.cloneHeader()
-		v.copyHost(h)
+		v.addHostToCopy(h)
 		return c.class.Object(&View{cache: c, isStandard: true, header: h, Incoming: v.Incoming})
 	}},
 }
@@ -130,7 +130,7 @@ func webEntries(c *cache, call goja.FunctionCall) goja.Value {
 
 func webValues(c *cache, call goja.FunctionCall) goja.Value {
 	if len(call.Arguments) > 0 {
-		return native.Strings(c.vm, c.viewOf(call.This).values(c.nameArg("headers.values", call)))
+		return native.Strings(c.vm, c.viewOf(call.This).readValues(c.nameArg("headers.values", call)))
 	}
 	return iteratorMethod(func(_, value string) any { return value })(c, call)
 }

@@ -78,41 +78,41 @@ func AreIncoming(v goja.Value) bool {
 	return ok && view.Incoming
 }
 
-func (v *View) check() {
+func (v *View) checkAccess() {
 	if v.checker != nil {
 		v.checker.Check()
 	}
 }
 
-// read returns the headers for a script to read.
-func (v *View) read() http.Header {
+// headerForReading returns the headers for a script to read.
+func (v *View) headerForReading() http.Header {
 	if v.Watcher != nil {
 		v.Watcher.BeforeRead()
 	}
 	return v.header
 }
 
-// values returns one header for a script to read.
-func (v *View) values(name string) []string {
-	if owner := v.ownerOf(name); owner != nil {
+// readValues returns one header for a script to read.
+func (v *View) readValues(name string) []string {
+	if owner := v.separateHostOwner(name); owner != nil {
 		return []string{owner.Host()}
 	}
 	v.noteRead(name)
-	return v.read()[name]
+	return v.headerForReading()[name]
 }
 
 // has reports whether a header is present.
 func (v *View) has(name string) bool {
-	values, ok := v.read()[name]
+	values, ok := v.headerForReading()[name]
 	if v.checker != nil { // in the server's headers, a name without values only keeps net/http from adding its own
-		return len(values) > 0 || v.ownerOf(name) != nil
+		return len(values) > 0 || v.separateHostOwner(name) != nil
 	}
 	return ok
 }
 
 // set replaces the values of a header, or the host of a request.
 func (v *View) set(name string, values []string) {
-	if owner := v.ownerOf(name); owner != nil {
+	if owner := v.separateHostOwner(name); owner != nil {
 		owner.SetHost(strings.Join(values, ", "))
 		return
 	}
@@ -130,7 +130,7 @@ func (v *View) replace(name string, values []string) {
 
 // add appends a value to a header.
 func (v *View) add(name, value string) {
-	if v.ownerOf(name) != nil {
+	if v.separateHostOwner(name) != nil {
 		v.cache.vm.ThrowType(`headers.append: a request has only one host; use headers.set("host", value)`)
 	}
 
@@ -169,7 +169,7 @@ func (v *View) cloneHeader() http.Header {
 			watcher.AfterGet(name)
 		}
 	}
-	return v.read().Clone()
+	return v.headerForReading().Clone()
 }
 
 // noteChange notifies the watcher that a script is about to set or delete a header, and returns name.
@@ -183,22 +183,22 @@ func (v *View) noteChange(name string) string {
 // Get implements goja.DynamicObject. It returns the method named key, or else the values of the header key, joined with
 // commas.
 func (v *View) Get(key string) goja.Value {
-	v.check()
+	v.checkAccess()
 	if !v.isStandard {
 		if fn := v.cache.members.Get(v.cache.vm, v.cache, key); fn != nil {
-			v.cache.last = v
+			v.cache.lastUsedView = v
 			return fn
 		}
 	}
 
 	if v.isMethod(key) {
 		if v.checker != nil {
-			v.cache.last = v
+			v.cache.lastUsedView = v
 		}
 		return nil // let goja find the method on the prototype
 	}
 
-	values := v.values(v.cache.canonical(key))
+	values := v.readValues(v.cache.canonical(key))
 	switch len(values) {
 	case 0:
 		return nil
@@ -210,7 +210,7 @@ func (v *View) Get(key string) goja.Value {
 
 // Set implements goja.DynamicObject: it sets a header.
 func (v *View) Set(key string, val goja.Value) bool {
-	v.check()
+	v.checkAccess()
 	if v.isMethod(key) {
 		v.cache.vm.ThrowType("headers.%s is a method; use headers.set(%q, value)", key, key)
 	}
@@ -220,12 +220,12 @@ func (v *View) Set(key string, val goja.Value) bool {
 
 // Has implements goja.DynamicObject.
 func (v *View) Has(key string) bool {
-	v.check()
+	v.checkAccess()
 	if v.isMethod(key) {
 		return !v.isStandard && v.cache.members.Has(key)
 	}
 	name := v.cache.canonical(key)
-	return len(v.read()[name]) > 0 || v.ownerOf(name) != nil
+	return len(v.headerForReading()[name]) > 0 || v.separateHostOwner(name) != nil
 }
 
 // isMethod reports whether key names a method instead of a header.
@@ -242,29 +242,29 @@ func (v *View) isMethod(key string) bool {
 
 // Delete implements goja.DynamicObject.
 func (v *View) Delete(key string) bool {
-	v.check()
+	v.checkAccess()
 	delete(v.header, v.noteChange(v.cache.canonical(key)))
 	return true
 }
 
 // Keys implements goja.DynamicObject.
 func (v *View) Keys() []string {
-	v.check()
+	v.checkAccess()
 
-	h := v.read()
+	h := v.headerForReading()
 	names := make([]string, 0, len(h)+1)
 	for name, values := range h {
 		switch {
 		case !v.isStandard:
 			names = append(names, name)
-		case v.checker == nil || isField(name, values):
+		case v.checker == nil || isRealHeader(name, values):
 			names = append(names, v.cache.lower(name))
 		}
 	}
 
-	if owner := v.ownerOf(host); owner != nil {
+	if owner := v.separateHostOwner(hostHeader); owner != nil {
 		owner.NoteHostListed()
-		if len(h[host]) == 0 {
+		if len(h[hostHeader]) == 0 {
 			names = append(names, "host")
 		}
 	}
@@ -273,8 +273,8 @@ func (v *View) Keys() []string {
 	return names
 }
 
-// isField is false for the entries of a server's http.Header that are not headers, such as :protocol.
-func isField(name string, values []string) bool {
+// isRealHeader is false for the entries of a server's http.Header that are not headers, such as :protocol.
+func isRealHeader(name string, values []string) bool {
 	return len(values) > 0 && !strings.Contains(name, ":")
 }
 
@@ -292,15 +292,15 @@ func (v *View) each(fn func(name, value string)) {
 			}
 			continue
 		}
-		fn(name, strings.Join(v.values(canonical), ", "))
+		fn(name, strings.Join(v.readValues(canonical), ", "))
 	}
 }
 
 // viewOf returns the View on which a JavaScript method was called. It throws if the receiver is not a View, or if the
 // View's checker denies access.
 func (c *cache) viewOf(this goja.Value) *View {
-	if v := c.last; v != nil && this == goja.Value(v.obj) {
-		v.check()
+	if v := c.lastUsedView; v != nil && this == goja.Value(v.obj) {
+		v.checkAccess()
 		return v
 	}
 
@@ -308,6 +308,6 @@ func (c *cache) viewOf(this goja.Value) *View {
 	if !ok {
 		c.vm.ThrowType("this method must be called on headers, as in headers.get(name)")
 	}
-	v.check()
+	v.checkAccess()
 	return v
 }

@@ -2,7 +2,7 @@ package headers
 
 import "net/http"
 
-const host = "Host"
+const hostHeader = "Host"
 
 // HostOwner is the [Watcher] of a request's headers. net/http keeps Host apart from the others, but a standard Headers
 // object has it. Deleting it has no effect, because every request needs one.
@@ -14,19 +14,20 @@ type HostOwner interface {
 	NoteHostListed()
 }
 
-// ownerOf returns the HostOwner if name is Host and that header is kept outside v.header. Otherwise it returns nil.
-func (v *View) ownerOf(name string) HostOwner {
-	if !v.isStandard || name != host {
+// separateHostOwner returns the HostOwner if name is Host and that header is kept outside v.header. Otherwise it
+// returns nil.
+func (v *View) separateHostOwner(name string) HostOwner {
+	if !v.isStandard || name != hostHeader {
 		return nil
 	}
 	owner, _ := v.Watcher.(HostOwner)
 	return owner
 }
 
-// copyHost adds Host to a copy of v.header, if a HostOwner keeps that header.
-func (v *View) copyHost(to http.Header) {
-	if owner := v.ownerOf(host); owner != nil {
+// addHostToCopy adds Host to a copy of v.header, if a HostOwner keeps that header.
+func (v *View) addHostToCopy(to http.Header) {
+	if owner := v.separateHostOwner(hostHeader); owner != nil {
 		owner.NoteHostListed()
-		to[host] = []string{owner.Host()}
+		to[hostHeader] = []string{owner.Host()}
 	}
 }

@@ -13,7 +13,7 @@ var methods map[string]native.Method[*cache]
 func init() {
 	methods = map[string]native.Method[*cache]{
 		"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-			values := c.viewOf(call.This).values(c.canonical(call.Argument(0).String()))
+			values := c.viewOf(call.This).readValues(c.canonical(call.Argument(0).String()))
 			if len(values) == 0 || values[0] == "" {
 				return c.empty
 			}
@@ -29,12 +29,12 @@ func init() {
 		"del": {Arity: 1, Call: remove}, "delete": {Arity: 1, Call: remove},
 		"has": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 			v := c.viewOf(call.This)
-			return c.vm.Runtime().ToValue(len(v.read()[c.canonical(call.Argument(0).String())]) > 0)
+			return c.vm.Runtime().ToValue(len(v.headerForReading()[c.canonical(call.Argument(0).String())]) > 0)
 		}},
 		"values": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 			v := c.viewOf(call.This)
 			if len(call.Arguments) > 0 {
-				return native.Strings(c.vm, v.values(c.canonical(call.Argument(0).String())))
+				return native.Strings(c.vm, v.readValues(c.canonical(call.Argument(0).String())))
 			}
 			var list []string
 			v.each(func(_, value string) { list = append(list, value) })
