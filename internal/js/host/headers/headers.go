@@ -104,7 +104,7 @@ func (v *View) readValues(name string) []string {
 // has reports whether a header is present.
 func (v *View) has(name string) bool {
 	values, ok := v.headerForReading()[name]
-	if v.checker != nil { // in the server's headers, a name without values only keeps net/http from adding its own
+	if v.wrapsServerHeader() { // there, a name without values only keeps net/http from adding its own
 		return len(values) > 0 || v.separateHostOwner(name) != nil
 	}
 	return ok
@@ -247,22 +247,27 @@ func (v *View) Delete(key string) bool {
 	return true
 }
 
-// Keys implements goja.DynamicObject.
+// Keys implements goja.DynamicObject. It returns the sorted header names. A standard Headers object has them in lower
+// case, and for a request includes host. The objects of hooks before edition 2027 have them as they are stored.
 func (v *View) Keys() []string {
 	v.checkAccess()
 
 	h := v.headerForReading()
-	names := make([]string, 0, len(h)+1)
+	names := make([]string, 0, len(h)+1) // one more for host
 	for name, values := range h {
 		switch {
 		case !v.isStandard:
 			names = append(names, name)
-		case v.checker == nil || isRealHeader(name, values):
+		case v.wrapsServerHeader() && !isRealHeader(name, values):
+		// Hide an entry that is only meant for net/http.
+		default:
 			names = append(names, v.cache.lower(name))
 		}
 	}
 
+	// net/http keeps a request's Host outside its header map, so the loop normally has not listed it.
 	if owner := v.separateHostOwner(hostHeader); owner != nil {
+		// The script may copy all listed headers to an outgoing request. Record the host, so that fetch can drop it.
 		owner.NoteHostListed()
 		if len(h[hostHeader]) == 0 {
 			names = append(names, "host")
@@ -272,6 +277,10 @@ func (v *View) Keys() []string {
 	slices.Sort(names)
 	return names
 }
+
+// wrapsServerHeader reports whether v shows headers that the gateway has given to a hook, rather than those of a
+// script's own Headers, Request or Response. Only the former have an AccessChecker.
+func (v *View) wrapsServerHeader() bool { return v.checker != nil }
 
 // isRealHeader is false for the entries of a server's http.Header that are not headers, such as :protocol.
 func isRealHeader(name string, values []string) bool {
