@@ -55,7 +55,8 @@ func (c *Client) Service() js.Export {
 	})
 }
 
-// readServiceRequest parses the arguments of service(name).fetch, and throws if they are invalid.
+// readServiceRequest parses the arguments of service(name).fetch, and throws if they are invalid. It returns the
+// request, with its URL moved below the service's base URL, and the service.
 func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCall) (*Request, *service) {
 	what := "service(" + strconv.Quote(name) + ").fetch"
 	input := call.Argument(0)
@@ -82,6 +83,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	target.Scheme = base.Scheme
 	target.Host = base.Host
 	path := target.EscapedPath()
+	// ctx.request() is sent as the route itself would send it.
 	if hook, ok := vm.Scope().(RoutedScope); ok && isIncoming(vm, input) {
 		path, transport = hook.AsRouted(path, transport)
 	}

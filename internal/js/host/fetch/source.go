@@ -135,7 +135,7 @@ func (s *source) Open() bool { return !s.handedToSender && s.exchange.ctx.Err() 
 // after the hook call has ended.
 func (s *source) Buffer(limit int64, deadline time.Time) (int64, error) {
 	defer time.AfterFunc(time.Until(deadline), func() { s.exchange.cancel(nil) }).Stop()
-	data, err := s.readAll(limit, nil)
+	data, err := s.readAll(limit, nil) // nil: no reservation in the memory budget
 	s.r = bytes.NewReader(data)
 	s.err = err
 	return int64(len(data)), err
@@ -165,7 +165,7 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 
 	bodies := vm.BodiesFor(s.size)
 	body, ok := s.r.(httpmsg.ArrivalReporter)
-	mayReadInline := ok && bodies == nil && s.exchange != nil // a large body may have to wait for memory
+	mayReadInline := ok && bodies == nil && s.exchange != nil // nil for a small body; a large one may have to wait for memory
 	if mayReadInline && s.exchange.ctx.Err() == nil && body.Arrived() {
 		return native.Promise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed
 			data, err := s.readAll(limit, nil)

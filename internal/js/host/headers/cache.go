@@ -46,8 +46,8 @@ func cacheOf(vm *js.VM) *cache {
 // VM does not keep the last request in memory.
 func Forget(vm *js.VM) { cacheOf(vm).lastUsedView = nil }
 
-// prototype returns the prototype for [View.Open]. Without standard objects, it only provides Symbol.iterator, because
-// goja's dynamic objects cannot have symbol keys.
+// prototype returns the prototype for [View.Open]. Before edition 2027, a program has no standard objects, such as
+// Headers. The prototype then only provides Symbol.iterator, because goja's dynamic objects cannot have symbol keys.
 func (c *cache) prototype() *goja.Object {
 	switch {
 	case c.proto != nil:
@@ -155,7 +155,8 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 	c := cacheOf(vm)
 	if view, ok := native.Data[*View](v); ok {
 		view.checkAccess()
-		for name := range view.header { // the copy may lose the mark Incoming
+		// Count every header as read, because the copy may not be marked as Incoming.
+		for name := range view.header {
 			view.noteRead(name)
 		}
 		return view.headerForReading().Clone()

@@ -1,6 +1,9 @@
 // Package headers exposes an http.Header to scripts in two ways: as the standard Headers class, and as the objects that
 // hooks get before edition 2027, which return "" instead of null for a missing header. Both are live views; nothing is
 // copied. The package does not decide which headers may be changed or sent.
+//
+// headers.go has the [View] behind both, class.go the methods of Headers, and methods.go those of the older objects.
+// host.go makes a request's Host look like a header. cache.go validates and converts names and values.
 package headers
 
 import (
@@ -78,13 +81,14 @@ func AreIncoming(v goja.Value) bool {
 	return ok && view.Incoming
 }
 
+// checkAccess throws if the script may no longer use v.
 func (v *View) checkAccess() {
 	if v.checker != nil {
 		v.checker.Check()
 	}
 }
 
-// headerForReading returns the headers for a script to read.
+// headerForReading returns the headers, after notifying the Watcher that a script is about to read them.
 func (v *View) headerForReading() http.Header {
 	if v.Watcher != nil {
 		v.Watcher.BeforeRead()
@@ -92,9 +96,9 @@ func (v *View) headerForReading() http.Header {
 	return v.header
 }
 
-// readValues returns one header for a script to read.
+// readValues returns the values of one header, and notifies the watchers that a script reads them.
 func (v *View) readValues(name string) []string {
-	if owner := v.separateHostOwner(name); owner != nil {
+	if owner := v.separateHostOwner(name); owner != nil { // name is Host, which net/http keeps outside v.header
 		return []string{owner.Host()}
 	}
 	v.noteRead(name)
@@ -193,7 +197,7 @@ func (v *View) Get(key string) goja.Value {
 
 	if v.isMethod(key) {
 		if v.checker != nil {
-			v.cache.lastUsedView = v
+			v.cache.lastUsedView = v // a fast path for the call that follows
 		}
 		return nil // let goja find the method on the prototype
 	}
@@ -282,7 +286,8 @@ func (v *View) Keys() []string {
 // script's own Headers, Request or Response. Only the former have an AccessChecker.
 func (v *View) wrapsServerHeader() bool { return v.checker != nil }
 
-// isRealHeader is false for the entries of a server's http.Header that are not headers, such as :protocol.
+// isRealHeader is false for the entries of a server's http.Header that are not headers: a pseudo-header such as
+// :protocol, and a name without values, which only keeps net/http from adding its own.
 func isRealHeader(name string, values []string) bool {
 	return len(values) > 0 && !strings.Contains(name, ":")
 }
