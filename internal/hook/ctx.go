@@ -151,7 +151,7 @@ func (v *ctxView) Keys() []string { return []string{"id"} }
 // ctxObject returns the ctx object, and creates it on first use.
 func (f *frame) ctxObject() *goja.Object {
 	if f.ctxObj == nil {
-		f.ctxObj = f.object((*ctxView)(f))
+		f.ctxObj = f.newViewObject((*ctxView)(f))
 	}
 	return f.ctxObj
 }
@@ -178,7 +178,7 @@ func readOnlyView[T any](f *frame, res *T, fields func(*T) []field) goja.Value {
 	if res == nil {
 		return goja.Null()
 	}
-	return f.object(&record{f: f, fields: fields(res)})
+	return f.newViewObject(&record{f: f, fields: fields(res)})
 }
 
 // ctxMethods are the methods of the ctx object.

@@ -143,7 +143,7 @@ func (f *frame) flush() {
 // endHook writes the hook's query changes to the request, and records and returns err, the hook's error if any. It also
 // ends r, unless the hook has left ctx.waitUntil work for [Scope.Linger].
 func (f *frame) endHook(r *js.Run, err error) error {
-	f.refusal.end(f.vm) // settles the outgoing calls that were held because the request was refused
+	f.refusal.settleHeldCalls(f.vm) // settles the outgoing calls that were held because the request was refused
 	if q := f.scope.query; q != nil && q.dirty {
 		f.scope.r.URL.RawQuery = q.rawQuery()
 		q.dirty = false

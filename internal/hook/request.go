@@ -23,7 +23,7 @@ var _ goja.DynamicObject = (*requestView)(nil)
 
 func (f *frame) request() *goja.Object {
 	if f.requestObj == nil {
-		f.requestObj = f.object((*requestView)(f))
+		f.requestObj = f.newViewObject((*requestView)(f))
 	}
 	return f.requestObj
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // SetOrigin makes service the destination of a Worker's requests to its own host.
-func (s *Scope) SetOrigin(service http.RoundTripper) { s.service = service }
+func (s *Scope) SetOrigin(service http.RoundTripper) { s.ownHostTransport = service }
 
 // noteHostRead is called when a script may see the client's Host, which fetch must distrust from then on. A host that a
 // script has set is not the client's.
@@ -20,8 +20,8 @@ func (f *frame) noteHostRead() {
 	s := f.scope
 	s.info.State.hostRead = true
 	// The origin tells fetch which host the client has named, and where a Worker's requests to it go.
-	if f.origin == nil && (!s.info.State.hostSet() || s.service != nil) {
-		f.origin = &fetch.Origin{URL: absoluteURL(s.r), Route: s.info.Route, Service: s.service, Loops: f.cdnLoop}
+	if f.origin == nil && (!s.info.State.hostSet() || s.ownHostTransport != nil) {
+		f.origin = &fetch.Origin{URL: absoluteURL(s.r), Route: s.info.Route, Service: s.ownHostTransport, Loops: f.cdnLoop}
 	}
 }
 

@@ -23,7 +23,7 @@ var _ goja.DynamicObject = (*responseView)(nil)
 
 func (f *frame) response() *goja.Object {
 	if f.responseObj == nil {
-		f.responseObj = f.object((*responseView)(f))
+		f.responseObj = f.newViewObject((*responseView)(f))
 	}
 	return f.responseObj
 }
@@ -160,7 +160,7 @@ func (f *frame) redirectTo(target string, status int) {
 	}
 
 	h := s.w.Header()
-	location := headers.Location(resolveTarget(s.r.URL.EscapedPath(), target))
+	location := headers.Location(resolveRedirectTarget(s.r.URL.EscapedPath(), target))
 	h["Location"] = []string{location}
 
 	// Unless the script has set a Content-Type, a GET gets a short HTML body, and a HEAD gets its type.
@@ -179,8 +179,8 @@ func (f *frame) redirectTo(target string, status int) {
 	}
 }
 
-// resolveTarget makes a relative redirect target absolute, and leaves all others as they are.
-func resolveTarget(from, target string) string {
+// resolveRedirectTarget makes a relative redirect target absolute, and leaves all others as they are.
+func resolveRedirectTarget(requestPath, target string) string {
 	u, err := url.Parse(target)
 	if err != nil {
 		return target
@@ -190,9 +190,9 @@ func resolveTarget(from, target string) string {
 		return target
 	}
 
-	from = "/" + strings.TrimLeft(from, "/") // two slashes would name another host
+	requestPath = "/" + strings.TrimLeft(requestPath, "/") // two slashes would name another host
 	if target == "" || target[0] == '?' || target[0] == '#' {
-		return from + target
+		return requestPath + target
 	}
 
 	queryAndFragment := ""
@@ -200,7 +200,7 @@ func resolveTarget(from, target string) string {
 		target, queryAndFragment = target[:i], target[i:]
 	}
 	if target[0] != '/' {
-		dir, _ := path.Split(from)
+		dir, _ := path.Split(requestPath)
 		target = dir + target
 	}
 

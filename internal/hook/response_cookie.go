@@ -30,9 +30,9 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 	}
 
 	// The value is inserted by hand, because http.Cookie would drop characters from it.
-	head, attributes, _ := strings.Cut(cookie.String(), "=")
+	cookieName, attributes, _ := strings.Cut(cookie.String(), "=")
 	h := f.scope.w.Header()
-	h["Set-Cookie"] = append(h["Set-Cookie"], head+"="+value+attributes)
+	h["Set-Cookie"] = append(h["Set-Cookie"], cookieName+"="+value+attributes)
 	return f.response()
 }
 
@@ -95,8 +95,8 @@ func setCookiesOf(h http.Header) []*http.Cookie {
 	return list
 }
 
-// cookieText removes the characters that are invalid in a cookie attribute.
-func cookieText(s string) string {
+// cleanCookieAttribute removes the characters that are invalid in a cookie attribute.
+func cleanCookieAttribute(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r >= 0x7f || r == '"' || r == ';' || r == '\\' {
 			return -1
@@ -113,10 +113,10 @@ func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
 	)
 
 	if v := options.Get("domain"); !native.Missing(v) {
-		cookie.Domain = cookieText(v.String())
+		cookie.Domain = cleanCookieAttribute(v.String())
 	}
 	if v := options.Get("path"); !native.Missing(v) {
-		cookie.Path = cookieText(v.String())
+		cookie.Path = cleanCookieAttribute(v.String())
 	}
 	if v := options.Get("maxAge"); !native.Missing(v) {
 		n := v.ToNumber().ToFloat()
@@ -180,7 +180,7 @@ func getCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 	name := call.Argument(0).String()
 	for _, cookie := range cookiesOf(f.scope.r.Header) {
 		if cookie.Name == name {
-			return c.cookie(cookie)
+			return c.cookieObject(cookie)
 		}
 	}
 	return goja.Null()
@@ -188,19 +188,19 @@ func getCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 
 // getCookies implements response.getCookies(), which returns all request cookies.
 func getCookies(c *vmCache, _ goja.FunctionCall) goja.Value {
-	return c.cookies(cookiesOf(c.currentFrame().scope.r.Header))
+	return c.cookieArray(cookiesOf(c.currentFrame().scope.r.Header))
 }
 
-func (c *vmCache) cookies(list []*http.Cookie) goja.Value {
+func (c *vmCache) cookieArray(list []*http.Cookie) goja.Value {
 	items := make([]any, len(list))
 	for i, cookie := range list {
-		items[i] = c.cookie(cookie)
+		items[i] = c.cookieObject(cookie)
 	}
 	return c.rt.NewArray(items...)
 }
 
-// cookie converts a cookie to a plain JavaScript object.
-func (c *vmCache) cookie(cookie *http.Cookie) goja.Value {
+// cookieObject converts a cookie to a plain JavaScript object.
+func (c *vmCache) cookieObject(cookie *http.Cookie) goja.Value {
 	obj := c.rt.NewObject()
 	set := func(name string, v any) { _ = obj.Set(name, v) } // cannot fail on a new plain object
 	set("name", cookie.Name)

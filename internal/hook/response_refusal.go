@@ -31,8 +31,8 @@ type refusal struct {
 	triedSuccess bool // the hook has tried to respond with a success
 	ended        bool // only its background work remains
 
-	heldCalls []context.CancelCauseFunc // each releases or rejects a call that is waiting
-	claimed   int                       // how many of heldCalls were made before the last ctx.waitUntil
+	heldCalls       []context.CancelCauseFunc // each releases or rejects a call that is waiting
+	backgroundCalls int                       // how many of heldCalls were made before the last ctx.waitUntil
 }
 
 // Refuse restricts the next hook that runs on vm, because the request has been refused with a status.
@@ -71,12 +71,12 @@ func (f *frame) Permit() func(context.Context) error {
 	r.heldCalls = append(r.heldCalls, decide)
 	if r.ended {
 		r.moveHeldCallsToBackground()
-		r.end(f.vm)
+		r.settleHeldCalls(f.vm)
 	} else {
 		// A call is made before its promise reaches ctx.waitUntil, so the check waits until the script yields.
-		count := len(r.heldCalls)
+		callNumber := len(r.heldCalls)
 		js.Subscribe(f.vm)(func() {
-			if count > r.claimed {
+			if callNumber > r.backgroundCalls {
 				js.Retire(f.vm) // see refusal.end
 				decide(errRefusedCall)
 			}
@@ -102,19 +102,20 @@ func (s sharedScope) Permit() func(context.Context) error { return s.f.Permit() 
 // moveHeldCallsToBackground makes the calls that are waiting a part of the background work. r may be nil.
 func (r *refusal) moveHeldCallsToBackground() {
 	if r != nil {
-		r.claimed = len(r.heldCalls)
+		r.backgroundCalls = len(r.heldCalls)
 	}
 }
 
-// end releases or rejects the calls that are waiting, when the hook has ended. r may be nil. A VM in which a call is
-// rejected is discarded, because a module variable may keep the rejected promise for requests that are admitted.
-func (r *refusal) end(vm *js.VM) {
+// settleHeldCalls releases or rejects the calls that are waiting, when the hook has ended. r may be nil. A VM in which
+// a call is rejected is discarded, because a module variable may keep the rejected promise for requests that are
+// admitted.
+func (r *refusal) settleHeldCalls(vm *js.VM) {
 	if r == nil {
 		return
 	}
 
 	for i, decide := range r.heldCalls {
-		if i < r.claimed && !r.triedSuccess {
+		if i < r.backgroundCalls && !r.triedSuccess {
 			decide(nil)
 		} else {
 			js.Retire(vm)
@@ -124,5 +125,5 @@ func (r *refusal) end(vm *js.VM) {
 
 	r.ended = true
 	r.heldCalls = nil
-	r.claimed = 0
+	r.backgroundCalls = 0
 }

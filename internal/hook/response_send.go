@@ -35,7 +35,7 @@ func (s *Scope) SendRest() error {
 	case answer.Socket != nil:
 		return s.tunnel(answer.Socket)
 	default:
-		err = s.send(answer)
+		err = s.sendAnswer(answer)
 	}
 
 	responded := err == nil && s.headerWritten
@@ -46,8 +46,8 @@ func (s *Scope) SendRest() error {
 	return err
 }
 
-// send sends a Response without using the VM. Its body, if any, must not be one that the script generates.
-func (s *Scope) send(answer *fetch.Answer) error {
+// sendAnswer sends a Response without using the VM. Its body, if any, must not be one that the script generates.
+func (s *Scope) sendAnswer(answer *fetch.Answer) error {
 	if answer.Body == nil {
 		s.writeEmpty(answer.Status)
 		return nil

@@ -37,7 +37,7 @@ func handshakeHeader(h http.Header) http.Header {
 // tunnel completes the client's WebSocket handshake, and copies in both directions until one side closes.
 func (s *Scope) tunnel(upstream io.ReadWriteCloser) error {
 	defer upstream.Close() //nolint:errcheck // the tunnel has ended
-	from, to, err := s.upgrade()
+	fromClient, toClient, err := s.acceptWebSocket()
 	if err != nil {
 		return fmt.Errorf("upgrade the connection: %w", err)
 	}
@@ -45,19 +45,20 @@ func (s *Scope) tunnel(upstream io.ReadWriteCloser) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_, _ = io.Copy(upstream, from) // on error, both peers see the connection end without a close frame
+		_, _ = io.Copy(upstream, fromClient) // on error, both peers see the connection end without a close frame
 		_ = upstream.Close()
 	}()
 
-	_, _ = io.Copy(to, upstream)
-	_ = from.Close()
+	_, _ = io.Copy(toClient, upstream)
+	_ = fromClient.Close()
 	_ = upstream.Close()
 	<-done
 	return nil
 }
 
-// upgrade accepts the client's WebSocket handshake, and returns a reader and a writer for the client's connection.
-func (s *Scope) upgrade() (from io.ReadCloser, to io.Writer, _ error) {
+// acceptWebSocket accepts the client's WebSocket handshake, and returns a reader and a writer for the client's
+// connection.
+func (s *Scope) acceptWebSocket() (from io.ReadCloser, to io.Writer, _ error) {
 	h := s.w.Header()
 	control := http.NewResponseController(s.w)
 

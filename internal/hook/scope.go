@@ -18,7 +18,7 @@ type Scope struct {
 	r    *http.Request
 	info Info
 
-	service http.RoundTripper // see SetOrigin
+	ownHostTransport http.RoundTripper // see SetOrigin
 
 	listedHost atomic.Pointer[string] // see frame.ListedHost; background work reads it too
 

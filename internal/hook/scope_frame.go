@@ -142,8 +142,8 @@ func (f *frame) Check() {
 // isRunning reports whether f is its VM's current frame.
 func (f *frame) isRunning() bool { return f.cache.runningFrame() == f }
 
-// object wraps a Go implementation of goja.DynamicObject in a JavaScript object on f's VM.
-func (f *frame) object(view goja.DynamicObject) *goja.Object {
+// newViewObject wraps a Go implementation of goja.DynamicObject in a JavaScript object on f's VM.
+func (f *frame) newViewObject(view goja.DynamicObject) *goja.Object {
 	return f.cache.rt.NewDynamicObject(view)
 }
 
@@ -196,9 +196,9 @@ func (b *bag) delete(f *frame, saved *[]byte, key string) bool {
 	return b.open(f, saved).Delete(key) == nil
 }
 
-// close saves the bag's properties in *saved as JSON, which omits functions. If serialization fails, for example
+// save saves the bag's properties in *saved as JSON, which omits functions. If serialization fails, for example
 // because of a cycle, close drops all the properties and logs a warning.
-func (b *bag) close(f *frame, saved *[]byte) {
+func (b *bag) save(f *frame, saved *[]byte) {
 	if b.obj == nil {
 		return
 	}
@@ -233,10 +233,10 @@ func (f *frame) saveCustomProps() {
 	if !f.hasUnsavedCustomProps() {
 		return
 	}
-	f.locals.close(f, &f.scope.ensureExtras().locals)
-	f.ctxBag.close(f, &f.scope.ensureExtras().ctx)
-	f.requestBag.close(f, &f.scope.ensureExtras().request)
-	f.responseBag.close(f, &f.scope.ensureExtras().response)
+	f.locals.save(f, &f.scope.ensureExtras().locals)
+	f.ctxBag.save(f, &f.scope.ensureExtras().ctx)
+	f.requestBag.save(f, &f.scope.ensureExtras().request)
+	f.responseBag.save(f, &f.scope.ensureExtras().response)
 }
 
 // discardCustomProps discards a failed hook's unsaved changes to the custom properties of ctx, request, response and

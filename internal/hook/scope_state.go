@@ -78,7 +78,7 @@ type stateExtras struct {
 	locals, ctx, request, response []byte
 
 	decisions  Decisions
-	veto       func(*http.Request) error // see State.SetVeto
+	finalCheck func(*http.Request) error // see State.SetVeto
 	hostSet    bool                      // a script of the request has set its host
 	background func() (failed bool)      // see State.Background
 	lookups    []string                  // see frame.NoteLookup
@@ -89,14 +89,14 @@ type stateExtras struct {
 }
 
 // SetVeto sets a check of the request that is about to be proxied, after all steps and hooks have changed it.
-func (s *State) SetVeto(check func(*http.Request) error) { s.ensureExtras().veto = check }
+func (s *State) SetVeto(check func(*http.Request) error) { s.ensureExtras().finalCheck = check }
 
 // Veto returns the error of the check that [State.SetVeto] has set, if any.
 func (s *State) Veto(r *http.Request) error {
-	if s.extras == nil || s.extras.veto == nil {
+	if s.extras == nil || s.extras.finalCheck == nil {
 		return nil
 	}
-	return s.extras.veto(r)
+	return s.extras.finalCheck(r)
 }
 
 func (s *State) hostSet() bool { return s.extras != nil && s.extras.hostSet }

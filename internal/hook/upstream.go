@@ -21,7 +21,7 @@ var _ goja.DynamicObject = (*upstreamView)(nil)
 // upstream returns the JavaScript object for ctx.upstream(), creating it on first use.
 func (f *frame) upstream() *goja.Object {
 	if f.upstreamObj == nil {
-		f.upstreamObj = f.object((*upstreamView)(f))
+		f.upstreamObj = f.newViewObject((*upstreamView)(f))
 	}
 	return f.upstreamObj
 }
@@ -198,7 +198,7 @@ var upstreamMethods = fetchMethods(map[string]method{
 		return f.newQueryObject(&p)
 	}},
 	"cookie": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		return c.cookies(setCookiesOf(c.currentFrame().mustUpstream().resp.Header))
+		return c.cookieArray(setCookiesOf(c.currentFrame().mustUpstream().resp.Header))
 	}},
 }, func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
 	return f.mustUpstream().read(f, convert)

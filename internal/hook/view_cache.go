@@ -22,7 +22,7 @@ type vmCache struct {
 
 	leftovers          int  // the value of js.Leftovers when this cache was created
 	frames             int  // how many frames have used this cache
-	warnedUnusedResult bool // checkUnused has logged its warning
+	warnedUnusedResult bool // checkNonResponseResult has logged its warning
 
 	empty           goja.Value
 	queryProto      *goja.Object // adds Symbol.iterator, which dynamic objects cannot have themselves
