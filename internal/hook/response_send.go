@@ -27,7 +27,8 @@ func (s *Scope) SendRest() error {
 	}
 
 	if !s.headerWritten || (answer != nil && answer.Buffered()) {
-		u.awaitBuffered(true) // finish the upload first: many clients stop sending once they have the whole response
+		// The upload finishes first, because many clients stop sending once they have the whole response.
+		u.awaitBuffered(true /* untilPause */)
 	}
 
 	switch {
@@ -41,7 +42,7 @@ func (s *Scope) SendRest() error {
 	responded := err == nil && s.headerWritten
 	if responded && u.isPending() && u.workDone != nil {
 		_ = http.NewResponseController(s.w).Flush() // flushing may be unsupported
-		u.awaitBuffered(false)
+		u.awaitBuffered(false /* untilPause */)
 	}
 	return err
 }
