@@ -16,7 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// responseView backs ctx.response(), the response that a script writes itself.
+// responseView backs ctx.response(), the response that a script writes itself. It is the request's state on one VM (a
+// [frame]), with the methods of a JavaScript object. Properties that scripts add are kept in responseBag.
 type responseView frame
 
 var _ goja.DynamicObject = (*responseView)(nil)
@@ -31,7 +32,7 @@ func (f *frame) response() *goja.Object {
 // Get implements goja.DynamicObject.
 func (v *responseView) Get(key string) goja.Value {
 	f := (*frame)(v)
-	f.Check()
+	f.Check() // throws if the request is finished
 	switch key {
 	case "headers":
 		if f.responseHeaders == nil {
@@ -69,7 +70,7 @@ func (s *Scope) Added(name string) []string { return s.addedHeaders[name] }
 // Set implements goja.DynamicObject. statusCode and locals are special; unknown properties are kept for later hooks.
 func (v *responseView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
-	f.Check()
+	f.Check() // throws if the request is finished
 	switch key {
 	case "statusCode":
 		f.setStatus("response.statusCode", val)
@@ -141,7 +142,7 @@ func (f *frame) write(data []byte) {
 	}
 
 	var err error
-	f.vm.Blocking(func() { _, err = s.w.Write(data) })
+	f.vm.Blocking(func() { _, err = s.w.Write(data) }) // the wait does not count as CPU time
 	if err == nil && s.r.Method != http.MethodHead {
 		f.vm.Progress(false)
 	}
@@ -256,7 +257,7 @@ var responseMethods = map[string]method{
 	"redirectPermanent": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
 		status := http.StatusMovedPermanently
-		f.redirectTo(redirectArgs(f, "redirectPermanent", call, nil), status)
+		f.redirectTo(redirectArgs(f, "redirectPermanent", call, nil), status) // nil: the script cannot choose the status
 		return goja.Undefined()
 	}},
 	"cookie":     {Arity: 3, Call: setCookie},

@@ -30,7 +30,7 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 	}
 
 	// The value is inserted by hand, because http.Cookie would drop characters from it.
-	cookieName, attributes, _ := strings.Cut(cookie.String(), "=")
+	cookieName, attributes, _ := strings.Cut(cookie.String(), "=") // what follows the empty value
 	h := f.scope.w.Header()
 	h["Set-Cookie"] = append(h["Set-Cookie"], cookieName+"="+value+attributes)
 	return f.response()

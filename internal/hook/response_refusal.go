@@ -73,11 +73,12 @@ func (f *frame) Permit() func(context.Context) error {
 		r.moveHeldCallsToBackground()
 		r.settleHeldCalls(f.vm)
 	} else {
-		// A call is made before its promise reaches ctx.waitUntil, so the check waits until the script yields.
+		// A call is made before its promise reaches ctx.waitUntil, so the check is queued until the script yields. The
+		// call is rejected if ctx.waitUntil has not been called by then.
 		callNumber := len(r.heldCalls)
 		js.Subscribe(f.vm)(func() {
 			if callNumber > r.backgroundCalls {
-				js.Retire(f.vm) // see refusal.end
+				js.Retire(f.vm) // discards the VM; see refusal.settleHeldCalls
 				decide(errRefusedCall)
 			}
 		})
@@ -118,7 +119,7 @@ func (r *refusal) settleHeldCalls(vm *js.VM) {
 		if i < r.backgroundCalls && !r.triedSuccess {
 			decide(nil)
 		} else {
-			js.Retire(vm)
+			js.Retire(vm) // discards the VM
 			decide(errRefusedCall)
 		}
 	}

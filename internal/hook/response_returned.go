@@ -25,7 +25,7 @@ var errUpgrade = errors.New(
 func (f *frame) respondWithResult(v goja.Value) error {
 	s := f.scope
 	answer, err := fetch.AnswerOf(s.r.Context(), v)
-	if answer == nil && err == nil {
+	if answer == nil && err == nil { // v is not a Response
 		return f.checkNonResponseResult(v)
 	}
 	if err != nil {
@@ -43,13 +43,13 @@ func (f *frame) respondWithResult(v goja.Value) error {
 		return err
 	}
 
-	if answer.Socket != nil && !f.MayUpgrade() {
+	if answer.Socket != nil && !f.MayUpgrade() { // Socket is the upstream's connection after a 101
 		return errUpgrade
 	}
 
 	s.status = answer.Status
 	switch {
-	case !answer.Scripted():
+	case !answer.Scripted(): // the body needs no VM
 		s.copyResponseHeader(answer)
 		s.headerWritten = true
 		s.pendingResponse = answer
@@ -59,7 +59,7 @@ func (f *frame) respondWithResult(v goja.Value) error {
 	default: // the response has no body
 		answer.Cancel(f.vm)
 		s.copyResponseHeader(answer)
-		s.writeHeaderWithLength(answer.Status, -1)
+		s.writeHeaderWithLength(answer.Status, -1) // -1: no Content-Length
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func (f *frame) writeChunk(answer *fetch.Answer, data []byte) error {
 
 	f.scope.beginStream(answer)
 	var err error
-	f.vm.Blocking(func() {
+	f.vm.Blocking(func() { // the wait does not count as CPU time
 		_, err = f.scope.w.Write(data)
 		if err == nil {
 			_ = http.NewResponseController(f.scope.w).Flush() // flushing may be unsupported
@@ -205,6 +205,7 @@ func (up *upstreamResponse) replaceWith(f *frame, run *js.Run, v goja.Value) err
 		if answer != nil && answer.Socket != nil {
 			f.vm.Throw(errUpgrade)
 		}
+		// A body that the script generates is collected now, while the VM is available.
 		if answer != nil && answer.Scripted() {
 			bodyCollected = answer.Pump(f.vm, func(data []byte) error {
 				if up.limit > 0 && int64(generated.Len()+len(data)) > up.limit {

@@ -39,7 +39,10 @@ func (s *Scope) SendRest() error {
 		err = s.sendAnswer(answer)
 	}
 
+	// Background work is still reading the upload, which would end when the handler returns. The client gets the
+	// response first.
 	responded := err == nil && s.headerWritten
+
 	if responded && u.isPending() && u.workDone != nil {
 		_ = http.NewResponseController(s.w).Flush() // flushing may be unsupported
 		u.awaitBuffered(false /* untilPause */)
@@ -55,6 +58,7 @@ func (s *Scope) sendAnswer(answer *fetch.Answer) error {
 	}
 	defer func() { _ = answer.Body.Close() }() // Read reports the errors that matter
 
+	// Parts of the response may depend on parts of the request that are still to come.
 	duplex := s.upload.isPending() && !answer.Buffered()
 	if duplex && answer.Echoes() {
 		// The response echoes the request body, so the client may need a 100 Continue, which must precede the response

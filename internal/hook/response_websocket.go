@@ -62,7 +62,7 @@ func (s *Scope) acceptWebSocket() (from io.ReadCloser, to io.Writer, _ error) {
 	h := s.w.Header()
 	control := http.NewResponseController(s.w)
 
-	if httpmsg.IsWebSocketConnect(s.r) {
+	if httpmsg.IsWebSocketConnect(s.r) { // HTTP/2 or HTTP/3
 		h.Del("Sec-WebSocket-Accept")
 		s.writeHeaderWithLength(http.StatusOK, -1)
 		return s.r.Body, Flushing{s.w}, control.Flush()

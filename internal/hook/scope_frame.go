@@ -122,7 +122,7 @@ func (f *frame) Shared() any { return sharedScope{f} }
 // Namespace returns the running hook's namespace. All requests on a VM have the same namespace.
 func (s sharedScope) Namespace() string { return s.f.Namespace() }
 
-// Table returns [State.Table], for dgate/storage.
+// Table returns the index of the routing table that serves the request, for dgate/storage.
 func (f *frame) Table() uint64 { return f.scope.info.State.Table }
 
 // Table delegates to the frame of the running hook.
