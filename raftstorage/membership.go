@@ -72,7 +72,7 @@ type host interface {
 	currentRaftNode() *raftNode // may be stopped; nil before the first start
 	stoppedReason() string      // why raft does not run, or ""
 	storageFailure() error      // the current storage error, or nil
-	yieldLocks(context.Context)
+	releaseLocksToLeave(context.Context)
 
 	propose(context.Context, state.Command) (state.Outcome, error)
 	call(ctx context.Context, address, method string, in, out any) error

@@ -125,7 +125,7 @@ func (ms *membership) leave(ctx context.Context) error {
 		return resource.Errorf(resource.Conflict, "this node is the only voter: add another before it leaves")
 	}
 
-	ms.yieldLocks(ctx) // so that other nodes need not wait for them to expire
+	ms.releaseLocksToLeave(ctx) // so that other nodes need not wait for them to expire
 	ms.mu.Lock()
 	ms.confirmed = true // otherwise, with LeaveOnExit, handlePulseResponse would rejoin
 	ms.decidedAt = time.Now()

@@ -104,8 +104,8 @@ func defaultTiming() *timing {
 }
 
 // Raft timeouts. A standalone node has no peers to wait for, so it starts with soloTimeout and soloLease to elect
-// itself quickly. Once it leads, [raftNode.tune] restores the usual heartbeat and election timeouts. The lease stays
-// short, because raft cannot reload that setting.
+// itself quickly. Once it leads, [raftNode.updateRaftSettings] restores the usual heartbeat and election timeouts. The
+// lease stays short, because raft cannot reload that setting.
 const (
 	soloTimeout   = 10 * time.Millisecond
 	soloLease     = 5 * time.Millisecond

@@ -105,7 +105,7 @@ func (s *store) stepDown(ctx context.Context) error {
 // close shuts down the store, which may be only partly open. It is called once.
 func (s *store) close() error {
 	l, _ := s.leadership.get()
-	drain := s.cfg.timing.drain
+	drainWait := s.cfg.timing.drain
 	if l.known() {
 		if s.locks != nil {
 			s.locks.Close()
@@ -115,14 +115,14 @@ func (s *store) close() error {
 		if s.locks != nil {
 			s.locks.Abandon()
 		}
-		drain = 0
+		drainWait = 0
 	}
 
 	// Transfer leadership before draining, so that pending writes continue on the new leader.
 	if err := s.stepDown(context.Background()); err != nil {
 		s.log().Warn("leadership transfer failed; the other nodes must elect a leader", zap.Error(err))
 	}
-	s.inFlight.drain(drain)
+	s.inFlight.drain(drainWait)
 
 	var errs []error
 	raftStopped := true

@@ -76,8 +76,8 @@ func (s *store) stoppedReason() string {
 	return ""
 }
 
-// yieldLocks releases this node's locks before it leaves the cluster.
-func (s *store) yieldLocks(ctx context.Context) { s.locks.Yield(ctx) }
+// releaseLocksToLeave releases this node's locks before it leaves the cluster.
+func (s *store) releaseLocksToLeave(ctx context.Context) { s.locks.Yield(ctx) }
 
 // logForeignPeer logs that a raft connection from another cluster was rejected. The message is rate-limited.
 func (s *store) logForeignPeer(err error) {

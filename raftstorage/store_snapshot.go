@@ -67,7 +67,7 @@ func (st *snapshotStats) trailingLogs() uint64 {
 }
 
 // maintainLog takes a snapshot whenever the log has grown enough (see Config.SnapshotBytes), and keeps raft's settings
-// up to date with [raftNode.tune]. It runs until ctx is done.
+// up to date with [raftNode.updateRaftSettings]. It runs until ctx is done.
 func (rn *raftNode) maintainLog(ctx context.Context) {
 	s := rn.s
 	var retry <-chan time.Time
@@ -80,7 +80,7 @@ func (rn *raftNode) maintainLog(ctx context.Context) {
 		}
 
 		retry = nil
-		rn.tune()
+		rn.updateRaftSettings()
 		if s.snapshotStats.bytesSince.Load() < max(s.cfg.SnapshotBytes, s.db.Size()) {
 			continue
 		}
@@ -98,9 +98,9 @@ func (rn *raftNode) maintainLog(ctx context.Context) {
 	}
 }
 
-// tune updates how many log entries raft keeps after a snapshot. Once this node has been leader, tune also replaces the
-// short startup heartbeat and election timeouts with the normal ones.
-func (rn *raftNode) tune() {
+// updateRaftSettings updates how many log entries raft keeps after a snapshot. Once this node has been leader, tune
+// also replaces the short startup heartbeat and election timeouts with the normal ones.
+func (rn *raftNode) updateRaftSettings() {
 	conf := rn.raft.ReloadableConfig()
 	conf.TrailingLogs = rn.s.snapshotStats.trailingLogs()
 	if rn.hasLed.Load() {

@@ -48,7 +48,7 @@ func Dial(ctx context.Context, dir string) (*Client, error) {
 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	if _, err := c.call(ctx, "ping", question{}); err != nil {
+	if _, err := c.call(ctx, "ping", socketRequest{}); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -58,7 +58,7 @@ func Dial(ctx context.Context, dir string) (*Client, error) {
 func (c *Client) Alive(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	_, err := c.call(ctx, "ping", question{})
+	_, err := c.call(ctx, "ping", socketRequest{})
 	return err == nil
 }
 
@@ -67,7 +67,7 @@ func (c *Client) String() string { return "dgate (of another process)" }
 
 // Load implements [certmagic.Storage].
 func (c *Client) Load(ctx context.Context, key string) ([]byte, error) {
-	res, err := c.call(ctx, "load", question{Key: key})
+	res, err := c.call(ctx, "load", socketRequest{Key: key})
 	return res.Value, err
 }
 
@@ -78,31 +78,31 @@ func (c *Client) Store(ctx context.Context, key string, value []byte) error {
 			resource.TooLarge, "store %s: %d bytes exceed the limit of %d", key, len(value), MaxValue,
 		)
 	}
-	_, err := c.call(ctx, "store", question{Key: key, Value: value})
+	_, err := c.call(ctx, "store", socketRequest{Key: key, Value: value})
 	return err
 }
 
 // Delete implements [certmagic.Storage].
 func (c *Client) Delete(ctx context.Context, key string) error {
-	_, err := c.call(ctx, "delete", question{Key: key})
+	_, err := c.call(ctx, "delete", socketRequest{Key: key})
 	return err
 }
 
 // Exists implements [certmagic.Storage].
 func (c *Client) Exists(ctx context.Context, key string) bool {
-	res, err := c.call(ctx, "exists", question{Key: key})
+	res, err := c.call(ctx, "exists", socketRequest{Key: key})
 	return err == nil && res.OK
 }
 
 // List implements [certmagic.Storage].
 func (c *Client) List(ctx context.Context, path string, recursive bool) ([]string, error) {
-	res, err := c.call(ctx, "list", question{Key: path, Recursive: recursive})
+	res, err := c.call(ctx, "list", socketRequest{Key: path, Recursive: recursive})
 	return res.Keys, err
 }
 
 // Stat implements [certmagic.Storage].
 func (c *Client) Stat(ctx context.Context, key string) (certmagic.KeyInfo, error) {
-	res, err := c.call(ctx, "stat", question{Key: key})
+	res, err := c.call(ctx, "stat", socketRequest{Key: key})
 	return res.Info, err
 }
 
@@ -134,7 +134,7 @@ func (c *Client) Unlock(ctx context.Context, name string) error {
 
 	ctx, cancel := context.WithTimeout(ctx, unlockTimeout)
 	defer cancel()
-	_, err := c.call(ctx, "unlock", question{Lock: lock.id})
+	_, err := c.call(ctx, "unlock", socketRequest{Lock: lock.id})
 	closeErr := lock.body.Close()
 	if errors.Is(err, ErrNobody) {
 		return nil // the process that held the lock for this client has exited
@@ -147,7 +147,7 @@ func (c *Client) Unlock(ctx context.Context, name string) error {
 
 // RenewLockLease implements [certmagic.LockLeaseRenewer].
 func (c *Client) RenewLockLease(ctx context.Context, name string, lease time.Duration) error {
-	_, err := c.call(ctx, "renew", question{Key: name, Lease: lease})
+	_, err := c.call(ctx, "renew", socketRequest{Key: name, Lease: lease})
 	return err
 }
 
@@ -155,9 +155,9 @@ func (c *Client) RenewLockLease(ctx context.Context, name string, lease time.Dur
 func (c *Client) acquireLock(ctx context.Context, op, name string) (bool, error) {
 	// The request stays open while the lock is held, so its context must outlive ctx.
 	requestCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, cancel)
-	res, body, err := c.request(requestCtx, op, question{Key: name})
-	if !stop() && err == nil {
+	stopCancelWithCtx := context.AfterFunc(ctx, cancel)
+	res, body, err := c.request(requestCtx, op, socketRequest{Key: name})
+	if !stopCancelWithCtx() && err == nil {
 		err = context.Cause(ctx)
 	}
 
@@ -187,7 +187,7 @@ func (c cancelOnClose) Close() error {
 }
 
 // call sends a request and closes the response body.
-func (c *Client) call(ctx context.Context, op string, req question) (answer, error) {
+func (c *Client) call(ctx context.Context, op string, req socketRequest) (socketResponse, error) {
 	res, body, err := c.request(ctx, op, req)
 	if body != nil {
 		err = errors.Join(err, body.Close())
@@ -197,7 +197,7 @@ func (c *Client) call(ctx context.Context, op string, req question) (answer, err
 
 // request sends q to the process that has the store open. op names the operation, such as "load". The caller must close
 // body if it is not nil, even after an error.
-func (c *Client) request(ctx context.Context, op string, q question) (res answer, body io.Closer, err error) {
+func (c *Client) request(ctx context.Context, op string, q socketRequest) (res socketResponse, body io.Closer, err error) {
 	data, err := json.Marshal(q)
 	if err != nil {
 		return res, nil, err

@@ -33,12 +33,12 @@ func (f *freshness) now() int64 {
 }
 
 // recordWrite records the time of a write by this node. Other nodes may be writing too, so for [recentPeriod],
-// [freshness.catchUp] waits for the leader for any key, not only for ACME challenges.
+// [freshness.catchUpIfNeeded] waits for the leader for any key, not only for ACME challenges.
 func (f *freshness) recordWrite() { f.lastWrite.Store(f.now()) }
 
-// catchUp waits for a barrier if name is an ACME challenge or this node has written recently. It returns true if a
-// barrier succeeded, in which case a lookup that found nothing is worth repeating.
-func (f *freshness) catchUp(ctx context.Context, name string) bool {
+// catchUpIfNeeded waits for a barrier if name is an ACME challenge or this node has written recently. It returns true
+// if a barrier succeeded, in which case a lookup that found nothing is worth repeating.
+func (f *freshness) catchUpIfNeeded(ctx context.Context, name string) bool {
 	if !isChallenge(name) && f.now()-f.lastWrite.Load() > int64(recentPeriod) {
 		return false
 	}

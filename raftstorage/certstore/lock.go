@@ -87,7 +87,7 @@ func (h *heldLocks) nextUnlockTimeout() time.Duration {
 // lock needs no renewal. A lost lock is reacquired. That is safe even if another node has issued the certificate
 // meanwhile, because certmagic checks for that after this call and before each issuance attempt.
 func (s *Storage) RenewLockLease(ctx context.Context, name string, _ time.Duration) error {
-	lost, live := s.locks.state(name)
+	lost, live := s.locks.findLostOrLive(name)
 	switch {
 	case live:
 		return nil
@@ -103,9 +103,9 @@ func (s *Storage) RenewLockLease(ctx context.Context, name string, _ time.Durati
 	return nil
 }
 
-// state reports whether this node still holds the named lock. If the node held the lock but has lost it, state also
-// returns the lost lock.
-func (h *heldLocks) state(name string) (lost *raftstorage.Lock, live bool) {
+// findLostOrLive reports whether this node still holds the named lock. If the node held the lock but has lost it, state
+// also returns the lost lock.
+func (h *heldLocks) findLostOrLive(name string) (lost *raftstorage.Lock, live bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, lock := range h.byName[name] {

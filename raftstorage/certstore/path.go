@@ -56,8 +56,8 @@ func compareKeys(a, b string) int {
 	return strings.Compare(strings.ReplaceAll(a, "/", "\x00"), strings.ReplaceAll(b, "/", "\x00"))
 }
 
-// isProbe reports whether name is a temporary key that certmagic writes and reads back to test the storage.
-func isProbe(name string) bool { return strings.HasPrefix(name, "rw_test_") }
+// isStorageTest reports whether name is a temporary key that certmagic writes and reads back to test the storage.
+func isStorageTest(name string) bool { return strings.HasPrefix(name, "rw_test_") }
 
 // isChallenge reports whether name is an ACME challenge token, which another node may read immediately.
 func isChallenge(name string) bool {
@@ -65,9 +65,9 @@ func isChallenge(name string) bool {
 	return len(parts) > 3 && parts[0] == "acme" && parts[2] == "challenge_tokens"
 }
 
-// isPublic reports whether the value at the path name may be stored unencrypted. It returns false for unrecognized
-// paths.
-func isPublic(name string) bool {
+// mayStoreUnencrypted reports whether the value at the path name may be stored unencrypted. It returns false for
+// unrecognized paths.
+func mayStoreUnencrypted(name string) bool {
 	top, _, nested := strings.Cut(name, "/")
 	switch top {
 	case "certificates", "acme", "pki":

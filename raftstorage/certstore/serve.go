@@ -18,8 +18,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// question is a request from a process that does not have the store open.
-type question struct {
+// socketRequest is a request from a process that does not have the store open.
+type socketRequest struct {
 	Key       string        `json:"key"`
 	Value     []byte        `json:"value,omitempty"`
 	Recursive bool          `json:"recursive,omitempty"`
@@ -28,8 +28,8 @@ type question struct {
 	Lock uint64 `json:"lock,omitempty"`
 }
 
-// answer is the response to a question.
-type answer struct {
+// socketResponse is the response to a question.
+type socketResponse struct {
 	Value []byte            `json:"value,omitempty"`
 	Keys  []string          `json:"keys,omitempty"`
 	Info  certmagic.KeyInfo `json:"info"`
@@ -97,10 +97,10 @@ func (s *Server) Close() error {
 
 // ServeHTTP implements [http.Handler].
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var q question
+	var q socketRequest
 	r.Body = http.MaxBytesReader(w, r.Body, 2*MaxValue)
 	if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
-		reply(w, errorAnswer(&resource.Error{
+		reply(w, errorResponse(&resource.Error{
 			Code: resource.BadRequest, Message: "the request cannot be read", Err: err,
 		}))
 		return
@@ -108,16 +108,16 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	switch r.URL.Path {
 	case "/lock":
-		s.lock(w, r, q, true)
+		s.acquireAndHoldLock(w, r, q, true)
 	case "/trylock":
-		s.lock(w, r, q, false)
+		s.acquireAndHoldLock(w, r, q, false)
 	default:
 		reply(w, s.handle(r.Context(), r.URL.Path, q))
 	}
 }
 
 // handle performs the operation that path names. It serves everything except acquiring locks.
-func (s *Server) handle(ctx context.Context, path string, q question) (res answer) {
+func (s *Server) handle(ctx context.Context, path string, q socketRequest) (res socketResponse) {
 	var err error
 	switch path {
 	case "/ping":
@@ -146,22 +146,22 @@ func (s *Server) handle(ctx context.Context, path string, q question) (res answe
 	}
 
 	if err != nil {
-		return errorAnswer(err)
+		return errorResponse(err)
 	}
 	return res
 }
 
-func errorAnswer(err error) answer {
-	return answer{Missing: errors.Is(err, fs.ErrNotExist), Code: resource.CodeOf(err), Error: err.Error()}
+func errorResponse(err error) socketResponse {
+	return socketResponse{Missing: errors.Is(err, fs.ErrNotExist), Code: resource.CodeOf(err), Error: err.Error()}
 }
 
-func reply(w http.ResponseWriter, a answer) {
+func reply(w http.ResponseWriter, a socketResponse) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(a) // fails only if the caller is gone
 }
 
-// lock acquires a lock and keeps the request open until the client unlocks or disconnects.
-func (s *Server) lock(w http.ResponseWriter, r *http.Request, q question, wait bool) {
+// acquireAndHoldLock acquires a lock and keeps the request open until the client unlocks or disconnects.
+func (s *Server) acquireAndHoldLock(w http.ResponseWriter, r *http.Request, q socketRequest, wait bool) {
 	acquire := s.storage.TryLock
 	if wait {
 		acquire = func(ctx context.Context, name string) (bool, error) { return true, s.storage.Lock(ctx, name) }
@@ -169,9 +169,9 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, q question, wait b
 
 	ok, err := acquire(r.Context(), q.Key)
 	if err != nil || !ok {
-		a := answer{}
+		a := socketResponse{}
 		if err != nil {
-			a = errorAnswer(err)
+			a = errorResponse(err)
 		}
 		reply(w, a)
 		return
@@ -184,7 +184,7 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, q question, wait b
 	s.locks[id] = l
 	s.mu.Unlock()
 
-	reply(w, answer{OK: true, Lock: id})
+	reply(w, socketResponse{OK: true, Lock: id})
 	_ = http.NewResponseController(w).Flush() // if the client is gone, r.Context() ends the wait below
 	select {
 	case <-l.release:

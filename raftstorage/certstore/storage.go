@@ -59,8 +59,8 @@ type Storage struct {
 	node Node
 	keys Keys
 
-	probes      probes
-	fresh       freshness
+	testValues  storageTestValues
+	freshness   freshness
 	locks       heldLocks
 	authorities authorities
 }
@@ -68,7 +68,7 @@ type Storage struct {
 // New makes a storage on an open node.
 func New(node Node, keys Keys) *Storage {
 	s := &Storage{node: node, keys: keys}
-	s.fresh.barrier = node.Barrier
+	s.freshness.barrier = node.Barrier
 	return s
 }
 
@@ -90,7 +90,7 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 
 	store := func() error { return s.store(ctx, name, value) }
 	switch {
-	case isProbe(name): // keep retrying, because certmagic abandons the order if its storage test fails
+	case isStorageTest(name): // keep retrying, because certmagic abandons the order if its storage test fails
 		err = retryTransient(ctx, store)
 	case strings.HasPrefix(name, "certificates/"):
 		retryCtx, cancel := context.WithTimeout(ctx, storeTimeout)
@@ -109,15 +109,15 @@ func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 		return fmt.Errorf("store %s: %w", name, err)
 	}
 
-	if isProbe(name) {
-		s.probes.put(name, value)
+	if isStorageTest(name) {
+		s.testValues.put(name, value)
 		return nil
 	}
 	if s.hasChildren(name) {
 		return pathError("store", name, errIsDirectory)
 	}
 
-	s.fresh.recordWrite()
+	s.freshness.recordWrite()
 	// The write is conditional: no parent of name may be a value itself.
 	ops := []state.Op{{Key: fileKey(name), Data: data}}
 	for _, parent := range parents(name) {
@@ -168,8 +168,8 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 		return nil, err
 	}
 
-	if isProbe(name) {
-		if value, ok := s.probes.get(name); ok {
+	if isStorageTest(name) {
+		if value, ok := s.testValues.get(name); ok {
 			return value, nil
 		}
 		return nil, notExist("load", name)
@@ -178,12 +178,12 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 	challenge := isChallenge(name)
 	// For an ACME challenge, catch up with the leader before reading, because this node may hold an outdated token.
 	if challenge {
-		s.fresh.catchUp(ctx, name)
+		s.freshness.catchUpIfNeeded(ctx, name)
 	}
 
 	rec, found, err := s.get(name)
 	mayBeBehind := err == nil && !found && !challenge
-	if mayBeBehind && s.fresh.catchUp(ctx, name) {
+	if mayBeBehind && s.freshness.catchUpIfNeeded(ctx, name) {
 		rec, found, err = s.get(name)
 	}
 	if err != nil {
@@ -206,14 +206,14 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	if isProbe(name) {
-		s.probes.delete(name)
+	if isStorageTest(name) {
+		s.testValues.delete(name)
 		return nil
 	}
 
-	s.fresh.catchUp(ctx, name)
+	s.freshness.catchUpIfNeeded(ctx, name)
 	for {
-		ops, err := s.deletions(ctx, name)
+		ops, err := s.nextDeleteBatch(ctx, name)
 		if err != nil {
 			return fmt.Errorf("delete %s: %w", name, err)
 		}
@@ -221,7 +221,7 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 			return nil
 		}
 
-		s.fresh.recordWrite()
+		s.freshness.recordWrite()
 		if _, err = s.node.Propose(ctx, ops...); resource.CodeOf(err) == resource.PreconditionFailed {
 			// Another caller deleted one of the values first. Catch up, so that the next batch leaves that value out.
 			err = s.node.Barrier(ctx)
@@ -241,8 +241,8 @@ func withContextErr(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", ctx.Err(), err)
 }
 
-// deletions returns the next batch of operations that delete name or the values below it.
-func (s *Storage) deletions(ctx context.Context, name string) (ops []state.Op, err error) {
+// nextDeleteBatch returns the next batch of operations that delete name or the values below it.
+func (s *Storage) nextDeleteBatch(ctx context.Context, name string) (ops []state.Op, err error) {
 	present := state.Condition{Mode: state.Present}
 	err = s.view(func(r *state.Reader) error {
 		if _, found, err := r.Get(fileKey(name)); err != nil || found {
@@ -284,17 +284,18 @@ func notExist(op, name string) error { return pathError(op, name, fs.ErrNotExist
 
 func pathError(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
 
-// probes holds, in memory, the values that certmagic writes to test the storage before it orders a certificate. They
-// are not replicated, because acquiring the lock for that order already proves that the cluster accepts writes.
-type probes struct {
+// storageTestValues holds, in memory, the values that certmagic writes to test the storage before it orders a
+// certificate. They are not replicated, because acquiring the lock for that order already proves that the cluster
+// accepts writes.
+type storageTestValues struct {
 	mu     sync.Mutex
 	values map[string][]byte
 	order  []string
 }
 
-const maxProbes = 64
+const maxTestValues = 64
 
-func (p *probes) put(name string, value []byte) {
+func (p *storageTestValues) put(name string, value []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.values == nil {
@@ -305,20 +306,20 @@ func (p *probes) put(name string, value []byte) {
 	}
 
 	p.values[name] = append([]byte(nil), value...)
-	for len(p.order) > maxProbes {
+	for len(p.order) > maxTestValues {
 		delete(p.values, p.order[0])
 		p.order = p.order[1:]
 	}
 }
 
-func (p *probes) get(name string) ([]byte, bool) {
+func (p *storageTestValues) get(name string) ([]byte, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	value, ok := p.values[name]
 	return append([]byte(nil), value...), ok
 }
 
-func (p *probes) delete(name string) {
+func (p *storageTestValues) delete(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.values, name)

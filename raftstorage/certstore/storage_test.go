@@ -149,11 +149,11 @@ func TestProbes(t *testing.T) {
 		t.Errorf("after it was deleted: %v", err)
 	}
 
-	for i := range 10 * maxProbes {
+	for i := range 10 * maxTestValues {
 		store(t, s, fmt.Sprintf("rw_test_%d", i), "abc")
 	}
-	if len(s.probes.values) > maxProbes || len(s.probes.order) > maxProbes {
-		t.Errorf("%d probes are kept", len(s.probes.values))
+	if len(s.testValues.values) > maxTestValues || len(s.testValues.order) > maxTestValues {
+		t.Errorf("%d probes are kept", len(s.testValues.values))
 	}
 	if n.proposals.Load() != before {
 		t.Error("probes travel")
@@ -290,12 +290,12 @@ func TestLeases(t *testing.T) {
 		t.Error(err)
 	}
 
-	lost, _ := s.locks.state("a")
+	lost, _ := s.locks.findLostOrLive("a")
 	if lost != nil {
 		t.Error("lost")
 	}
 	loseAll(t, n)
-	lost, live := s.locks.state("a")
+	lost, live := s.locks.findLostOrLive("a")
 	if lost == nil || live {
 		t.Errorf("not lost: %v", live)
 	}

@@ -16,8 +16,8 @@ func (s *Storage) Exists(_ context.Context, key string) bool {
 	if err != nil {
 		return false
 	}
-	if isProbe(name) {
-		_, ok := s.probes.get(name)
+	if isStorageTest(name) {
+		_, ok := s.testValues.get(name)
 		return ok
 	}
 
@@ -58,7 +58,7 @@ func (s *Storage) List(ctx context.Context, path string, recursive bool) ([]stri
 				return err
 			}
 		}
-		keys, err = list(ctx, r, dirPrefix(dir), recursive)
+		keys, err = listBelow(ctx, r, dirPrefix(dir), recursive)
 		return err
 	})
 
@@ -71,9 +71,9 @@ func (s *Storage) List(ctx context.Context, path string, recursive bool) ([]stri
 	return keys, nil
 }
 
-// list returns the sorted keys of the values and directories below prefix. Unless recursive is set, it returns only
-// direct children.
-func list(ctx context.Context, r *state.Reader, prefix string, recursive bool) (keys []string, err error) {
+// listBelow returns the sorted keys of the values and directories below prefix. Unless recursive is set, it returns
+// only direct children.
+func listBelow(ctx context.Context, r *state.Reader, prefix string, recursive bool) (keys []string, err error) {
 	seen := map[string]bool{}
 	add := func(key string) {
 		if !seen[key] {
@@ -120,7 +120,7 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 	if err != nil {
 		return info, err
 	}
-	if value, ok := s.probes.get(name); ok {
+	if value, ok := s.testValues.get(name); ok {
 		info.IsTerminal = true
 		info.Size = int64(len(value))
 		return info, nil

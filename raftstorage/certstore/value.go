@@ -22,7 +22,7 @@ var errFormat = errors.New("the stored value is of an unknown format")
 // encode returns the stored form of a value. Certmagic's storage test values are encrypted too, so that its test fails
 // if the keyring does not work.
 func (s *Storage) encode(ctx context.Context, name string, value []byte) ([]byte, error) {
-	if isPublic(name) {
+	if mayStoreUnencrypted(name) {
 		return append([]byte{formatPlain}, value...), nil
 	}
 
