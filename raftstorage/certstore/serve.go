@@ -108,7 +108,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	switch r.URL.Path {
 	case "/lock":
-		s.acquireAndHoldLock(w, r, q, true)
+		s.acquireAndHoldLock(w, r, q, true) // wait until it is free
 	case "/trylock":
 		s.acquireAndHoldLock(w, r, q, false)
 	default:
