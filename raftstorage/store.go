@@ -26,7 +26,7 @@ type store struct {
 	cluster        atomic.Pointer[Cluster] // current configuration; nil if standalone
 	configureMu    sync.Mutex              // held while cluster, endpoint or raftNode is replaced
 	endpoint       endpoint
-	stopReason     atomic.Pointer[string] // why raft does not run, see revive
+	stopReason     atomic.Pointer[string] // why raft does not run; see keepRestartingRaft
 	restartingRaft atomic.Bool
 
 	session           [8]byte          // random first half of every command ID
@@ -102,7 +102,8 @@ func (s *store) stepDown(ctx context.Context) error {
 	return nil
 }
 
-// close shuts down the store, which may be only partly open. It is called once.
+// close shuts down the store, which may be only partly open. It gives up its locks and leadership, waits briefly for
+// pending writes, stops raft and closes the files. It is called once.
 func (s *store) close() error {
 	l, _ := s.leadership.get()
 	drainWait := s.cfg.timing.drain

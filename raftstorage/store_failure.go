@@ -27,7 +27,7 @@ func (s *store) storageFailure() error {
 	return &resource.Error{Code: resource.NoLeader, Message: "the storage of this node fails: " + text, Err: err}
 }
 
-// retryingStore returns the RetryingStore of the current raftNode. Before raft first starts, it returns s.retrying.
+// retryingStore returns the RetryingStore of the current raftNode. Before raft first starts, it returns s.retryingLog.
 func (s *store) retryingStore() *disk.RetryingStore {
 	if rn := s.raftNode.Load(); rn != nil {
 		return rn.retryingLog

@@ -23,7 +23,7 @@ type snapshotStats struct {
 	wake          chan struct{}
 }
 
-// wakeEvery is the number of appended entries after which raftNode.maintain is woken.
+// wakeEvery is the number of appended entries after which [raftNode.maintainLog] is woken.
 const wakeEvery = 1024
 
 // onLogAppend is called by raft's main goroutine after each append. It must not block.
@@ -86,7 +86,7 @@ func (rn *raftNode) maintainLog(ctx context.Context) {
 		}
 
 		lastSnapshot := time.Unix(0, s.snapshotStats.snapshotTime.Load())
-		if wait := time.Until(lastSnapshot.Add(s.cfg.timing.snapshotGap)); wait > 0 {
+		if wait := time.Until(lastSnapshot.Add(s.cfg.timing.snapshotGap)); wait > 0 { // the last snapshot is too recent
 			retry = time.After(wait)
 			continue
 		}
@@ -98,8 +98,8 @@ func (rn *raftNode) maintainLog(ctx context.Context) {
 	}
 }
 
-// updateRaftSettings updates how many log entries raft keeps after a snapshot. Once this node has been leader, tune
-// also replaces the short startup heartbeat and election timeouts with the normal ones.
+// updateRaftSettings updates how many log entries raft keeps after a snapshot. Once this node has been leader, it also
+// replaces the short startup heartbeat and election timeouts with the normal ones.
 func (rn *raftNode) updateRaftSettings() {
 	conf := rn.raft.ReloadableConfig()
 	conf.TrailingLogs = rn.s.snapshotStats.trailingLogs()

@@ -117,7 +117,7 @@ func (c *Client) TryLock(ctx context.Context, name string) (bool, error) {
 	return c.acquireLock(ctx, "trylock", name)
 }
 
-// Unlock implements [certmagic.Storage].
+// Unlock implements [certmagic.Storage]. It releases the oldest lock of that name that this client holds, if any.
 func (c *Client) Unlock(ctx context.Context, name string) error {
 	c.mu.Lock()
 	locks := c.locks[name]
@@ -151,13 +151,14 @@ func (c *Client) RenewLockLease(ctx context.Context, name string, lease time.Dur
 	return err
 }
 
-// acquireLock takes a lock in the serving process. op is "lock" or "trylock".
+// acquireLock takes a lock in the serving process. op is "lock" or "trylock". That process holds the lock for as long
+// as the request stays open, so the response body is kept until Unlock.
 func (c *Client) acquireLock(ctx context.Context, op, name string) (bool, error) {
 	// The request stays open while the lock is held, so its context must outlive ctx.
 	requestCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stopCancelWithCtx := context.AfterFunc(ctx, cancel)
 	res, body, err := c.request(requestCtx, op, socketRequest{Key: name})
-	if !stopCancelWithCtx() && err == nil {
+	if !stopCancelWithCtx() && err == nil { // ctx ended during the request
 		err = context.Cause(ctx)
 	}
 

@@ -11,9 +11,10 @@
 //
 // # Source files
 //
-//   - storage.go, tree.go, lock.go: the [Storage], with its values, directories and locks
-//   - path.go, value.go: keys, and the stored form of values
-//   - freshness.go: catching up with the leader before a read
+//   - storage.go: storing, loading and deleting values; tree.go: listing them like directories
+//   - lock.go: the locks that let only one node order a certificate
+//   - path.go, value.go: keys, and which values are encrypted
+//   - freshness.go: catching up with the leader before a read, so that any node can answer an ACME challenge
 //   - pki.go: making sure that only one node creates a CA
 //   - serve.go, client.go, socket.go: access from other processes, over a Unix socket
 package certstore

@@ -43,6 +43,7 @@ func (f *freshness) catchUpIfNeeded(ctx context.Context, name string) bool {
 		return false
 	}
 
+	// A barrier that is already running may miss a write made just before this call, so share only the next one.
 	f.mu.Lock()
 	var call *barrierCall
 	switch {

@@ -103,7 +103,7 @@ func (s *Storage) RenewLockLease(ctx context.Context, name string, _ time.Durati
 	return nil
 }
 
-// findLostOrLive reports whether this node still holds the named lock. If the node held the lock but has lost it, state
+// findLostOrLive reports whether this node still holds the named lock. If the node held the lock but has lost it, it
 // also returns the lost lock.
 func (h *heldLocks) findLostOrLive(name string) (lost *raftstorage.Lock, live bool) {
 	h.mu.Lock()

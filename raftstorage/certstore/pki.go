@@ -69,6 +69,7 @@ func (s *Storage) lockMissingCA(ctx context.Context, name string) (created bool,
 		))
 	}
 
+	// Keep the lock only if Caddy is about to create the CA. A missing key alone does not make it do that.
 	if _, found, err := s.get(name); found || err != nil || isCAKey(name) {
 		return found, errors.Join(err, lock.Unlock(ctx))
 	}

@@ -24,11 +24,11 @@ type socketRequest struct {
 	Value     []byte        `json:"value,omitempty"`
 	Recursive bool          `json:"recursive,omitempty"`
 	Lease     time.Duration `json:"lease,omitempty"`
-	// Lock is the ID of the lock to release, from answer.Lock.
+	// Lock is the ID of the lock to release, from socketResponse.Lock.
 	Lock uint64 `json:"lock,omitempty"`
 }
 
-// socketResponse is the response to a question.
+// socketResponse is the response to a socketRequest.
 type socketResponse struct {
 	Value []byte            `json:"value,omitempty"`
 	Keys  []string          `json:"keys,omitempty"`
@@ -110,7 +110,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "/lock":
 		s.acquireAndHoldLock(w, r, q, true) // wait until it is free
 	case "/trylock":
-		s.acquireAndHoldLock(w, r, q, false)
+		s.acquireAndHoldLock(w, r, q, false) // do not wait
 	default:
 		reply(w, s.handle(r.Context(), r.URL.Path, q))
 	}
@@ -169,7 +169,7 @@ func (s *Server) acquireAndHoldLock(w http.ResponseWriter, r *http.Request, q so
 
 	ok, err := acquire(r.Context(), q.Key)
 	if err != nil || !ok {
-		a := socketResponse{}
+		a := socketResponse{} // not OK: someone else holds the lock
 		if err != nil {
 			a = errorResponse(err)
 		}

@@ -102,14 +102,15 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 	return withContextErr(ctx, err)
 }
 
-// store makes one attempt to write a value.
+// store makes one attempt to write a value. Like a file system, it refuses a name that is a directory or lies below a
+// value.
 func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 	data, err := s.encode(ctx, name, value)
 	if err != nil {
 		return fmt.Errorf("store %s: %w", name, err)
 	}
 
-	if isStorageTest(name) {
+	if isStorageTest(name) { // kept in memory only, once its encryption has been shown to work
 		s.testValues.put(name, value)
 		return nil
 	}
@@ -245,7 +246,7 @@ func withContextErr(ctx context.Context, err error) error {
 func (s *Storage) nextDeleteBatch(ctx context.Context, name string) (ops []state.Op, err error) {
 	present := state.Condition{Mode: state.Present}
 	err = s.view(func(r *state.Reader) error {
-		if _, found, err := r.Get(fileKey(name)); err != nil || found {
+		if _, found, err := r.Get(fileKey(name)); err != nil || found { // name is a value, not a directory
 			ops = append(ops, state.Delete(fileKey(name), present))
 			return err
 		}

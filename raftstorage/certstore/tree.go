@@ -22,7 +22,7 @@ func (s *Storage) Exists(_ context.Context, key string) bool {
 	}
 
 	if name == "" {
-		return true
+		return true // the root
 	}
 	if _, found, err := s.get(name); found || err != nil {
 		return err == nil
@@ -65,7 +65,7 @@ func (s *Storage) List(ctx context.Context, path string, recursive bool) ([]stri
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("list %s: %w", dir, err)
-	case len(keys) == 0 && !isFile && dir != "":
+	case len(keys) == 0 && !isFile && dir != "": // a directory exists only while there are values below it
 		return nil, notExist("list", dir)
 	}
 	return keys, nil
@@ -126,7 +126,7 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 		return info, nil
 	}
 
-	found := name == ""
+	found := name == "" // the root always exists
 	err = s.view(func(r *state.Reader) error {
 		if rec, ok, err := r.Get(fileKey(name)); name != "" && (ok || err != nil) {
 			found = ok
@@ -138,6 +138,7 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 			return err
 		}
 
+		// There is no such value, so name can only be a directory.
 		for rec, err := range r.Page(context.Background(), state.File, "", dirPrefix(name), 0) {
 			if err != nil {
 				return err
