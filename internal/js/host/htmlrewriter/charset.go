@@ -13,7 +13,7 @@ import (
 )
 
 // charset converts between a document's encoding and the strings of scripts. The zero value is UTF-8.
-type charset struct{ legacy encoding.Encoding }
+type charset struct{ nonUTF8 encoding.Encoding }
 
 // charsetOf returns the charset that a Content-Type names. The default is UTF-8.
 func charsetOf(contentType string) (charset, error) {
@@ -39,20 +39,20 @@ func charsetOf(contentType string) (charset, error) {
 
 func (c charset) decode(s string) string {
 	switch {
-	case c.legacy == nil && utf8.ValidString(s):
+	case c.nonUTF8 == nil && utf8.ValidString(s):
 		return s
-	case c.legacy == nil:
+	case c.nonUTF8 == nil:
 		return native.UTF8([]byte(s))
 	}
-	s, _ = c.legacy.NewDecoder().String(s) // cannot fail: invalid bytes become U+FFFD
+	s, _ = c.nonUTF8.NewDecoder().String(s) // cannot fail: invalid bytes become U+FFFD
 	return s
 }
 
 // encode converts s to the document's encoding. Unsupported characters become HTML character references.
 func (c charset) encode(s string) string {
-	if c.legacy != nil {
+	if c.nonUTF8 != nil {
 		// This cannot fail, because unsupported runes are escaped.
-		s, _ = encoding.HTMLEscapeUnsupported(c.legacy.NewEncoder()).String(s)
+		s, _ = encoding.HTMLEscapeUnsupported(c.nonUTF8.NewEncoder()).String(s)
 	}
 	return s
 }

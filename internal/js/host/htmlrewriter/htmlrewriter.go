@@ -100,18 +100,18 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 // session holds the state for rewriting one document.
 type session struct {
 	native.Opaque
-	vm          *js.VM
-	classes     *classes
-	charset     charset
-	rules       []*rule
-	read        goja.Callable // read(content, fill) passes the text of content to fill, and returns a promise
-	doc         *markup.Rewriter
-	hasNewInput bool // whether doc.Write or doc.Close was called since the last call of advance
+	vm           *js.VM
+	classes      *classes
+	charset      charset
+	rules        []*rule
+	readInserted goja.Callable // read(content, fill) passes the text of content to fill, and returns a promise
+	doc          *markup.Rewriter
+	hasNewInput  bool // whether doc.Write or doc.Close was called since the last call of advance
 
-	unit         *markup.Unit // the tag, text or comment that is being passed to handlers, or nil
-	object       goja.Value   // the JavaScript object for unit
-	called       int          // the number of handlers already called for unit
-	pendingReads []goja.Value // promises for streams and Responses that handlers inserted; awaited before advancing
+	unit           *markup.Unit // the tag, text or comment that is being passed to handlers, or nil
+	object         goja.Value   // the JavaScript object for unit
+	handlersCalled int          // the number of handlers already called for unit
+	pendingReads   []goja.Value // promises for streams and Responses that handlers inserted; awaited before advancing
 }
 
 func sessionOf(call goja.FunctionCall) *session {
@@ -121,7 +121,7 @@ func sessionOf(call goja.FunctionCall) *session {
 
 // open implements open(rules, contentType, read) for htmlrewriter.js. It returns a session that rewrites one document.
 func open(vm *js.VM, call goja.FunctionCall) goja.Value {
-	s := &session{vm: vm, classes: classesOf(vm), read: native.Callback(vm, "read", call.Argument(2))}
+	s := &session{vm: vm, classes: classesOf(vm), readInserted: native.Callback(vm, "read", call.Argument(2))}
 	var err error
 	if s.charset, err = charsetOf(native.Text(call.Argument(1))); err != nil {
 		vm.ThrowType("HTMLRewriter.transform: %v", err)
@@ -183,8 +183,8 @@ func (s *session) nextHandler() (handler goja.Callable, this goja.Value) {
 		return nil, nil
 	}
 
-	i := s.called
-	s.called++
+	i := s.handlersCalled
+	s.handlersCalled++
 	if s.unit.Kind == markup.EndTag {
 		if list, _ := s.unit.OnEndTag.([]goja.Callable); i < len(list) {
 			return list[i], goja.Undefined()
@@ -211,7 +211,7 @@ func (s *session) advance() {
 		s.vm.Throw(&js.LimitError{Kind: js.Body, Message: "HTMLRewriter: " + err.Error()})
 	}
 
-	s.called = 0
+	s.handlersCalled = 0
 	if s.unit != nil {
 		s.object = s.classes.wrapUnit(s)
 	}

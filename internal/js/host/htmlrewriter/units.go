@@ -77,7 +77,7 @@ func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 				vm.ThrowType("HTMLRewriter: %s must be called on its %s", name, shape.name)
 			}
 
-			v.check()
+			v.checkStillCurrent()
 			if result := method(v, call); result != nil {
 				return result
 			}
@@ -152,7 +152,7 @@ func insertMethod(insert func(*markup.Unit, *markup.Content)) func(*view, goja.F
 				fill(call.Argument(0))
 				return goja.Undefined()
 			})
-			if promise := native.Invoke(s.read, goja.Undefined(), obj, fillFunc); !native.Missing(promise) {
+			if promise := native.Invoke(s.readInserted, goja.Undefined(), obj, fillFunc); !native.Missing(promise) {
 				s.pendingReads = append(s.pendingReads, promise)
 			}
 		} else {
@@ -169,8 +169,8 @@ type view struct {
 	*markup.Unit
 }
 
-// check throws if the rewriter has moved on from the unit.
-func (v *view) check() {
+// checkStillCurrent throws if the rewriter has moved on from the unit.
+func (v *view) checkStillCurrent() {
 	if v.session.unit != v.Unit {
 		v.session.vm.ThrowType(
 			"HTMLRewriter: this %s is no longer valid: use it only in its handler, and await asynchronous work there",
@@ -201,7 +201,7 @@ func (v *view) Get(key string) goja.Value {
 		return nil
 	}
 
-	v.check()
+	v.checkStillCurrent()
 	rt := v.session.vm.Runtime()
 	switch key {
 	case "name", "tagName":
@@ -235,7 +235,7 @@ func (v *view) Get(key string) goja.Value {
 
 // Set implements [goja.DynamicObject].
 func (v *view) Set(key string, value goja.Value) bool {
-	v.check()
+	v.checkStillCurrent()
 	switch {
 	case v.Kind == markup.Element && key == "tagName", v.Kind == markup.EndTag && key == "name":
 		v.must(key, v.Rename(v.encode(value)))

@@ -44,7 +44,7 @@ var traitsByName = sync.OnceValue(func() map[string]traits {
 	)
 
 	const sections = "tbody tfoot thead"
-	for names, starts := range map[string]string{
+	for names, closingStartTags := range map[string]string{
 		"p": "address article aside blockquote center dd details dialog dir div dl dt fieldset figcaption figure footer form h1 h2 h3 h4 h5 h6 " +
 			"header hgroup hr li listing main menu nav ol p plaintext pre search section summary table ul xmp td th tr " + sections,
 		"head":             "body",
@@ -59,7 +59,7 @@ var traitsByName = sync.OnceValue(func() map[string]traits {
 		sections:           sections,
 	} {
 		set := map[string]bool{}
-		for name := range strings.FieldsSeq(starts) {
+		for name := range strings.FieldsSeq(closingStartTags) {
 			set[name] = true
 		}
 		setTrait(names, func(t *traits) { t.endedBy = set })
@@ -79,7 +79,7 @@ func contentNamespace(u *Unit) string {
 		case "mi", "mo", "mn", "ms", "mtext":
 			return htmlNS
 		case "annotation-xml":
-			if v, _ := u.Attribute("encoding"); lower(v) == "text/html" || lower(v) == "application/xhtml+xml" {
+			if v, _ := u.Attribute("encoding"); lowerASCII(v) == "text/html" || lowerASCII(v) == "application/xhtml+xml" {
 				return htmlNS
 			}
 		}

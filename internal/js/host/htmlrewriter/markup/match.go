@@ -11,12 +11,12 @@ import (
 // has the steps "ul" and "li.a". The bit sets own and within have one bit per step, numbered consecutively across the
 // selectors of all rules.
 type matches struct {
-	own      *big.Int       // steps that the element matches
-	within   *big.Int       // steps that the element or one of its ancestors matches
-	text     []int          // indexes of the rules that select text inside the element
-	comments []int          // indexes of the rules that select comments inside the element
-	children int            // number of child elements so far
-	ofType   map[string]int // the same by tag name; nil unless a selector needs it
+	ownSteps           *big.Int       // steps that the element matches
+	stepsWithAncestors *big.Int       // steps that the element or one of its ancestors matches
+	text               []int          // indexes of the rules that select text inside the element
+	comments           []int          // indexes of the rules that select comments inside the element
+	children           int            // number of child elements so far
+	ofType             map[string]int // the same by tag name; nil unless a selector needs it
 }
 
 // match tests u, a new child of parent, against all rules and returns u's matching state. Each selector step is
@@ -39,8 +39,8 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 
 	r.loadAttributes(u)
 
-	m := matches{own: r.emptySet, within: parent.within, text: parent.text, comments: parent.comments}
-	bit := -1
+	m := matches{ownSteps: r.emptySet, stepsWithAncestors: parent.stepsWithAncestors, text: parent.text, comments: parent.comments}
+	stepBit := -1
 	for i, rule := range r.rules {
 		if rule.Selector == nil {
 			continue
@@ -48,18 +48,18 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 
 		matched := false
 		for _, s := range rule.Selector.steps {
-			bit++
+			stepBit++
 			switch {
-			case s.combinator == '>' && parent.own.Bit(bit-1) == 0: // the parent does not match the previous step
-			case s.combinator == ' ' && parent.within.Bit(bit-1) == 0: // no ancestor matches it
+			case s.combinator == '>' && parent.ownSteps.Bit(stepBit-1) == 0: // the parent does not match the previous step
+			case s.combinator == ' ' && parent.stepsWithAncestors.Bit(stepBit-1) == 0: // no ancestor matches it
 			case !s.test(subject):
 			case s.last:
 				matched = true
 			default:
-				if m.own == r.emptySet {
-					m.own = new(big.Int)
+				if m.ownSteps == r.emptySet {
+					m.ownSteps = new(big.Int)
 				}
-				m.own.SetBit(m.own, bit, 1)
+				m.ownSteps.SetBit(m.ownSteps, stepBit, 1)
 			}
 		}
 
@@ -77,8 +77,8 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 		}
 	}
 
-	if m.own != r.emptySet {
-		m.within = new(big.Int).Or(m.within, m.own)
+	if m.ownSteps != r.emptySet {
+		m.stepsWithAncestors = new(big.Int).Or(m.stepsWithAncestors, m.ownSteps)
 	}
 	return m
 }

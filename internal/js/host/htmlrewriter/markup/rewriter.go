@@ -32,17 +32,17 @@ type Rewriter struct {
 	emptySet        *big.Int // shared by all elements that match no step; never modified
 	subject         subject  // reused for each element that is tested
 
-	in         scanner
-	retryToken token // a tag to process again after popping an element that the tag implicitly closes
-	textEnd    bool  // whether step must next return the empty Unit that marks the end of a text node
-	current    *Unit // returned by Next, and not yet written to the output
-	needsInput bool
-	ended      bool
+	in             scanner
+	retryToken     token // a tag to process again after popping an element that the tag implicitly closes
+	textEndPending bool  // whether step must next return the empty Unit that marks the end of a text node
+	current        *Unit // returned by Next, and not yet written to the output
+	needsInput     bool
+	ended          bool
 
-	stack  []frame        // the document, then the open elements
-	open   map[string]int // number of open elements by tag name
-	hidden int            // number of open elements whose content is being dropped
-	out    []byte
+	stack         []frame        // the document, then the open elements
+	openByName    map[string]int // number of open elements by tag name
+	droppingDepth int            // number of open elements whose content is being dropped
+	out           []byte
 }
 
 // frame is an entry of Rewriter.stack: an element that has started but not yet ended.
@@ -61,15 +61,15 @@ func New(rules []Rule, limit int64, decode func(string) string) *Rewriter {
 		decode:     decode,
 		emptySet:   new(big.Int),
 		in:         scanner{limit: limit},
-		open:       map[string]int{},
+		openByName: map[string]int{},
 		needsInput: true,
 	}
 
 	r.needsTypeCounts = slices.ContainsFunc(rules, func(rule Rule) bool {
-		return rule.Selector != nil && rule.Selector.ofType
+		return rule.Selector != nil && rule.Selector.countsByType
 	})
 	document := matches{
-		own: r.emptySet, within: r.emptySet, text: r.documentRules(Text), comments: r.documentRules(Comment),
+		ownSteps: r.emptySet, stepsWithAncestors: r.emptySet, text: r.documentRules(Text), comments: r.documentRules(Comment),
 	}
 	r.stack = []frame{{matches: document, namespace: htmlNS, childNamespace: htmlNS}}
 	return r
@@ -118,12 +118,12 @@ func (r *Rewriter) Take() []byte {
 // collect the output with Take.
 func (r *Rewriter) Next() (*Unit, error) {
 	if r.current != nil {
-		r.commit(r.current)
+		r.writeUnit(r.current)
 		r.current = nil
 	}
 
 	for !r.needsInput && !r.ended && len(r.out) < chunkSize {
-		u, err := r.step()
+		u, err := r.nextUnit()
 		switch {
 		case err != nil:
 			return nil, err
@@ -132,7 +132,7 @@ func (r *Rewriter) Next() (*Unit, error) {
 			r.current = u
 			return u, nil
 		default:
-			r.commit(u)
+			r.writeUnit(u)
 		}
 	}
 	return nil, nil //nolint:nilnil // nil means no unit
@@ -140,12 +140,12 @@ func (r *Rewriter) Next() (*Unit, error) {
 
 func (r *Rewriter) top() *frame { return &r.stack[len(r.stack)-1] }
 
-// step consumes a token or closes an element, and returns the resulting unit. The unit is nil if the token was copied
-// straight to the output or more input is needed.
-func (r *Rewriter) step() (u *Unit, err error) {
+// nextUnit consumes a token or closes an element, and returns the resulting unit. The unit is nil if the token was
+// copied straight to the output or more input is needed.
+func (r *Rewriter) nextUnit() (u *Unit, err error) {
 	top := r.top()
-	if r.textEnd {
-		r.textEnd = false
+	if r.textEndPending {
+		r.textEndPending = false
 		return &Unit{Kind: Text, Rules: top.text, Last: true}, nil
 	}
 
@@ -161,7 +161,7 @@ func (r *Rewriter) step() (u *Unit, err error) {
 	case t.raw == nil && !r.in.eof:
 		r.needsInput = true
 	case t.raw == nil && len(r.stack) > 1: // the input has ended with elements still open
-		u = r.pop(nil)
+		u = r.closeElement(nil)
 	case t.raw == nil:
 		r.ended = true
 		u = &Unit{Kind: End, Rules: r.documentRules(End)}
@@ -170,7 +170,7 @@ func (r *Rewriter) step() (u *Unit, err error) {
 	case t.kind == html.EndTagToken:
 		u = r.endTag(t)
 	case t.kind == html.TextToken && len(top.text) > 0:
-		r.textEnd = true
+		r.textEndPending = true
 		u = &Unit{Kind: Text, Rules: top.text, raw: t.raw}
 	case t.kind == html.CommentToken && string(t.raw) != "</>":
 		u = &Unit{Kind: Comment, Rules: top.comments, raw: t.raw}
@@ -185,14 +185,14 @@ func (r *Rewriter) step() (u *Unit, err error) {
 // startTag opens an element and returns its unit. If the tag implicitly closes the innermost element, startTag pops
 // that one instead, and leaves the tag for the next step.
 func (r *Rewriter) startTag(t token) (*Unit, error) {
-	name := lower(atom.String(tagName(t.raw)))
+	name := lowerASCII(atom.String(tagName(t.raw)))
 	top := r.top()
 	elementTraits := traitsByName()[name]
 	leavesForeignContent := top.childNamespace != htmlNS && elementTraits.breaksOut    // as in <svg><p>
 	impliesEndTag := top.namespace == htmlNS && traitsByName()[top.name].endedBy[name] // as in <li><li>
 	if leavesForeignContent || impliesEndTag {
 		r.retryToken = t
-		return r.pop(nil), nil
+		return r.closeElement(nil), nil
 	}
 
 	u := &Unit{
@@ -225,34 +225,34 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 	r.stack = append(r.stack, frame{
 		matches: m, name: name, namespace: u.Namespace, childNamespace: contentNamespace(u),
 	})
-	r.open[name]++
+	r.openByName[name]++
 	return u, nil
 }
 
 // endTag closes the innermost element. If the tag belongs to an outer element, it is left for the next step. An end tag
 // without an open element is copied to the output.
 func (r *Rewriter) endTag(t token) *Unit {
-	switch name := lower(atom.String(tagName(t.raw))); {
-	case r.open[name] == 0:
+	switch name := lowerASCII(atom.String(tagName(t.raw))); {
+	case r.openByName[name] == 0:
 		r.emit(t.raw)
 		return nil
 	case r.top().name != name:
 		r.retryToken = t
-		return r.pop(nil)
+		return r.closeElement(nil)
 	}
-	return r.pop(t.raw)
+	return r.closeElement(t.raw)
 }
 
-// pop closes the innermost open element. raw is its end tag, or nil if the end tag is implied. If a rule selected the
-// element, pop returns a Unit for the end tag; otherwise it copies raw to the output and returns nil.
-func (r *Rewriter) pop(raw []byte) *Unit {
+// closeElement closes the innermost open element. raw is its end tag, or nil if the end tag is implied. If a rule
+// selected the element, pop returns a Unit for the end tag; otherwise it copies raw to the output and returns nil.
+func (r *Rewriter) closeElement(raw []byte) *Unit {
 	name := r.top().name
 	start := r.top().start
 	*r.top() = frame{}
 	r.stack = r.stack[:len(r.stack)-1]
-	r.open[name]--
-	if r.open[name] == 0 {
-		delete(r.open, name)
+	r.openByName[name]--
+	if r.openByName[name] == 0 {
+		delete(r.openByName, name)
 	}
 
 	if start == nil {
@@ -260,8 +260,8 @@ func (r *Rewriter) pop(raw []byte) *Unit {
 		return nil
 	}
 
-	if start.emptied {
-		r.hidden--
+	if start.contentDropped {
+		r.droppingDepth--
 	}
 	return &Unit{
 		Kind: EndTag, Name: start.Name, Removed: start.Removed, OnEndTag: start.OnEndTag,
@@ -269,25 +269,25 @@ func (r *Rewriter) pop(raw []byte) *Unit {
 	}
 }
 
-// commit writes u to the output, including the caller's modifications and inserted content.
-func (r *Rewriter) commit(u *Unit) {
-	r.insert(u.before...)
+// writeUnit writes u to the output, including the caller's modifications and inserted content.
+func (r *Rewriter) writeUnit(u *Unit) {
+	r.emitContent(u.before...)
 	r.emit(u.markup())
 	if u.replacement != nil {
-		r.insert(u.replacement)
+		r.emitContent(u.replacement)
 	}
 	if u.Kind == End {
-		r.insert(u.appended...)
+		r.emitContent(u.appended...)
 	}
 
 	if u.Kind != Element || u.Void {
 		slices.Reverse(u.after)
-		r.insert(u.after...)
+		r.emitContent(u.after...)
 		return
 	}
 
 	slices.Reverse(u.prepend)
-	r.insert(u.prepend...)
+	r.emitContent(u.prepend...)
 	// Keep the start tag for its end tag, but release what has been written.
 	if len(u.Rules) > 0 {
 		u.raw = nil
@@ -298,20 +298,20 @@ func (r *Rewriter) commit(u *Unit) {
 		u.replacement = nil
 		r.top().start = u
 	}
-	if u.emptied {
-		r.hidden++
+	if u.contentDropped {
+		r.droppingDepth++
 	}
 }
 
 // emit writes p to the output, unless it is inside an element whose content is being dropped.
 func (r *Rewriter) emit(p []byte) {
-	if r.hidden == 0 {
+	if r.droppingDepth == 0 {
 		r.out = append(r.out, p...)
 	}
 }
 
-func (r *Rewriter) insert(list ...*Content) {
-	if r.hidden > 0 {
+func (r *Rewriter) emitContent(list ...*Content) {
+	if r.droppingDepth > 0 {
 		return
 	}
 	for _, c := range list {

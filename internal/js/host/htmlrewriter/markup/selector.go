@@ -22,8 +22,8 @@ const maxSelector = 4 << 10
 // sibling positions itself as elements open and close, because cascadia would need the document tree and would slow
 // down as the tree grows.
 type Selector struct {
-	steps  []step
-	ofType bool // whether the selector uses :first-of-type or :nth-of-type
+	steps        []step
+	countsByType bool // whether the selector uses :first-of-type or :nth-of-type
 }
 
 // step is a part of a selector between combinators, which CSS calls a compound selector. For example, "ul > li.a" has
@@ -94,7 +94,7 @@ func (s *Selector) parseCompound(text string) (test, error) {
 	for text != "" {
 		end := 1 + indexTopLevel(text[1:], ":.#[")
 		if text[0] == '[' || text[0] == '\\' {
-			end = unitLength(text)
+			end = tokenLength(text)
 			end += indexTopLevel(text[end:], ":.#[")
 		}
 
@@ -125,7 +125,7 @@ func (s *Selector) parseSimple(text string) (test, error) {
 
 	name, argument, hasArgument := strings.Cut(text, "(")
 	argument, closed := strings.CutSuffix(argument, ")")
-	name = lower(name)
+	name = lowerASCII(name)
 	switch {
 	case hasArgument && !closed:
 		return nil, fmt.Errorf("%s lacks a closing parenthesis", name)
@@ -143,7 +143,7 @@ func (s *Selector) parseSimple(text string) (test, error) {
 	if strings.HasSuffix(name, "-child") {
 		return func(e *subject) bool { return matchesPosition(e.child) }, err
 	}
-	s.ofType = true
+	s.countsByType = true
 	return func(e *subject) bool { return matchesPosition(e.childOfType) }, err
 }
 
@@ -172,7 +172,7 @@ var nthSyntax = sync.OnceValue(func() *regexp.Regexp {
 
 // parseNth parses the CSS notation an+b and returns a function that reports whether a position matches.
 func parseNth(text string) (func(int) bool, error) {
-	text = lower(strings.Trim(text, space))
+	text = lowerASCII(strings.Trim(text, space))
 	if keyword, ok := map[string]string{"odd": "2n+1", "even": "2n"}[text]; ok {
 		text = keyword
 	}
@@ -200,14 +200,14 @@ func parseNth(text string) (func(int) bool, error) {
 func indexTopLevel(text, chars string) int {
 	i := 0
 	for i < len(text) && strings.IndexByte(chars, text[i]) < 0 {
-		i += unitLength(text[i:])
+		i += tokenLength(text[i:])
 	}
 	return i
 }
 
-// unitLength returns the length in bytes of the CSS escape, quoted string or bracketed expression at the start of text.
-// It returns 1 if text starts with anything else.
-func unitLength(text string) int {
+// tokenLength returns the length in bytes of the CSS escape, quoted string or bracketed expression at the start of
+// text. It returns 1 if text starts with anything else.
+func tokenLength(text string) int {
 	switch c := text[0]; c {
 	case '\\':
 		digits := min(6, len(text)-1-len(strings.TrimLeft(text[1:], "0123456789abcdefABCDEF")))

@@ -15,13 +15,13 @@ type Attribute struct {
 	Name, Value string
 	// The attribute's source text is lead + key + rest: the preceding separator, the name as written, and the "=value"
 	// part.
-	lead, key, rest string
-	changed         bool
+	separator, writtenName, assignment string
+	changed                            bool
 }
 
-// lower converts the ASCII letters in s to lower case. Unlike strings.ToLower, it preserves all other bytes, including
-// invalid UTF-8.
-func lower(s string) string {
+// lowerASCII converts the ASCII letters in s to lower case. Unlike strings.ToLower, it preserves all other bytes,
+// including invalid UTF-8.
+func lowerASCII(s string) string {
 	if !strings.ContainsFunc(s, func(r rune) bool { return 'A' <= r && r <= 'Z' }) {
 		return s
 	}
@@ -57,8 +57,8 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 			return list, s
 		}
 
-		a := Attribute{lead: s[:len(s)-len(body)], key: body[:1+indexOrEnd(body[1:], space+"/>=")]}
-		s = body[len(a.key):]
+		a := Attribute{separator: s[:len(s)-len(body)], writtenName: body[:1+indexOrEnd(body[1:], space+"/>=")]}
+		s = body[len(a.writtenName):]
 		if v, ok := strings.CutPrefix(strings.TrimLeft(s, space), "="); ok {
 			v = strings.TrimLeft(v, space)
 			if v != "" && (v[0] == '"' || v[0] == '\'') {
@@ -67,11 +67,11 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 				a.Value = v[:indexOrEnd(v, space+">")]
 				v = v[len(a.Value):]
 			}
-			a.rest = s[:len(s)-len(v)]
+			a.assignment = s[:len(s)-len(v)]
 			s = v
 		}
 
-		a.Name = lower(a.key)
+		a.Name = lowerASCII(a.writtenName)
 		list = append(list, a)
 	}
 }
@@ -86,7 +86,7 @@ func (u *Unit) Attributes() []Attribute {
 
 // Attribute returns the value of the first attribute of that name.
 func (u *Unit) Attribute(name string) (value string, ok bool) {
-	if i := u.attributeIndex(lower(name)); i >= 0 {
+	if i := u.attributeIndex(lowerASCII(name)); i >= 0 {
 		return u.attributes[i].Value, true
 	}
 	return "", false
@@ -103,15 +103,15 @@ func (u *Unit) SetAttribute(name, value string) error {
 		return fmt.Errorf("%q is not an attribute name", name)
 	}
 
-	i := u.attributeIndex(lower(name))
+	i := u.attributeIndex(lowerASCII(name))
 	if i < 0 {
 		i = len(u.attributes)
-		u.attributes = append(u.attributes, Attribute{Name: lower(name), lead: " ", key: name})
+		u.attributes = append(u.attributes, Attribute{Name: lowerASCII(name), separator: " ", writtenName: name})
 	}
 
 	a := &u.attributes[i]
 	a.Value = value
-	a.rest = `="` + strings.ReplaceAll(value, `"`, "&quot;") + `"`
+	a.assignment = `="` + strings.ReplaceAll(value, `"`, "&quot;") + `"`
 	a.changed = true
 	u.changed = true
 	return nil
@@ -119,7 +119,7 @@ func (u *Unit) SetAttribute(name, value string) error {
 
 // RemoveAttribute removes all attributes of that name.
 func (u *Unit) RemoveAttribute(name string) {
-	name = lower(name)
+	name = lowerASCII(name)
 	for i, a := range u.Attributes() {
 		if a.Name == name && i+1 < len(u.attributes) {
 			// The next attribute gets a new predecessor. Mark it, so that Unit.startTag separates the two if necessary.
@@ -142,39 +142,39 @@ func (u *Unit) Rename(name string) error {
 		return fmt.Errorf("%q is not a tag name", name)
 	}
 
-	u.Name = lower(name)
+	u.Name = lowerASCII(name)
 	u.newName = name
 	u.changed = true
 	return nil
 }
 
-// startTag serializes a modified start tag. It adds spaces or empty quotes where adjacent parts of the tag would
-// otherwise be parsed as one attribute.
-func (u *Unit) startTag() []byte {
+// serializeStartTag serializes a modified start tag. It adds spaces or empty quotes where adjacent parts of the tag
+// would otherwise be parsed as one attribute.
+func (u *Unit) serializeStartTag() []byte {
 	b := append([]byte("<"), u.newName...)
 	if u.newName == "" {
 		b = append(b, tagName(u.raw)...)
 	}
 
-	previous := Attribute{rest: `""`} // behaves like a quoted value, after which anything may follow
+	previous := Attribute{assignment: `""`} // behaves like a quoted value, after which anything may follow
 	for _, a := range u.Attributes() {
 		switch {
-		case previous.rest == "" && a.key[0] == '=' && a.changed:
+		case previous.assignment == "" && a.writtenName[0] == '=' && a.changed:
 			b = append(b, `=""`...)
-		case previous.rest != "" && previous.Value == "" && !isQuoted(previous): // unquoted empty value, as in <a b=>
+		case previous.assignment != "" && previous.Value == "" && !isQuoted(previous): // unquoted empty value, as in <a b=>
 			b = append(b, `""`...)
 		}
 
-		if a.changed && (a.lead == "" || a.lead[0] == '/') {
+		if a.changed && (a.separator == "" || a.separator[0] == '/') {
 			b = append(b, ' ')
 		}
-		b = append(b, a.lead...)
-		b = append(b, a.key...)
-		b = append(b, a.rest...)
+		b = append(b, a.separator...)
+		b = append(b, a.writtenName...)
+		b = append(b, a.assignment...)
 		previous = a
 	}
 
-	if u.tail[0] == '/' && previous.rest != "" && !isQuoted(previous) {
+	if u.tail[0] == '/' && previous.assignment != "" && !isQuoted(previous) {
 		b = append(b, ' ')
 	}
 	return append(b, u.tail...)
@@ -182,7 +182,7 @@ func (u *Unit) startTag() []byte {
 
 // isQuoted reports whether the attribute has a value in quotes.
 func isQuoted(a Attribute) bool {
-	v := strings.TrimLeft(a.rest, space)
+	v := strings.TrimLeft(a.assignment, space)
 	v = strings.TrimLeft(strings.TrimPrefix(v, "="), space)
 	return v != "" && (v[0] == '"' || v[0] == '\'')
 }

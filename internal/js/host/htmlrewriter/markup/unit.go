@@ -55,7 +55,7 @@ type Unit struct {
 	before, after     []*Content // after is in reverse order
 	prepend, appended []*Content // prepend is in reverse order
 	replacement       *Content
-	emptied           bool // the element's original content is dropped
+	contentDropped    bool // the element's original content is dropped
 }
 
 // Before inserts content directly in front of the unit.
@@ -74,7 +74,7 @@ func (u *Unit) Append(c *Content) { u.appended = append(u.appended, c) }
 func (u *Unit) SetInnerContent(c *Content) {
 	u.prepend = []*Content{c}
 	u.appended = nil
-	u.emptied = true
+	u.contentDropped = true
 }
 
 // Replace replaces the unit, including its content, with c.
@@ -86,7 +86,7 @@ func (u *Unit) Replace(c *Content) {
 // Remove removes the unit, including its content.
 func (u *Unit) Remove() {
 	u.Removed = true
-	u.emptied = true
+	u.contentDropped = true
 	u.prepend = nil
 	u.appended = nil
 }
@@ -157,5 +157,5 @@ func (u *Unit) markup() []byte {
 	case u.Kind == EndTag:
 		return []byte("</" + u.newName + ">")
 	}
-	return u.startTag()
+	return u.serializeStartTag()
 }
