@@ -98,7 +98,7 @@ func (h Host) Eval(tb testing.TB, code string) (string, error) {
 	}
 	defer pool.Put(vm)
 
-	run := vm.Start(tb.Context(), 0, scope{h.Namespace})
+	run := vm.Start(tb.Context(), 0, scope{h.Namespace}) // hook 0 is test
 	defer run.End()
 	v, err := run.Wait()
 	if err != nil {

@@ -86,6 +86,7 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 		)
 	}
 
+	// Each kind is one bit, so this visits all of them.
 	for kind := markup.Element; kind <= markup.End; kind <<= 1 {
 		if name := names[kind]; name != "" {
 			if v := obj.Get(name); !native.Missing(v) {
@@ -166,7 +167,7 @@ func (s *session) run() goja.Value {
 
 		s.advance()
 		switch {
-		case s.unit != nil:
+		case s.unit != nil: // a unit for the handlers
 		case s.doc.Done():
 			return s.vm.Runtime().ToValue("done")
 		case s.doc.Hungry():

@@ -8,7 +8,7 @@ import (
 )
 
 // matches is the selector matching state of an open element. Selectors are matched one [step] at a time: "ul > li.a"
-// has the steps "ul" and "li.a". The bit sets own and within have one bit per step, numbered consecutively across the
+// has the steps "ul" and "li.a". The two bit sets have one bit per step, numbered consecutively across the
 // selectors of all rules.
 type matches struct {
 	ownSteps           *big.Int       // steps that the element matches
@@ -52,10 +52,10 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 			switch {
 			case s.combinator == '>' && parent.ownSteps.Bit(stepBit-1) == 0: // the parent does not match the previous step
 			case s.combinator == ' ' && parent.stepsWithAncestors.Bit(stepBit-1) == 0: // no ancestor matches it
-			case !s.test(subject):
+			case !s.test(subject): // the element itself does not match
 			case s.last:
 				matched = true
-			default:
+			default: // later steps may build on this one
 				if m.ownSteps == r.emptySet {
 					m.ownSteps = new(big.Int)
 				}

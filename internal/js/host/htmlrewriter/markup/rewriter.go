@@ -34,7 +34,7 @@ type Rewriter struct {
 
 	in             scanner
 	retryToken     token // a tag to process again after popping an element that the tag implicitly closes
-	textEndPending bool  // whether step must next return the empty Unit that marks the end of a text node
+	textEndPending bool  // nextUnit must return the empty Unit that ends a text node
 	current        *Unit // returned by Next, and not yet written to the output
 	needsInput     bool
 	ended          bool
@@ -152,7 +152,7 @@ func (r *Rewriter) nextUnit() (u *Unit, err error) {
 	t := r.retryToken
 	r.retryToken = token{}
 	if t.raw == nil {
-		if t, err = r.in.next(top.namespace != htmlNS); err != nil {
+		if t, err = r.in.next(top.namespace != htmlNS); err != nil { // CDATA is allowed only in SVG and MathML
 			return nil, err
 		}
 	}
@@ -172,7 +172,7 @@ func (r *Rewriter) nextUnit() (u *Unit, err error) {
 	case t.kind == html.TextToken && len(top.text) > 0:
 		r.textEndPending = true
 		u = &Unit{Kind: Text, Rules: top.text, raw: t.raw}
-	case t.kind == html.CommentToken && string(t.raw) != "</>":
+	case t.kind == html.CommentToken && string(t.raw) != "</>": // HTML ignores </>
 		u = &Unit{Kind: Comment, Rules: top.comments, raw: t.raw}
 	case t.kind == html.DoctypeToken:
 		u = &Unit{Kind: Doctype, Rules: r.documentRules(Doctype), raw: t.raw}
@@ -182,8 +182,8 @@ func (r *Rewriter) nextUnit() (u *Unit, err error) {
 	return u, nil
 }
 
-// startTag opens an element and returns its unit. If the tag implicitly closes the innermost element, startTag pops
-// that one instead, and leaves the tag for the next step.
+// startTag opens an element and returns its unit. If the tag implicitly closes the innermost element, startTag closes
+// that one instead, and leaves the tag for the next call of nextUnit.
 func (r *Rewriter) startTag(t token) (*Unit, error) {
 	name := lowerASCII(atom.String(tagName(t.raw)))
 	top := r.top()
@@ -229,8 +229,8 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 	return u, nil
 }
 
-// endTag closes the innermost element. If the tag belongs to an outer element, it is left for the next step. An end tag
-// without an open element is copied to the output.
+// endTag closes the innermost element. If the tag belongs to an outer element, it is left for the next call of
+// nextUnit. An end tag without an open element is copied to the output.
 func (r *Rewriter) endTag(t token) *Unit {
 	switch name := lowerASCII(atom.String(tagName(t.raw))); {
 	case r.openByName[name] == 0:
@@ -244,7 +244,7 @@ func (r *Rewriter) endTag(t token) *Unit {
 }
 
 // closeElement closes the innermost open element. raw is its end tag, or nil if the end tag is implied. If a rule
-// selected the element, pop returns a Unit for the end tag; otherwise it copies raw to the output and returns nil.
+// selected the element, it returns a Unit for the end tag; otherwise it copies raw to the output and returns nil.
 func (r *Rewriter) closeElement(raw []byte) *Unit {
 	name := r.top().name
 	start := r.top().start
@@ -280,6 +280,7 @@ func (r *Rewriter) writeUnit(u *Unit) {
 		r.emitContent(u.appended...)
 	}
 
+	// Without an end tag, the content inserted after u follows at once. It is stored in reverse order, as is u.prepend.
 	if u.Kind != Element || u.Void {
 		slices.Reverse(u.after)
 		r.emitContent(u.after...)

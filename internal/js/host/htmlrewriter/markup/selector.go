@@ -92,6 +92,7 @@ func (s *Selector) parseCompound(text string) (test, error) {
 
 	var tests []test
 	for text != "" {
+		// A simple selector extends to the start of the next one. Its first character, escape or bracket belongs to it.
 		end := 1 + indexTopLevel(text[1:], ":.#[")
 		if text[0] == '[' || text[0] == '\\' {
 			end = tokenLength(text)

@@ -13,8 +13,7 @@ const space = " \t\n\f\r"
 type Attribute struct {
 	// Name is in lower case. Value is as written, without quotes; character references are not decoded.
 	Name, Value string
-	// The attribute's source text is lead + key + rest: the preceding separator, the name as written, and the "=value"
-	// part.
+	// These three make up the attribute's source text. assignment is the "=value" part, or empty.
 	separator, writtenName, assignment string
 	changed                            bool
 }
@@ -41,8 +40,9 @@ func tagName(raw []byte) []byte {
 	return raw[:bytes.IndexAny(raw, space+"/>")]
 }
 
-// splitAttributes parses s, the part of a start tag after the name. The tokenizer does not report the source positions
-// of attributes, which are needed to copy unmodified attributes byte for byte.
+// splitAttributes parses s, the part of a start tag after the name. tail is what follows the last attribute, such as
+// "/>". The tokenizer does not report the source positions of attributes, which are needed to copy unmodified
+// attributes byte for byte.
 func splitAttributes(s string) (list []Attribute, tail string) {
 	indexOrEnd := func(s, stop string) int {
 		if i := strings.IndexAny(s, stop); i >= 0 {
@@ -122,7 +122,8 @@ func (u *Unit) RemoveAttribute(name string) {
 	name = lowerASCII(name)
 	for i, a := range u.Attributes() {
 		if a.Name == name && i+1 < len(u.attributes) {
-			// The next attribute gets a new predecessor. Mark it, so that Unit.startTag separates the two if necessary.
+			// The next attribute gets a new predecessor. Mark it, so that serializeStartTag separates the two if
+			// necessary.
 			u.attributes[i+1].changed = true
 		}
 	}
@@ -160,6 +161,7 @@ func (u *Unit) serializeStartTag() []byte {
 	for _, a := range u.Attributes() {
 		switch {
 		case previous.assignment == "" && a.writtenName[0] == '=' && a.changed:
+			// A name that starts with = would become the value of the previous attribute.
 			b = append(b, `=""`...)
 		case previous.assignment != "" && previous.Value == "" && !isQuoted(previous): // unquoted empty value, as in <a b=>
 			b = append(b, `""`...)
@@ -174,7 +176,7 @@ func (u *Unit) serializeStartTag() []byte {
 		previous = a
 	}
 
-	if u.tail[0] == '/' && previous.assignment != "" && !isQuoted(previous) {
+	if u.tail[0] == '/' && previous.assignment != "" && !isQuoted(previous) { // the slash would join an unquoted value
 		b = append(b, ' ')
 	}
 	return append(b, u.tail...)
