@@ -71,11 +71,11 @@ func (c *Collection) checkSchema() []error {
 	}
 
 	// Taking the schema from the cache compiles it if necessary.
-	s, err := documentSchemas.take(c.Schema)
+	s, err := documentSchemas.takeOrCompile(c.Schema)
 	if err != nil {
 		return []error{err}
 	}
-	documentSchemas.put(c.Schema, s)
+	documentSchemas.putBack(c.Schema, s)
 	return nil
 }
 

@@ -68,7 +68,7 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 	}
 	if len(uncovered) > 0 {
 		errs = append(errs, Invalid(
-			"cert", "", "does not cover %s, only %s", shorten(strings.Join(uncovered, ", ")), listCertificateNames(leaf),
+			"cert", "", "does not cover %s, only %s", truncateMessage(strings.Join(uncovered, ", ")), listCertificateNames(leaf),
 		))
 	}
 	return errs
@@ -113,16 +113,16 @@ func (d *Domain) normalizeCert() (*x509.Certificate, error) {
 				"",
 				"must start with the leaf certificate, followed by its issuers in order: number %d is %s, but number %d was signed by %s",
 				i+2,
-				shorten(cert.Subject.String()),
+				truncateMessage(cert.Subject.String()),
 				i+1,
-				shorten(chain[i].Issuer.String()),
+				truncateMessage(chain[i].Issuer.String()),
 			)
 		}
 		if err := chain[i].CheckSignatureFrom(cert); err != nil && !isObsoleteAlgorithm(err) {
 			return nil, Invalid(
 				"cert", "",
 				"must have each certificate signed by the next one: number %d, of %s, has not signed number %d: %s",
-				i+2, shorten(cert.Subject.String()), i+1, strings.TrimPrefix(err.Error(), "x509: "),
+				i+2, truncateMessage(cert.Subject.String()), i+1, strings.TrimPrefix(err.Error(), "x509: "),
 			)
 		}
 	}
@@ -247,7 +247,7 @@ func listCertificateNames(cert *x509.Certificate) string {
 	if len(all) == 0 {
 		return "nothing"
 	}
-	return shorten(strings.Join(all, ", "))
+	return truncateMessage(strings.Join(all, ", "))
 }
 
 // Leaf parses the first certificate of the chain. It returns nil if there is none, or if it is invalid.

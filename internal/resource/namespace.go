@@ -46,7 +46,7 @@ func (n *Namespace) Validate() error {
 	if n.Errors != "" && n.Errors != ErrorsJSON {
 		errs = append(errs, Invalid("errors", n.Errors, "must be json; omit the field to leave errors to Caddy"))
 	}
-	return errors.Join(append(errs, checkUse(&n.Use, nil)...)...)
+	return errors.Join(append(errs, normalizeSteps(&n.Use, nil)...)...)
 }
 
 // References implements [Object]. A namespace and the modules in its list `use` refer to each other, so one change

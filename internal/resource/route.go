@@ -75,7 +75,7 @@ func (r *Route) Validate() error {
 	r.Modules = withoutDuplicates(r.Modules)
 	r.Tags = withoutDuplicates(r.Tags)
 	errs := checkNameNamespaceAndTags(r.Name, r.Namespace, r.Tags)
-	errs = slices.Concat(errs, r.checkPaths(), r.checkSplit())
+	errs = slices.Concat(errs, r.checkPaths(), r.normalizeSplit())
 	errs = slices.Concat(errs, r.checkMethods(), r.checkHosts(), r.checkWhen(), r.checkRewrite())
 	if r.Service != "" {
 		errs = append(errs, checkName("service", r.Service))
@@ -88,7 +88,7 @@ func (r *Route) Validate() error {
 	for i, m := range r.Modules {
 		errs = append(errs, checkName(indexPath("modules", i), m))
 	}
-	return errors.Join(append(errs, checkUse(&r.Use, r)...)...)
+	return errors.Join(append(errs, normalizeSteps(&r.Use, r)...)...)
 }
 
 func (r *Route) checkForwardPrefix() []error {

@@ -10,8 +10,8 @@ import (
 
 // Limits of the field split.
 const (
-	maxShares = 32
-	maxWeight = 1_000_000
+	maxSplitEntries = 32
+	maxWeight       = 1_000_000
 )
 
 // Share is an entry of a route's split. As a [PolicyHolder], it has only the steps of that entry, which run between
@@ -95,8 +95,8 @@ func splitShape() shape {
 	return listShape(objectShape(map[string]shape{"service": anyName, "weight": intRangeShape(0, maxWeight), "use": steps}))
 }
 
-// checkSplit validates the field split. An empty list is the same as none.
-func (r *Route) checkSplit() []error {
+// normalizeSplit validates the field split. An empty list is the same as none.
+func (r *Route) normalizeSplit() []error {
 	if errs := normalizeOptionalJSON("split", &r.Split, MaxUseSize); errs != nil || r.Split == nil {
 		return errs
 	}
@@ -110,8 +110,8 @@ func (r *Route) checkSplit() []error {
 	case len(decoded) == 0:
 		r.Split = nil
 		return nil
-	case len(decoded) > maxShares:
-		return errorAt("split", "must not have more than %d entries", maxShares)
+	case len(decoded) > maxSplitEntries:
+		return errorAt("split", "must not have more than %d entries", maxSplitEntries)
 	case r.Service != "":
 		return errorAt("split", "cannot be combined with service: remove that, and list %s in split", r.Service)
 	}
@@ -123,12 +123,12 @@ func (r *Route) checkSplit() []error {
 
 	total := 0
 	for i, entry := range r.splitEntries() {
-		at := indexPath("split", i)
+		entryPath := indexPath("split", i)
 		total += entry.Weight
 		if decoded[i].(map[string]any)["weight"] == nil {
-			errs = append(errs, errorAt(at+".weight", "is required")...)
+			errs = append(errs, errorAt(entryPath+".weight", "is required")...)
 		}
-		errs = append(errs, entry.check(at)...)
+		errs = append(errs, entry.check(entryPath)...)
 	}
 	if errs == nil && total == 0 {
 		return errorAt("split", "needs a weight above 0")

@@ -34,11 +34,11 @@ func (c *Collection) Check(doc *Document) error {
 		return nil
 	}
 
-	s, err := documentSchemas.take(c.Schema)
+	s, err := documentSchemas.takeOrCompile(c.Schema)
 	if err != nil {
 		return err
 	}
-	defer documentSchemas.put(c.Schema, s)
+	defer documentSchemas.putBack(c.Schema, s)
 	return s.check(doc.Data)
 }
 
@@ -74,8 +74,8 @@ type schemaPool struct {
 	idle map[string][]*schema
 	size int // the total length of the idle schemas' JSON
 
-	forRequests bool // the schemas are for requests, not documents
-	ecma        bool // their patterns have the syntax of ECMAScript
+	forRequests  bool // the schemas are for requests, not documents
+	ecmaPatterns bool // their patterns have the syntax of ECMAScript
 }
 
 // documentSchemas saves compiling the schema of a collection for each document.
@@ -83,12 +83,12 @@ type schemaPool struct {
 //nolint:gochecknoglobals // what it holds follows from its keys alone
 var documentSchemas schemaPool
 
-// take returns an idle compiled schema, or compiles a new one. The caller gives it back with put.
-func (p *schemaPool) take(raw json.RawMessage) (*schema, error) {
+// takeOrCompile returns an idle compiled schema, or compiles a new one. The caller gives it back with put.
+func (p *schemaPool) takeOrCompile(raw json.RawMessage) (*schema, error) {
 	if s := p.takeIdle(raw); s != nil {
 		return s, nil
 	}
-	return compileSchema(raw, p.forRequests, p.ecma)
+	return compileSchema(raw, p.forRequests, p.ecmaPatterns)
 }
 
 // takeIdle removes a compiled schema from the pool and returns it, or returns nil if there is none.
@@ -109,8 +109,8 @@ func (p *schemaPool) takeIdle(raw json.RawMessage) *schema {
 	return s
 }
 
-// put adds a compiled schema to the pool. If the pool is full, it is emptied first.
-func (p *schemaPool) put(raw json.RawMessage, s *schema) {
+// putBack adds a compiled schema to the pool. If the pool is full, it is emptied first.
+func (p *schemaPool) putBack(raw json.RawMessage, s *schema) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -124,7 +124,7 @@ func (p *schemaPool) put(raw json.RawMessage, s *schema) {
 
 // compileSchema compiles a schema. With ecma, patterns have the syntax of ECMAScript. Errors are joined *FieldError
 // values that say where the schema is invalid.
-func compileSchema(raw json.RawMessage, forRequests, ecma bool) (s *schema, err error) {
+func compileSchema(raw json.RawMessage, forRequests, ecmaPatterns bool) (s *schema, err error) {
 	defer func() {
 		// The library gets untrusted input, and may be called on the goroutine of a script. A spent budget panics too.
 		r := recover()
@@ -149,12 +149,12 @@ func compileSchema(raw json.RawMessage, forRequests, ecma bool) (s *schema, err 
 		return nil, Invalid("schema", "", "must be a JSON Schema: an object, true or false")
 	}
 
-	s = &schema{budget: &costBudget{left: maxSteps}}
+	s = &schema{budget: &costBudget{left: maxWorkSteps}}
 	compiler := jsonschema.NewCompiler()
 	compiler.DefaultDraft(jsonschema.Draft2020)
 	compiler.UseLoader(noLoader{})
-	compiler.UseRegexpEngine(s.budget.compile)
-	if ecma {
+	compiler.UseRegexpEngine(s.budget.compileRE2)
+	if ecmaPatterns {
 		compiler.UseRegexpEngine(s.budget.compileECMAScript)
 	}
 	compiler.AssertFormat()
@@ -230,7 +230,7 @@ func (s *schema) check(data json.RawMessage) (err error) {
 		}
 	}()
 
-	s.budget.left = maxSteps
+	s.budget.left = maxWorkSteps
 	return dataErrors(doc, s.compiled.Validate(doc))
 }
 

@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// maxSteps limits the cost of compiling a schema, and that of checking one document. A step is about a microsecond.
-	maxSteps = 1 << 20
+	// maxWorkSteps limits the cost of compiling a schema, and that of checking one document. A step is about a
+	// microsecond.
+	maxWorkSteps = 1 << 20
 	// matchCostPerStep converts the cost of matching a regular expression into steps. That cost is the length of the
 	// text times the size of the program.
 	matchCostPerStep = 128
@@ -44,7 +45,7 @@ func newCostMeter(c *jsonschema.CompilerContext, obj map[string]any, budget *cos
 		}
 	}
 	if _, ok := obj["enum"]; ok {
-		meter.enum = takeEnum(c)
+		meter.enum = extractEnum(c)
 	}
 	return meter
 }
@@ -57,8 +58,8 @@ func (m *costMeter) Validate(c *jsonschema.ValidatorContext, v any) {
 	}
 }
 
-// compile is a [jsonschema.RegexpEngine].
-func (b *costBudget) compile(pattern string) (jsonschema.Regexp, error) {
+// compileRE2 is a [jsonschema.RegexpEngine].
+func (b *costBudget) compileRE2(pattern string) (jsonschema.Regexp, error) {
 	re, err := compileRegexpWithCost(pattern, func(n int) { b.spend(n, pattern) })
 	if err != nil {
 		return nil, err

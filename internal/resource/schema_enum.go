@@ -25,9 +25,9 @@ type notInEnum struct {
 	text string
 }
 
-// takeEnum removes the enum from the schema that is being compiled, and returns a faster replacement, or nil if there
-// is no enum.
-func takeEnum(c *jsonschema.CompilerContext) *enum {
+// extractEnum removes the enum from the schema that is being compiled, and returns a faster replacement, or nil if
+// there is no enum.
+func extractEnum(c *jsonschema.CompilerContext) *enum {
 	s := c.Enqueue(nil) // the schema itself
 	if s.Enum == nil {
 		return nil

@@ -11,8 +11,8 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 )
 
-// maxText is the maximum length of a message that quotes parts of a schema, in bytes.
-const maxText = 500
+// maxMessageLength is the maximum length of a message that quotes parts of a schema, in bytes.
+const maxMessageLength = 500
 
 // errorFormatter turns the validation errors of the JSON Schema library into field errors for users.
 type errorFormatter struct {
@@ -26,30 +26,30 @@ type errorFormatter struct {
 func (f *errorFormatter) format(e *jsonschema.ValidationError) []*FieldError {
 	switch k := e.ErrorKind.(type) {
 	case *kind.Required:
-		return f.forMembers(e, k.Missing, "is required")
+		return f.memberErrors(e, k.Missing, "is required")
 	case *kind.Dependency:
-		return f.forMembers(e, k.Missing, "is required with "+k.Prop)
+		return f.memberErrors(e, k.Missing, "is required with "+k.Prop)
 	case *kind.DependentRequired:
-		return f.forMembers(e, k.Missing, "is required with "+k.Prop)
+		return f.memberErrors(e, k.Missing, "is required with "+k.Prop)
 	case *kind.AdditionalProperties:
-		return f.forMembers(e, k.Properties, "is not a property that the schema allows")
+		return f.memberErrors(e, k.Properties, "is not a property that the schema allows")
 	case *kind.PropertyNames:
-		return f.forMembers(e, []string{k.Property}, "has a name that the schema does not allow")
+		return f.memberErrors(e, []string{k.Property}, "has a name that the schema does not allow")
 	case *kind.AnyOf:
-		return f.forAlternatives(e, "must match one of the schemas under anyOf")
+		return f.alternativesError(e, "must match one of the schemas under anyOf")
 	case *kind.OneOf:
 		if len(k.Subschemas) > 1 {
-			return f.single(e, fmt.Sprintf(
+			return f.singleError(e, fmt.Sprintf(
 				"must match only one of the schemas under oneOf, but matches numbers %d and %d",
 				k.Subschemas[0],
 				k.Subschemas[1],
 			))
 		}
-		return f.forAlternatives(e, "must match one of the schemas under oneOf")
+		return f.alternativesError(e, "must match one of the schemas under oneOf")
 	}
 
 	if text := describeProblem(e.ErrorKind); text != "" {
-		return f.single(e, text)
+		return f.singleError(e, text)
 	}
 
 	var errs []*FieldError
@@ -57,7 +57,7 @@ func (f *errorFormatter) format(e *jsonschema.ValidationError) []*FieldError {
 		errs = append(errs, f.format(cause)...)
 	}
 	if len(errs) == 0 {
-		return f.single(e, "does not match the schema ("+strings.Join(e.ErrorKind.KeywordPath(), "/")+")")
+		return f.singleError(e, "does not match the schema ("+strings.Join(e.ErrorKind.KeywordPath(), "/")+")")
 	}
 	return errs
 }
@@ -66,13 +66,13 @@ func (f *errorFormatter) pathOf(e *jsonschema.ValidationError) string {
 	return valuePath(f.doc, f.root, append(slices.Clone(f.base), e.InstanceLocation...))
 }
 
-// single returns one error with the given text, for the value that e is about.
-func (f *errorFormatter) single(e *jsonschema.ValidationError, text string) []*FieldError {
+// singleError returns one error with the given text, for the value that e is about.
+func (f *errorFormatter) singleError(e *jsonschema.ValidationError, text string) []*FieldError {
 	return []*FieldError{Invalid(f.pathOf(e), "", "%s", text)}
 }
 
-// forMembers returns an error with the given text for each named member of the object that e is about.
-func (f *errorFormatter) forMembers(e *jsonschema.ValidationError, names []string, text string) []*FieldError {
+// memberErrors returns an error with the given text for each named member of the object that e is about.
+func (f *errorFormatter) memberErrors(e *jsonschema.ValidationError, names []string, text string) []*FieldError {
 	var errs []*FieldError
 	for _, name := range names {
 		errs = append(errs, Invalid(f.pathOf(e)+memberSelector(name), "", "%s", text))
@@ -80,8 +80,8 @@ func (f *errorFormatter) forMembers(e *jsonschema.ValidationError, names []strin
 	return errs
 }
 
-// forAlternatives returns one error that summarizes how a value fails each alternative of anyOf or enumShape.
-func (f *errorFormatter) forAlternatives(e *jsonschema.ValidationError, text string) []*FieldError {
+// alternativesError returns one error that summarizes how a value fails each alternative of anyOf or enumShape.
+func (f *errorFormatter) alternativesError(e *jsonschema.ValidationError, text string) []*FieldError {
 	path := f.pathOf(e)
 	var reasons, types []string
 	for _, cause := range e.Causes {
@@ -97,12 +97,12 @@ func (f *errorFormatter) forAlternatives(e *jsonschema.ValidationError, text str
 	}
 
 	if len(reasons) > 0 && f.failsOnlyByType(e) {
-		return f.single(e, "must be "+describeTypes(types))
+		return f.singleError(e, "must be "+describeTypes(types))
 	}
 	if len(reasons) > 0 {
 		text += ": " + strings.Join(reasons, "; ")
 	}
-	return f.single(e, shorten(text))
+	return f.singleError(e, truncateMessage(text))
 }
 
 // failsOnlyByType reports whether a value fails all alternatives because of its own type.
@@ -126,11 +126,11 @@ func describeProblem(k jsonschema.ErrorKind) string {
 		return "must be " + describeValues([]any{k.Want})
 	case *kind.Format:
 		if k.Want == "regex" { // such values are parts of schemas, and not confidential
-			return shorten(fmt.Sprintf("must be a regular expression: %s", k.Err))
+			return truncateMessage(fmt.Sprintf("must be a regular expression: %s", k.Err))
 		}
-		return shorten("must have the format " + k.Want)
+		return truncateMessage("must have the format " + k.Want)
 	case *kind.Pattern:
-		return shorten("must match the pattern " + k.Want)
+		return truncateMessage("must match the pattern " + k.Want)
 	case *kind.MinLength:
 		return fmt.Sprintf("must have at least %s, not %d", pluralize(k.Want, "character"), k.Got)
 	case *kind.MaxLength:
@@ -199,12 +199,12 @@ func describeTypes(types []string) string {
 	return strings.Join(names[:len(names)-1], ", ") + " or " + names[len(names)-1]
 }
 
-// describeValues lists the values that an enum or a const allows, as far as they fit into maxText.
+// describeValues lists the values that an enum or a const allows, as far as they fit into maxMessageLength.
 func describeValues(want []any) string {
 	var texts []string
 	size := 0
 	for _, v := range want {
-		if size > maxText {
+		if size > maxMessageLength {
 			break
 		}
 		text, err := PlainJSON(v)
@@ -215,15 +215,15 @@ func describeValues(want []any) string {
 		size += len(text)
 	}
 	if len(texts) == 1 {
-		return shorten(texts[0])
+		return truncateMessage(texts[0])
 	}
-	return shorten("one of " + strings.Join(texts, ", "))
+	return truncateMessage("one of " + strings.Join(texts, ", "))
 }
 
 // formatNumber formats a numeric limit of a schema.
 func formatNumber(n *big.Rat) string {
 	if n.IsInt() {
-		return shorten(n.Num().String())
+		return truncateMessage(n.Num().String())
 	}
 	f, _ := n.Float64()
 	return strconv.FormatFloat(f, 'g', -1, 64)
@@ -236,10 +236,10 @@ func pluralize(n int, noun string) string {
 	return strconv.Itoa(n) + " " + noun + "s"
 }
 
-// shorten truncates text to maxText bytes, and marks the cut with an ellipsis.
-func shorten(text string) string {
-	if len(text) <= maxText {
+// truncateMessage truncates text to maxMessageLength bytes, and marks the cut with an ellipsis.
+func truncateMessage(text string) string {
+	if len(text) <= maxMessageLength {
 		return text
 	}
-	return strings.ToValidUTF8(text[:maxText], "") + "…"
+	return strings.ToValidUTF8(text[:maxMessageLength], "") + "…"
 }

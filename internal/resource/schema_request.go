@@ -22,7 +22,7 @@ const (
 //nolint:gochecknoglobals // what they hold follows from their keys alone
 var (
 	requestSchemas = schemaPool{forRequests: true}
-	ecmaSchemas    = schemaPool{forRequests: true, ecma: true}
+	ecmaSchemas    = schemaPool{forRequests: true, ecmaPatterns: true}
 )
 
 // RequestSchema is a JSON Schema for a part of a request. It is safe for concurrent use.
@@ -39,21 +39,21 @@ func NewRequestSchema(raw json.RawMessage, ecma bool) (*RequestSchema, error) {
 		r.pool = &ecmaSchemas
 	}
 
-	s, err := r.pool.take(raw)
+	s, err := r.pool.takeOrCompile(raw)
 	if err != nil {
 		return nil, err
 	}
-	r.pool.put(raw, s)
+	r.pool.putBack(raw, s)
 	return r, nil
 }
 
 // Check returns the places where data does not match, as joined *FieldError values whose fields begin with "data".
 func (r *RequestSchema) Check(data json.RawMessage) error {
-	s, err := r.pool.take(r.raw)
+	s, err := r.pool.takeOrCompile(r.raw)
 	if err != nil {
 		return err
 	}
-	defer r.pool.put(r.raw, s)
+	defer r.pool.putBack(r.raw, s)
 	return s.check(data)
 }
 
@@ -70,7 +70,7 @@ func CheckECMAScriptPattern(pattern string) error {
 // backreferences, \u and large repeat counts, and its \s matches only ASCII.
 func (b *costBudget) compileECMAScript(pattern string) (jsonschema.Regexp, error) {
 	if !strings.Contains(pattern, `\s`) && !strings.Contains(pattern, `\S`) {
-		if re, err := b.compile(pattern); err == nil {
+		if re, err := b.compileRE2(pattern); err == nil {
 			return re, nil
 		}
 	}

@@ -412,7 +412,7 @@ func TestCompiledSchemas(t *testing.T) {
 	var m schemaPool
 	raw := []byte(`{"type":"string"}`)
 	take := func() *schema {
-		s, err := m.take(raw)
+		s, err := m.takeOrCompile(raw)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -423,13 +423,13 @@ func TestCompiledSchemas(t *testing.T) {
 	if first == second || first.budget == second.budget {
 		t.Error("two checks have one schema")
 	}
-	m.put(raw, first)
+	m.putBack(raw, first)
 	if again := take(); again != first {
 		t.Error("it is compiled again")
 	}
 
 	for range 2*maxPoolSize/len(raw) + 1 {
-		m.put(raw, second)
+		m.putBack(raw, second)
 	}
 	if m.size > maxPoolSize || m.size != len(m.idle[string(raw)])*len(raw) {
 		t.Errorf("%d schemas are kept, counted as %d bytes", len(m.idle[string(raw)]), m.size)

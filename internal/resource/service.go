@@ -96,15 +96,15 @@ func (s *Service) Validate() error {
 		}
 	}
 
-	errs = append(errs, checkUse(&s.Use, nil)...)
+	errs = append(errs, normalizeSteps(&s.Use, nil)...)
 	errs = append(errs, s.checkAltNames()...)
 	errs = append(errs, s.checkIdentityHeaders()...)
 	errs = append(errs, s.checkInstances(), s.checkSockets())
-	return errors.Join(slices.Concat(errs, s.checkProxy(), s.checkRetryOn(), s.checkAuth(), s.checkDiscovery())...)
+	return errors.Join(slices.Concat(errs, s.checkProxy(), s.normalizeRetryOn(), s.checkAuth(), s.checkDiscovery())...)
 }
 
-// checkRetryOn validates `retryOn`, and sorts it if it is valid.
-func (s *Service) checkRetryOn() (errs []error) {
+// normalizeRetryOn validates `retryOn`, and sorts it if it is valid.
+func (s *Service) normalizeRetryOn() (errs []error) {
 	for i, status := range s.RetryOn {
 		if status < 400 || status > 599 {
 			errs = append(errs, Invalid(

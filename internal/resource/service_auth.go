@@ -131,7 +131,7 @@ func (s *Service) checkAuth() (errs []error) {
 	switch {
 	case s.ClientCertificate == "":
 	case checkName("", s.ClientCertificate) != nil:
-		errs = errorAt("clientCertificate", notAName)
+		errs = errorAt("clientCertificate", secretNameProblem)
 	case !slices.ContainsFunc(s.URLs, usesTLS):
 		errs = errorAt("clientCertificate", "has no effect: none of urls begins with https or wss")
 	}
@@ -151,14 +151,14 @@ func (s *Service) checkAuth() (errs []error) {
 	return append(errs, credentialShape().check("credential", members)...)
 }
 
-const notAName = "must be the name of a secret, not its value"
+const secretNameProblem = "must be the name of a secret, not its value"
 
 func credentialShape() shape {
 	return objectShape(map[string]shape{
 		"header": stringShape(credentialHeaderProblem),
 		"secret": {schema: jsonSchema{"type": "string"}, check: func(at string, v any) []error {
 			if name, _ := v.(string); checkName("", name) != nil {
-				return errorAt(at, notAName)
+				return errorAt(at, secretNameProblem)
 			}
 			return nil
 		}},

@@ -22,7 +22,7 @@ func (s *Service) checkDiscovery() (errs []error) {
 		return []error{Invalid("discovery", s.Discovery, "must be %s or %s", DiscoveryDNS, DiscoverySRV)}
 	}
 
-	hostNames := 0
+	urlsWithHostName := 0
 	for i, raw := range s.URLs {
 		u, err := url.Parse(raw)
 		if err != nil {
@@ -31,7 +31,7 @@ func (s *Service) checkDiscovery() (errs []error) {
 		if _, err := netip.ParseAddr(u.Hostname()); err == nil {
 			continue
 		}
-		hostNames++
+		urlsWithHostName++
 		if s.Discovery == DiscoverySRV && u.Port() != "" {
 			errs = append(errs, Invalid(
 				indexPath("urls", i), raw, "must not have a port with discovery srv: the SRV records supply it",
@@ -39,7 +39,7 @@ func (s *Service) checkDiscovery() (errs []error) {
 		}
 	}
 
-	if hostNames == 0 && len(s.URLs) > 0 {
+	if urlsWithHostName == 0 && len(s.URLs) > 0 {
 		errs = append(errs, Invalid("discovery", "", "has no effect: all urls have IP addresses instead of names"))
 	}
 	return errs

@@ -73,7 +73,7 @@ func (s *Service) checkIdentityHeaders() []error {
 		}
 
 		claim, _ := members[name].(string)
-		if isCustomHeader(claim) && !isCustomHeader(name) {
+		if hasXPrefix(claim) && !hasXPrefix(name) {
 			errs = append(errs, errorAt(field, "has the header and the claim swapped: write %s: %s", claim, name)...)
 		}
 		setBy[header] = field
@@ -81,7 +81,7 @@ func (s *Service) checkIdentityHeaders() []error {
 	return errs
 }
 
-func isCustomHeader(name string) bool { return strings.HasPrefix(strings.ToLower(name), "x-") }
+func hasXPrefix(name string) bool { return strings.HasPrefix(strings.ToLower(name), "x-") }
 
 // identityHeadersShape returns the shape of `identityHeaders`, whose entries are a claim's name or {claim, join}.
 func identityHeadersShape() shape {

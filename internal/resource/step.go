@@ -209,9 +209,9 @@ var (
 	canonicalUses memoize.Table[bool]
 )
 
-// checkUse brings a list `use` into canonical form, and validates it as far as that is possible without the policies.
-// An empty list is the same as none. route is nil for the list of a service or a namespace.
-func checkUse(use *json.RawMessage, route *Route) []error {
+// normalizeSteps brings a list `use` into canonical form, and validates it as far as that is possible without the
+// policies. An empty list is the same as none. route is nil for the list of a service or a namespace.
+func normalizeSteps(use *json.RawMessage, route *Route) []error {
 	if errs := normalizeUseCached(use); errs != nil {
 		return errs
 	}
