@@ -125,7 +125,7 @@ func (r *Route) normalizeSplit() []error {
 	for i, entry := range r.splitEntries() {
 		entryPath := indexPath("split", i)
 		total += entry.Weight
-		if decoded[i].(map[string]any)["weight"] == nil {
+		if decoded[i].(map[string]any)["weight"] == nil { // a missing weight and 0 differ only in the JSON
 			errs = append(errs, errorAt(entryPath+".weight", "is required")...)
 		}
 		errs = append(errs, entry.check(entryPath)...)

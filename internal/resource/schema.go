@@ -122,8 +122,9 @@ func (p *schemaPool) putBack(raw json.RawMessage, s *schema) {
 	p.idle[string(raw)] = append(p.idle[string(raw)], s)
 }
 
-// compileSchema compiles a schema. With ecma, patterns have the syntax of ECMAScript. Errors are joined *FieldError
-// values that say where the schema is invalid.
+// compileSchema compiles a schema, and attaches a budget that limits the work of compiling it and of each check.
+// forRequests makes the formats stricter. With ecmaPatterns, patterns have the syntax of ECMAScript. Errors are joined
+// *FieldError values that say where the schema is invalid.
 func compileSchema(raw json.RawMessage, forRequests, ecmaPatterns bool) (s *schema, err error) {
 	defer func() {
 		// The library gets untrusted input, and may be called on the goroutine of a script. A spent budget panics too.
@@ -163,7 +164,7 @@ func compileSchema(raw json.RawMessage, forRequests, ecmaPatterns bool) (s *sche
 	compiler.RegisterVocabulary(&jsonschema.Vocabulary{
 		URL: "dgate:///steps",
 		Compile: func(c *jsonschema.CompilerContext, obj map[string]any) (jsonschema.SchemaExt, error) {
-			tightenFormat(c.Enqueue(nil), forRequests)
+			tightenFormat(c.Enqueue(nil), forRequests) // Enqueue(nil) is the object being compiled
 			return newCostMeter(c, obj, s.budget), nil
 		},
 	})
@@ -219,6 +220,7 @@ func (s *schema) check(data json.RawMessage) (err error) {
 		return Invalid("data", "", "must be JSON: %s", err)
 	}
 
+	// The budget stops a check that takes too long by panicking.
 	defer func() {
 		r := recover()
 		if r == nil {

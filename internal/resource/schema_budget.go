@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// maxWorkSteps limits the cost of compiling a schema, and that of checking one document. A step is about a
-	// microsecond.
+	// maxWorkSteps limits the cost of compiling a schema, and that of checking one document. A step is the unit of that
+	// cost, about a microsecond, and has nothing to do with the steps of a route.
 	maxWorkSteps = 1 << 20
 	// matchCostPerStep converts the cost of matching a regular expression into steps. That cost is the length of the
 	// text times the size of the program.

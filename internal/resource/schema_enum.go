@@ -46,7 +46,7 @@ func extractEnum(c *jsonschema.CompilerContext) *enum {
 		}
 		text, _ := PlainJSON(v) // it comes from JSON
 		e.others = append(e.others, v)
-		e.cost += 1 + len(text)/16
+		e.cost += 1 + len(text)/16 // a step for each 16 bytes
 	}
 	return e
 }

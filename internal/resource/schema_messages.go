@@ -52,6 +52,7 @@ func (f *errorFormatter) format(e *jsonschema.ValidationError) []*FieldError {
 		return f.singleError(e, text)
 	}
 
+	// This error only groups others, as those of $ref and allOf do.
 	var errs []*FieldError
 	for _, cause := range e.Causes {
 		errs = append(errs, f.format(cause)...)
@@ -80,7 +81,7 @@ func (f *errorFormatter) memberErrors(e *jsonschema.ValidationError, names []str
 	return errs
 }
 
-// alternativesError returns one error that summarizes how a value fails each alternative of anyOf or enumShape.
+// forAlternatives returns one error that summarizes how a value fails each alternative of anyOf or oneOf.
 func (f *errorFormatter) alternativesError(e *jsonschema.ValidationError, text string) []*FieldError {
 	path := f.pathOf(e)
 	var reasons, types []string
@@ -96,6 +97,7 @@ func (f *errorFormatter) alternativesError(e *jsonschema.ValidationError, text s
 		reasons = append(reasons, fmt.Sprintf("(%d) %s", len(reasons)+1, strings.Join(parts, ", ")))
 	}
 
+	// If only the type is wrong, "must be a string or null" says it all.
 	if len(reasons) > 0 && f.failsOnlyByType(e) {
 		return f.singleError(e, "must be "+describeTypes(types))
 	}

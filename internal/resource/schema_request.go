@@ -62,6 +62,7 @@ func MemberField(parent, name string) string { return parent + memberSelector(na
 
 // CheckECMAScriptPattern returns an error if a request schema with ECMAScript patterns could not compile pattern.
 func CheckECMAScriptPattern(pattern string) error {
+	// The budget is practically unlimited.
 	_, err := (&costBudget{left: 1 << 30}).compileECMAScript(pattern)
 	return err
 }
@@ -75,6 +76,7 @@ func (b *costBudget) compileECMAScript(pattern string) (jsonschema.Regexp, error
 		}
 	}
 
+	// Fall back to the backtracking engine.
 	if len(pattern) > maxECMAScriptPattern {
 		return nil, fmt.Errorf("it is longer than %d bytes", maxECMAScriptPattern)
 	}

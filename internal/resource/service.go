@@ -96,6 +96,7 @@ func (s *Service) Validate() error {
 		}
 	}
 
+	// nil says that the steps are not those of a route.
 	errs = append(errs, normalizeSteps(&s.Use, nil)...)
 	errs = append(errs, s.checkAltNames()...)
 	errs = append(errs, s.checkIdentityHeaders()...)
@@ -131,7 +132,7 @@ func urlProblem(raw string) string {
 	}
 
 	switch strings.ToLower(u.Scheme) {
-	case "http", "https", "h2c", "ws", "wss":
+	case "http", "https", "h2c", "ws", "wss": // checked below
 	case "unix":
 		if SocketOf(raw) == "" {
 			return "must have only the absolute path of a socket, as in unix:/run/app.sock"

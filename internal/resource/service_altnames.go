@@ -46,7 +46,7 @@ func (s *Service) checkAltNames() (errs []error) {
 
 	for i, name := range s.SubjectAltNames {
 		u, err := url.Parse(name)
-		// host:port parses as a URI too, but is not one.
+		// A URI needs more than a number after its scheme, because host:port parses as a URI too.
 		isURI := err == nil && u.Scheme != "" && !isValidPort(u.Opaque+u.Host+u.Path) && !strings.Contains(name, " ")
 		if len(name) > maxAltNameLength || (!isURI && !dnsAltName.MatchString(name)) {
 			errs = append(errs, Invalid(

@@ -29,7 +29,7 @@ func (s *Service) checkDiscovery() (errs []error) {
 			return nil // reported with urls
 		}
 		if _, err := netip.ParseAddr(u.Hostname()); err == nil {
-			continue
+			continue // an IP address is not resolved
 		}
 		urlsWithHostName++
 		if s.Discovery == DiscoverySRV && u.Port() != "" {

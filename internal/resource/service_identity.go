@@ -46,13 +46,15 @@ func (s *Service) joinsIdentityHeaders() bool {
 	return false
 }
 
-// checkIdentityHeaders validates `identityHeaders`.
+// checkIdentityHeaders validates and normalizes `identityHeaders`. It also rejects a header that is set twice, and an
+// entry whose header and claim seem to be swapped.
 func (s *Service) checkIdentityHeaders() []error {
 	const at = "identityHeaders"
 	errs := normalizeOptionalJSON(at, &s.IdentityHeaders, maxIdentityHeadersSize)
 	if errs != nil || s.IdentityHeaders == nil {
 		return errs
 	}
+
 	var members map[string]any
 	if json.Unmarshal(s.IdentityHeaders, &members) != nil {
 		return errorAt(at, `must be an object such as {"X-User": "sub"}`)
@@ -60,7 +62,9 @@ func (s *Service) checkIdentityHeaders() []error {
 	if len(members) == 0 {
 		s.IdentityHeaders = nil
 	}
+
 	errs = identityHeadersShape().check(at, members)
+
 	setBy := map[string]string{} // for each header, the field that sets it
 	if c := CredentialOf(s); c.Secret != "" {
 		setBy[c.HeaderName()] = "credential"
