@@ -63,7 +63,7 @@ func (c *comparison) compare() {
 
 	exercised := c.exercisedChanges(result.live, result.cand)
 	if result.undecided == "" {
-		for _, cold := range c.replayWithExpiredStorage(result.cand.hits) {
+		for _, cold := range c.replayWithExpiredStorage(result.cand.storageHits) {
 			result = moreSevere(result, cold)
 			if cold.undecided == "" {
 				exercised = append(exercised, c.exercisedChanges(cold.live, cold.cand)...)
@@ -191,8 +191,8 @@ func (c *comparison) replayLive() *outcome {
 func (c *comparison) exercisedChanges(live, cand *outcome) []int {
 	view := cmp.Or(cand.view, c.candidate.Overlay.View(overlay.Baseline))
 	view.Use(c.candidate.Domains(c.table, c.live.Match, c.recording.request.Host)...)
-	view.Use(c.cand.Match.Resources(cand.ran, cand.upstream != "")...)
-	for _, key := range c.live.Match.Resources(live.ran, live.upstream != "") {
+	view.Use(c.cand.Match.Resources(cand.ranHookOf, cand.upstream != "")...)
+	for _, key := range c.live.Match.Resources(live.ranHookOf, live.upstream != "") {
 		if key.Kind == "route" || c.candidate.Overlay.Deletes(key) {
 			view.Use(key)
 		}
@@ -253,25 +253,25 @@ func clientParts(live, cand *outcome) (names []string) {
 	if cand.buffered.Load() && !live.buffered.Load() {
 		names = append(names, "response buffering")
 	}
-	return append(names, live.delivery.differingNames(cand.delivery)...)
+	return append(names, live.deliveryParts.differingNames(cand.deliveryParts)...)
 }
 
 // upstreamParts names the differences in the upstream request and in settings. It exempts only what the gateway itself
 // changes in a request when a route gets its first hook on responses; see [responseForm].
 func upstreamParts(live, cand *outcome) (names []string) {
-	if live.head != nil && cand.head != nil {
-		adapted := live.head.Clone(live.head.Context())
+	if live.upstreamHead != nil && cand.upstreamHead != nil {
+		adapted := live.upstreamHead.Clone(live.upstreamHead.Context())
 		if cand.needs.Readable && !live.needs.Readable {
 			httpmsg.AcceptReadable(adapted.Header)
 		}
 
-		sent := headParts(cand.head)
+		sent := headParts(cand.upstreamHead)
 		unexplained := headParts(adapted).differingNames(sent)
-		names = slices.DeleteFunc(headParts(live.head).differingNames(sent), func(name string) bool {
+		names = slices.DeleteFunc(headParts(live.upstreamHead).differingNames(sent), func(name string) bool {
 			return !slices.Contains(unexplained, name)
 		})
 	}
-	return slices.Concat(names, live.sending.differingNames(cand.sending), live.settings.differingNames(cand.settings))
+	return slices.Concat(names, live.sendingParts.differingNames(cand.sendingParts), live.settings.differingNames(cand.settings))
 }
 
 func differs(d candidate.Difference) bool {

@@ -32,30 +32,30 @@ type outcome struct {
 	hookErr   error  // the error of a failed hook
 	undecided string // why the replay is inconclusive, or ""
 
-	upstream  string        // the upstreams that could get the request, or ""
-	head      *http.Request // the upstream request without its body, or nil
-	sending   parts         // that request's body, and the settings for sending it
-	timeout   time.Duration // for the response header, or 0
-	needs     script.Needs  // of all hooks
-	stepNeeds script.Needs  // of those in the chain
-	settings  parts         // of the policies that do not run in replays
+	upstream     string        // the upstreams that could get the request, or ""
+	upstreamHead *http.Request // the upstream request without its body, or nil
+	sendingParts parts         // that request's body, and the settings for sending it
+	timeout      time.Duration // for the response header, or 0
+	needs        script.Needs  // of all hooks
+	stepNeeds    script.Needs  // of those in the chain
+	settings     parts         // of the policies that do not run in replays
 
-	stopped   bool        // the recording has no response for this upstream request
-	wrongForm bool        // stopped, because it asks for another [responseForm]
-	bodyless  bool        // the response was passed on without its body, which was not recorded
-	buffered  atomic.Bool // a stream had ended before the client got any of it
-	delivery  parts       // the settings of the service that apply to responses
-	response  parts       // so far, if the replay was stopped
-	body      []byte      // the beginning of its body
-	hits      []any       // see [rehearsal.Run.Hits]
-	effects   parts       // what modules have written
+	stopped       bool        // the recording has no response for this upstream request
+	wrongForm     bool        // stopped, because it asks for another [responseForm]
+	bodyless      bool        // the response was passed on without its body, which was not recorded
+	buffered      atomic.Bool // a stream had ended before the client got any of it
+	deliveryParts parts       // the settings of the service that apply to responses
+	response      parts       // so far, if the replay was stopped
+	body          []byte      // the beginning of its body
+	storageHits   []any       // see [rehearsal.Run.Hits]
+	effects       parts       // what modules have written
 
 	steps []tail.Step   // the hooks that have run
 	view  *overlay.View // nil for the live table
 }
 
-// ran reports whether a hook of a module has run.
-func (o *outcome) ran(module string) bool {
+// ranHookOf reports whether a hook of a module has run.
+func (o *outcome) ranHookOf(module string) bool {
 	return slices.ContainsFunc(o.steps, func(s tail.Step) bool { return strings.HasPrefix(s.Name, module+" ") })
 }
 
@@ -115,7 +115,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 
 	state := request.StateOf(r)
 	m := rp.rehearser.Match(rp.candidate, matched.Match)
-	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline, begun: &recorder.begun}
+	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline, clientGotBody: &recorder.begun}
 	upstream.upload, _ = r.Body.(*replayBody)
 	end := &chain.End{Chains: rp.state.policies, Gateway: rp.rehearser.Gateway(), Match: m, Forwarder: upstream}
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
@@ -136,7 +136,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		}
 	}
 
-	err := rp.serve(m, recorder, r, serve)
+	err := rp.serveRecovering(m, recorder, r, serve)
 	if ctx.Err() != nil {
 		run.Undecided("the response did not end within " + maxReplay.String())
 	}
@@ -148,13 +148,13 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		run.Undecided("the request failed over to another service or model")
 	}
 
-	result.effects, result.settings = rp.effects(ctx, run)
+	result.effects, result.settings = rp.awaitEffects(ctx, run)
 	result.Names = state.Names
 	result.steps = state.Script.Steps()
 	result.undecided = run.Why()
 	result.hookErr = state.Script.Failure
 	result.body = recorder.body
-	result.hits = run.Hits()
+	result.storageHits = run.Hits()
 	if result.stopped {
 		return result
 	}
@@ -201,8 +201,8 @@ func responseParts(recorder *responseRecorder, m gateway.Match, err error) parts
 	return p
 }
 
-// effects waits for the background tasks of a replay, and returns what it has written.
-func (rp *replayer) effects(ctx context.Context, run *rehearsal.Run) (writes, settings parts) {
+// awaitEffects waits for the background tasks of a replay, and returns what it has written.
+func (rp *replayer) awaitEffects(ctx context.Context, run *rehearsal.Run) (writes, settings parts) {
 	ctx, cancel := context.WithTimeout(ctx, maxSettle)
 	defer cancel()
 	if !rp.rehearser.Settle(ctx) {
@@ -216,8 +216,8 @@ func (rp *replayer) effects(ctx context.Context, run *rehearsal.Run) (writes, se
 	return writes, settings
 }
 
-// serve runs the chain and next, and converts the panic of an aborted response to an error.
-func (rp *replayer) serve(m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
+// serveRecovering runs the chain and next, and converts the panic of an aborted response to an error.
+func (rp *replayer) serveRecovering(m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	defer func() {
 		if panicValue := recover(); panicValue != nil {
 			err = fmt.Errorf("the response was aborted: %v", panicValue)

@@ -18,17 +18,17 @@ var errStopped = errors.New("the rehearsal stops here")
 
 // replayProxy replaces the proxy. It sends nothing and returns the recorded response.
 type replayProxy struct {
-	outcome   *outcome
-	recording *recording
-	run       *rehearsal.Run
-	baseline  *outcome     // of the live table; nil in its own replay
-	upload    *replayBody  // the client's body, or nil
-	begun     *atomic.Bool // set when the client gets the first byte of a body
+	outcome       *outcome
+	recording     *recording
+	run           *rehearsal.Run
+	baseline      *outcome     // of the live table; nil in its own replay
+	upload        *replayBody  // the client's body, or nil
+	clientGotBody *atomic.Bool // set when the client gets the first byte of a body
 }
 
 // Forward implements [upstream.Forwarder].
 func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
-	if first := p.outcome.head; first != nil && httpmsg.MayGetPartialResponse(first) {
+	if first := p.outcome.upstreamHead; first != nil && httpmsg.MayGetPartialResponse(first) {
 		p.run.Undecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
 		return errStopped
 	}
@@ -41,7 +41,7 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	//nolint:bodyclose // it is in memory
 	res, err := exchange.Replay(attempt, func(out *http.Request) (*http.Response, error) {
 		p.recordRequest(exchange, out)
-		res, err := p.respond(out)
+		res, err := p.recordedResponse(out)
 		if res == nil && err == nil {
 			p.outcome.stopped = true
 			p.outcome.response = newResponseRecorder(w.Header()).parts()
@@ -65,28 +65,28 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Request) {
 	o := p.outcome
 	var err error
-	if o.sending, o.delivery, err = exchange.Settings(); err != nil {
+	if o.sendingParts, o.deliveryParts, err = exchange.Settings(); err != nil {
 		p.run.Undecided("the settings of the service cannot be compared")
 	}
 
 	if client := p.recording.request; client.ContentLength < 0 && p.upload != nil && p.upload.read.Load() {
-		affected := o.sending
+		affected := o.sendingParts
 		if isStream(client.Header) { // the client may wait for a response before it sends the rest
-			affected = o.delivery
+			affected = o.deliveryParts
 		}
 		affected["request buffering"] = "on"
 	}
 
-	o.head = out.Clone(out.Context())
+	o.upstreamHead = out.Clone(out.Context())
 	o.timeout = exchange.HeaderTimeout()
-	o.sending["request body"] = bodyDigest(out)
-	if o.sending["request body"] != "" {
-		delete(o.head.Header, "Content-Length") // it follows from the body
+	o.sendingParts["request body"] = bodyDigest(out)
+	if o.sendingParts["request body"] != "" {
+		delete(o.upstreamHead.Header, "Content-Length") // it follows from the body
 	}
 }
 
-// respond returns the recorded result. Both results are nil if there is none for the request.
-func (p *replayProxy) respond(out *http.Request) (*http.Response, error) {
+// recordedResponse returns the recorded result. Both results are nil if there is none for the request.
+func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error) {
 	res, failure := p.recording.replayResponse(p.run, out)
 	if res == nil {
 		return nil, failure
@@ -94,10 +94,10 @@ func (p *replayProxy) respond(out *http.Request) (*http.Response, error) {
 
 	headerTime, bodyTime := p.recording.timing()
 	if live, limit := p.baseline, p.outcome.timeout; live != nil {
-		if live.head == nil {
+		if live.upstreamHead == nil {
 			return nil, nil
 		}
-		p.outcome.wrongForm = !formOf(live.head).satisfies(res, formOf(out))
+		p.outcome.wrongForm = !formOf(live.upstreamHead).satisfies(res, formOf(out))
 		if p.outcome.wrongForm {
 			return nil, nil
 		}
@@ -111,15 +111,15 @@ func (p *replayProxy) respond(out *http.Request) (*http.Response, error) {
 	}
 
 	// A stream counts as buffered if it ends before the client has got any of it.
-	trickled := res.ContentLength < 0 && bodyTime >= minStream
+	trickled := res.ContentLength < 0 && bodyTime >= minStreamDuration
 	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 && (isStream(res.Header) || trickled) {
-		body.atEnd = func() { p.outcome.buffered.CompareAndSwap(false, !p.begun.Load()) }
+		body.atEnd = func() { p.outcome.buffered.CompareAndSwap(false, !p.clientGotBody.Load()) }
 	}
 	return res, nil
 }
 
-// minStream is how long a body of unknown length must take to count as a stream, whatever its type.
-const minStream = 100 * time.Millisecond
+// minStreamDuration is how long a body of unknown length must take to count as a stream, whatever its type.
+const minStreamDuration = 100 * time.Millisecond
 
 // isStream reports whether the type of a message says that its parts are needed as they arrive.
 func isStream(h http.Header) bool {

@@ -12,15 +12,15 @@ import (
 // read responses asks for an encoding that they can decode. That difference matters only if it
 // would have changed the upstream's response.
 type responseForm struct {
-	head     bool // without the body
-	parts    []string
-	encoding string
+	head           bool // without the body
+	partialHeaders []string
+	encoding       string
 }
 
 func formOf(r *http.Request) responseForm {
 	form := responseForm{head: r.Method == http.MethodHead, encoding: strings.Join(r.Header["Accept-Encoding"], ",")}
 	for _, name := range httpmsg.PartialHeaders {
-		form.parts = append(form.parts, r.Header.Get(name))
+		form.partialHeaders = append(form.partialHeaders, r.Header.Get(name))
 	}
 	return form
 }
@@ -30,7 +30,7 @@ func (f responseForm) satisfies(res *http.Response, wanted responseForm) bool {
 	switch res.StatusCode {
 	case http.StatusPartialContent, http.StatusRequestedRangeNotSatisfiable, http.StatusNotModified,
 		http.StatusPreconditionFailed:
-		if !slices.Equal(f.parts, wanted.parts) {
+		if !slices.Equal(f.partialHeaders, wanted.partialHeaders) {
 			return false
 		}
 	}

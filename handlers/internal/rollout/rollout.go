@@ -67,7 +67,7 @@ func Begin(
 	rerouted := !gateway.SameMatch(live.Match, live.Err, cand.Match, cand.Err)
 	if !rerouted && !candidateTable.MayReach(live.Match) {
 		candidateTable.Tally.Untouched()
-		revealStorage(candidateTable.Record, r, live.Match)
+		revealCanaryStorage(candidateTable.Record, r, live.Match)
 		return live, nil
 	}
 
@@ -111,14 +111,14 @@ func Begin(
 	}
 
 	req.open.Affected = req.affected
-	req.open.Reaches = req.reaches
+	req.open.Reaches = req.reachableChanges
 	candidateTable.Tally.Open(&req.open) // if the candidate has just ended, End does not count it
 	return served, req
 }
 
-// revealStorage lets the modules of an unaffected route read what a canary has put in dgate/storage, if the client
-// belongs to it. The request does not count for the canary.
-func revealStorage(record *candidate.Record, r *http.Request, m gateway.Match) {
+// revealCanaryStorage lets the modules of an unaffected route read what a canary has put in dgate/storage, if the
+// client belongs to it. The request does not count for the canary.
+func revealCanaryStorage(record *candidate.Record, r *http.Request, m gateway.Match) {
 	// An ambiguous path also meets the guards of other routes.
 	mayRunModules := (m.Route != nil && (m.HasSteps() || m.RunsScripts())) || m.Routing.Ambiguity != nil
 	if record.Mode != candidate.Canary || !mayRunModules {
@@ -153,9 +153,9 @@ func (req *Request) mayHideChange() bool {
 
 func (req *Request) usesChange() bool { return req.rerouted || len(req.view.Used()) > 0 }
 
-// reaches returns the positions of the changes that a request may use. It is an upper bound, for a request that no
-// replay follows to its end.
-func (req *Request) reaches() []int {
+// reachableChanges returns the positions of the changes that a request may use. It is an upper bound, for a request
+// that no replay follows to its end.
+func (req *Request) reachableChanges() []int {
 	view := req.candidate.Overlay.View(overlay.Baseline)
 	mayRun := func(string) bool { return true }
 	view.Use(req.live.Match.Resources(mayRun, true)...)
@@ -197,7 +197,7 @@ func (req *Request) Responding() func() {
 
 func (req *Request) countUpgrade() {
 	req.candidate.Tally.Touched()
-	req.candidate.Tally.Reached(req.reaches())
+	req.candidate.Tally.Reached(req.reachableChanges())
 	req.candidate.Tally.Undecided("it is a WebSocket, another upgrade or a CONNECT request")
 }
 
@@ -253,7 +253,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 
 		failed := isFailure(state.Result, status)
 		succeeded := !failed && status < http.StatusBadRequest && !req.open.Redirected
-		req.countCalls(state, succeeded || req.open.Expected)
+		req.countAwaitedChanges(state, succeeded || req.open.Expected)
 		if backgroundFailed := state.Script.Background(); backgroundFailed != nil && !failed {
 			go func() { req.countServed(status, backgroundFailed()) }() // the hook's timeout ends the wait
 		} else {
@@ -264,7 +264,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 
 	if req.candidate.Record.Rules >= candidate.Rules2 && req.affected() {
 		// The live route comes first, because findings have its name.
-		tally.Rehearsed(countedRoute(req.live, req.cand), req.reaches())
+		tally.Rehearsed(countedRoute(req.live, req.cand), req.reachableChanges())
 	}
 
 	switch {
@@ -275,7 +275,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 	case req.queueReplay(sent, state):
 		return // the replay ends it
 	default:
-		tally.Reached(req.reaches())
+		tally.Reached(req.reachableChanges())
 		tally.Skipped()
 	}
 	tally.End()

@@ -17,8 +17,8 @@ func (req *Request) wasRedirected(status int, state *request.State) bool {
 	return isRedirect && req.candidate.Record.Rules >= candidate.Rules2 && state.CalledService() != ""
 }
 
-// countCalls counts the request for each awaited change that it has tried.
-func (req *Request) countCalls(state *request.State, succeeded bool) {
+// countAwaitedChanges counts the request for each awaited change that it has tried.
+func (req *Request) countAwaitedChanges(state *request.State, succeeded bool) {
 	record := req.candidate.Record
 	if !req.open.InCanary || len(record.Awaited) == 0 {
 		return

@@ -27,26 +27,26 @@ const (
 // AccessTo returns the rule that protects the last of the stops.
 func AccessTo(stops []Stop) Access {
 	target := stops[len(stops)-1]
-	if checksAddress(clientParts(target.blocks)) {
+	if checksAddress(clientPartsRead(target.blocks)) {
 		return Access{Level: AllowList, Rule: "a matcher on the client's address"}
 	}
 
 	var strictest Access
 	for _, stop := range stops[:len(stops)-1] {
-		if level := stop.levelFor(target); level > strictest.Level {
+		if level := stop.protectionOf(target); level > strictest.Level {
 			strictest = Access{Level: level, Rule: stop.Name()}
 		}
 	}
 	return strictest
 }
 
-// levelFor returns how well a stop protects a later one.
-func (s Stop) levelFor(target Stop) Level {
+// protectionOf returns how well a stop protects a later one.
+func (s Stop) protectionOf(target Stop) Level {
 	if !s.Reached {
 		return Open
 	}
 
-	own, isAlternative := s.apartFrom(target)
+	own, isAlternative := s.blocksApartFrom(target)
 	switch s.Role {
 	case Login, Plugin:
 		if isAlternative {
@@ -57,7 +57,7 @@ func (s Stop) levelFor(target Stop) Level {
 	case Response:
 		// A response that depends on a header and does not reject the request, as to a CORS preflight, keeps no client
 		// out.
-		parts := clientParts(own)
+		parts := clientPartsRead(own)
 		keepsOut := checksAddress(parts) || (parts != 0 && s.rejects())
 		if !keepsOut {
 			return Open

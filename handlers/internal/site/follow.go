@@ -58,8 +58,8 @@ type walk struct {
 	replacer *caddy.Replacer
 	stops    []Stop
 
-	known    map[string]match // results implied by the way so far; see [walk.assumeRejected]
-	gateways int              // how many dgate handlers [Sample.WithoutGateway] has left out
+	known           map[string]match // results implied by the way so far; see [walk.assumeRejected]
+	skippedGateways int              // how many dgate handlers [Sample.WithoutGateway] has left out
 }
 
 // followRoutes adds the stops of routes that lie within the blocks outer. reached says whether the request gets to the
@@ -76,10 +76,10 @@ func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, r
 		enters := reached && !takenGroups[route.Group]
 		urlBefore := *w.request.URL
 		knownBefore := maps.Clone(w.known)
-		gatewaysBefore := w.gateways
+		gatewaysBefore := w.skippedGateways
 		leaves := w.followHandlers(t, append(slices.Clip(outer), block{route, matched}), enters)
 
-		isOnlyForGateway := leaves && route.Group != "" && w.gateways > gatewaysBefore
+		isOnlyForGateway := leaves && route.Group != "" && w.skippedGateways > gatewaysBefore
 		certain := enters && matched == always && !isOnlyForGateway
 
 		// What happens in a block counts for later routes only if the request has certainly been through it.
@@ -123,7 +123,7 @@ func (w *walk) followHandlers(t tree, blocks []block, reached bool) (passes bool
 			blocks:  blocks,
 		}
 		if stop.Role == Gateway && w.sample.WithoutGateway {
-			w.gateways++
+			w.skippedGateways++
 			continue
 		}
 

@@ -17,7 +17,7 @@ type Hidden struct {
 	// InSameBlock is true if it stands beside the dgate handler, so that only their order is wrong.
 	InSameBlock bool
 
-	samples int // how many of the samples that reach Gateway it certainly matches
+	certainMatches int // how many of the samples that reach Gateway it certainly matches
 }
 
 // FindHidden returns the handlers that the site's dgate handlers hide. hasFallthrough reports whether a dgate handler
@@ -59,16 +59,16 @@ func (s *hiddenSearch) add(host string, stops []Stop) {
 			continue
 		}
 		for _, later := range stops[i+1:] {
-			if s.concerns(stop, later) && !later.isCopyOfOneBefore(stops[:i+1]) {
+			if s.mayBeMeantFor(stop, later) && !later.isCopyOfOneBefore(stops[:i+1]) {
 				s.record(host, stop, later)
 			}
 		}
 	}
 }
 
-// concerns reports whether a later stop may have been written for the requests of a dgate handler.
-func (s *hiddenSearch) concerns(gateway, later Stop) bool {
-	own, isAlternative := later.apartFrom(gateway)
+// mayBeMeantFor reports whether a later stop may have been written for the requests of a dgate handler.
+func (s *hiddenSearch) mayBeMeantFor(gateway, later Stop) bool {
+	own, isAlternative := later.blocksApartFrom(gateway)
 	if isAlternative {
 		// What another handle block does is meant for that block's requests, unless it only rejects them.
 		// An example is `handle @outside { respond 403 }`.
@@ -84,7 +84,7 @@ func (s *hiddenSearch) concerns(gateway, later Stop) bool {
 		return true
 	case Response:
 		// With fallthrough, the site is meant to respond to the paths that have no route.
-		return !s.hasFallthrough(gateway.Handler) || clientParts(own) != 0
+		return !s.hasFallthrough(gateway.Handler) || clientPartsRead(own) != 0
 	default:
 		return false
 	}
@@ -98,7 +98,7 @@ func (s Stop) isCopyOfOneBefore(stops []Stop) bool {
 
 	target := stops[len(stops)-1]
 	return slices.ContainsFunc(stops, func(earlier Stop) bool {
-		return earlier.levelFor(target) == AllowList && earlier.Name() == s.Name()
+		return earlier.protectionOf(target) == AllowList && earlier.Name() == s.Name()
 	})
 }
 
@@ -116,9 +116,9 @@ func (s *hiddenSearch) record(host string, gateway, later Stop) {
 		hidden.Hosts = append(hidden.Hosts, host)
 	}
 
-	own, _ := later.apartFrom(gateway)
+	own, _ := later.blocksApartFrom(gateway)
 	if !slices.ContainsFunc(own, func(b block) bool { return b.match == maybe }) {
-		hidden.samples++
+		hidden.certainMatches++
 	}
 }
 
@@ -129,7 +129,7 @@ func (s *hiddenSearch) isForOtherRequests(hidden *Hidden) bool {
 		return s.arrivals[hidden.Handler] > 0
 	case Response:
 		// It matches all that reaches dgate, as a final `respond 404` does. If it came first, dgate would get nothing.
-		return hidden.samples == s.arrivals[hidden.Gateway]
+		return hidden.certainMatches == s.arrivals[hidden.Gateway]
 	default:
 		return false
 	}
@@ -144,9 +144,9 @@ func (s Stop) parent() *caddyhttp.Route {
 	return s.blocks[len(s.blocks)-2].route
 }
 
-// apartFrom returns the blocks around s that are not around another stop. isAlternative is true if the two are in
+// blocksApartFrom returns the blocks around s that are not around another stop. isAlternative is true if the two are in
 // different handle blocks, of which a request enters only one.
-func (s Stop) apartFrom(other Stop) (own []block, isAlternative bool) {
+func (s Stop) blocksApartFrom(other Stop) (own []block, isAlternative bool) {
 	shared := 0
 	for shared < min(len(s.blocks), len(other.blocks)) && s.blocks[shared].route == other.blocks[shared].route {
 		shared++
@@ -160,8 +160,8 @@ func (s Stop) apartFrom(other Stop) (own []block, isAlternative bool) {
 	return own, group != "" && group == other.blocks[shared].route.Group
 }
 
-// clientParts returns what the matchers of blocks read besides the method and the URL.
-func clientParts(blocks []block) policyinfo.Parts {
+// clientPartsRead returns what the matchers of blocks read besides the method and the URL.
+func clientPartsRead(blocks []block) policyinfo.Parts {
 	var parts policyinfo.Parts
 	for _, b := range blocks {
 		for _, reads := range clientMatchers(b.route.MatcherSets) {
