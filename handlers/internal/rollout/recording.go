@@ -43,7 +43,8 @@ type recording struct {
 	waited       time.Duration // how long the last attempt took
 }
 
-// newRecording starts recording. It must be called before any step changes the request.
+// newRecording starts recording a request and its upstream's response. index is that of the stored state which the
+// replays read. It must be called before any step changes the request.
 func newRecording(r *http.Request, state *request.State, index uint64) *recording {
 	original := *r
 	original.Header = r.Header.Clone()

@@ -87,12 +87,14 @@ type replayer struct {
 	candidate *gateway.Candidate
 }
 
-// replay serves a recorded request. baseline is nil for a match of the live table. For a match of the candidate's
-// table, it is the outcome of the live replay. The candidate gets the recorded response even if its upstream request
-// differs, which shows what the gateway itself changes.
+// replay serves a recorded request against one table, without side effects, and returns what happened. baseline is nil
+// for a match of the live table. For a match of the candidate's table, it is the outcome of the live replay. The
+// candidate gets the recorded response even if its upstream request differs, which shows what the gateway itself
+// changes.
 func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
 	result := new(outcome)
 	recorder := newResponseRecorder(http.Header{})
+	// Rules is the version of the rules by which the candidate is judged.
 	recorder.compareDecoded = rp.candidate.Record.Rules >= candidate.Rules2
 
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
@@ -102,6 +104,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	}
 	r := rec.replayRequest(result.view.With(ctx), run, recorder)
 
+	// Without a route, there is only the error response to compare.
 	if matched.Err != nil {
 		err := rp.serveCORS(matched.Match, recorder, r, matched.Err)
 		result.response = responseParts(recorder, matched.Match, err)
@@ -129,7 +132,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	result.noteNeeds(ctx, m, state)
 	state.Names = m.Names()
 	state.Stats = m.Stats()
-	state.Script.Watched = true
+	state.Script.Watched = true // as for tail, so that the hooks that run are recorded
 	if steps := m.Chain(); steps != nil {
 		if err := rp.state.policies.Add(steps); err != nil {
 			run.Undecided(err.Error())
@@ -155,7 +158,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	result.hookErr = state.Script.Failure
 	result.body = recorder.body
 	result.storageHits = run.Hits()
-	if result.stopped {
+	if result.stopped { // there is no response to compare
 		return result
 	}
 
@@ -192,7 +195,7 @@ const errorFormat = "the format of errors"
 
 // responseParts splits a response, or the one that an error becomes.
 func responseParts(recorder *responseRecorder, m gateway.Match, err error) parts {
-	request.SetErrorHeaders(recorder.Header(), err, false)
+	request.SetErrorHeaders(recorder.Header(), err, false) // false: without the debug header
 	p := recorder.parts()
 	if err != nil {
 		_, asJSON := m.JSONErrors()

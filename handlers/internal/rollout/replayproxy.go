@@ -26,8 +26,10 @@ type replayProxy struct {
 	clientGotBody *atomic.Bool // set when the client gets the first byte of a body
 }
 
-// Forward implements [upstream.Forwarder].
+// Forward implements [upstream.Forwarder]. It records the upstream request in the outcome, and writes the recorded
+// response. If the recording has none for this request, it stops the replay.
 func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
+	// This is a second request, by which a hook fetches the whole response after a partial one. That was not recorded.
 	if first := p.outcome.upstreamHead; first != nil && httpmsg.MayGetPartialResponse(first) {
 		p.run.Undecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
 		return errStopped
@@ -61,7 +63,7 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	return proxy.WriteResponse(w, res)
 }
 
-// recordRequest adds the upstream request to the outcome.
+// recordRequest adds the upstream request, and the settings of the service that it is sent with, to the outcome.
 func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Request) {
 	o := p.outcome
 	var err error
@@ -69,6 +71,7 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 		p.run.Undecided("the settings of the service cannot be compared")
 	}
 
+	// A step has read a body of unknown length before the proxy, and so has buffered it.
 	if client := p.recording.request; client.ContentLength < 0 && p.upload != nil && p.upload.read.Load() {
 		affected := o.sendingParts
 		if isStream(client.Header) { // the client may wait for a response before it sends the rest
@@ -85,7 +88,8 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 	}
 }
 
-// recordedResponse returns the recorded result. Both results are nil if there is none for the request.
+// recordedResponse returns the upstream's recorded response or error. Both results are nil if there is none that suits
+// the request. For the candidate, a timeout that it has shortened is simulated.
 func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error) {
 	res, failure := p.recording.replayResponse(p.run, out)
 	if res == nil {
@@ -94,7 +98,7 @@ func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error
 
 	headerTime, bodyTime := p.recording.timing()
 	if live, limit := p.baseline, p.outcome.timeout; live != nil {
-		if live.upstreamHead == nil {
+		if live.upstreamHead == nil { // the live replay has called no upstream
 			return nil, nil
 		}
 		p.outcome.wrongForm = !formOf(live.upstreamHead).satisfies(res, formOf(out))

@@ -1,10 +1,16 @@
 // Package rollout applies a candidate to live requests: a canary serves a share of them, and a
 // rehearsal replays requests without side effects and compares the results.
 //
-// rollout.go follows a live request, and upstreamcalls.go counts what only a canary can show. For a rehearsal,
-// recording.go records the request, queue.go schedules its replays, and replay.go and replayproxy.go run them.
-// compare.go compares their parts (parts.go), with the special cases in cold.go, undecided.go, responseform.go and
-// bodydiff.go.
+// rollout.go follows a live request: it assigns the client to the canary or its control group, and counts the result.
+// upstreamcalls.go counts what only a canary can show. For a rehearsal, recording.go records the request, queue.go
+// schedules its replays, and replay.go and replayproxy.go run them. compare.go compares their parts (parts.go), with
+// these special cases:
+//   - cold.go: replays as if dgate/storage had expired
+//   - undecided.go: why equal replays may prove nothing
+//   - responseform.go: requests for ranges or other encodings
+//   - bodydiff.go: the excerpts of bodies that differ
+//
+// Starting, judging and promoting candidates is in the packages below internal/rollout.
 package rollout
 
 import (
@@ -59,7 +65,7 @@ func Begin(
 ) (MatchResult, *Request) {
 	var cand MatchResult
 	cand.Match, cand.Err = env.Gateway.MatchCandidate(candidateTable, namespace, r)
-	cand.Match.Draw(r, &live.Match)
+	cand.Match.Draw(r, &live.Match) // take the same branch of a traffic split as the live match
 	if candidateTable.Record.Mode == candidate.Canary {
 		state.Canary = &candidateTable.Record.ID
 	}
@@ -102,6 +108,7 @@ func Begin(
 		ctx = caller.With(ctx)
 	}
 
+	// From here on, the view records which of the candidate's changes the request uses.
 	*r = *r.WithContext(req.view.With(ctx)) // in place, as the replacer has a pointer to r
 
 	// An upgraded connection is counted now, because it may outlast the rehearsal.
@@ -143,7 +150,8 @@ func countedRoute(first, second MatchResult) candidate.Route {
 	return candidate.Route{}
 }
 
-// affected reports whether the request counts for the candidate.
+// affected reports whether the request counts for the candidate: it has used a change, or run a module that may read
+// one.
 func (req *Request) affected() bool { return req.usesChange() || req.view.RanReader() }
 
 // mayHideChange reports whether a rehearsed request got a cached value, whose computation may use a change.
@@ -157,6 +165,7 @@ func (req *Request) usesChange() bool { return req.rerouted || len(req.view.Used
 // that no replay follows to its end.
 func (req *Request) reachableChanges() []int {
 	view := req.candidate.Overlay.View(overlay.Baseline)
+	// Assume that every module runs, and that the upstream is called (true).
 	mayRun := func(string) bool { return true }
 	view.Use(req.live.Match.Resources(mayRun, true)...)
 	view.Use(req.cand.Match.Resources(mayRun, true)...)
@@ -201,10 +210,10 @@ func (req *Request) countUpgrade() {
 	req.candidate.Tally.Undecided("it is a WebSocket, another upgrade or a CONNECT request")
 }
 
-// FallThrough ends a request that Caddy's next handler serves. fallsThrough reports whether a request with a given
-// match error goes to that handler.
+// FallThrough ends and counts a request that Caddy's next handler serves. fallsThrough reports whether a request with a
+// given match error goes to that handler.
 func (req *Request) FallThrough(fallsThrough func(error) bool) {
-	if req == nil || !req.candidate.Tally.Close(&req.open) {
+	if req == nil || !req.candidate.Tally.Close(&req.open) { // no candidate, or it has ended
 		return
 	}
 
@@ -215,18 +224,19 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 		tally.Untouched()
 	case req.candidate.Record.Mode == candidate.Canary:
 		tally.Touched()
-	case req.recording == nil:
+	case req.recording == nil: // the queue of replays was full
 		tally.Touched()
 		tally.Skipped()
-	case req.cand.Err != nil:
+	case req.cand.Err != nil: // the candidate would reject the request
 		tally.Touched()
 		tally.Differs(
 			candidate.Difference{Status: request.StatusOf(req.live.Err), NewStatus: request.StatusOf(req.cand.Err)},
 			req.recording.example(""),
 		)
-	default:
+	default: // the candidate has a route for it
 		names := req.cand.Match.Names()
 		view := req.candidate.Overlay.View(overlay.Baseline)
+		// No module has run, and no upstream was called.
 		view.Use(req.cand.Match.Resources(func(string) bool { return false }, false)...)
 		tally.Touched()
 		tally.Exercised(view.Used())
@@ -254,6 +264,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 		failed := isFailure(state.Result, status)
 		succeeded := !failed && status < http.StatusBadRequest && !req.open.Redirected
 		req.countAwaitedChanges(state, succeeded || req.open.Expected)
+		// Tasks of ctx.waitUntil may still fail, so the request is counted when they have ended.
 		if backgroundFailed := state.Script.Background(); backgroundFailed != nil && !failed {
 			go func() { req.countServed(status, backgroundFailed()) }() // the hook's timeout ends the wait
 		} else {
@@ -262,6 +273,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 		return
 	}
 
+	// This is a rehearsal. Rules is the version of the rules by which it is judged.
 	if req.candidate.Record.Rules >= candidate.Rules2 && req.affected() {
 		// The live route comes first, because findings have its name.
 		tally.Rehearsed(countedRoute(req.live, req.cand), req.reachableChanges())

@@ -26,7 +26,7 @@ func (c *comparison) whyUndecided(live, cand *outcome) string {
 		return "the upstream request asks for another encoding, range or condition than the live response has"
 	case live.stopped != cand.stopped:
 		return "the upstream's response is not known"
-	case c.expired == nil && !c.replayReproducesStatus(live.status, cached):
+	case c.expired == nil && !c.replayReproducesStatus(live.status, cached): // not a replay with expired storage
 		return "the replay did not reproduce the live status"
 	case !sameCaching(c.live.Match, c.cand.Match) && (cached || !rejectedAnyway):
 		return "the change alters the policy cache, which a rehearsal does not run"

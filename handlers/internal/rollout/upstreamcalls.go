@@ -17,7 +17,8 @@ func (req *Request) wasRedirected(status int, state *request.State) bool {
 	return isRedirect && req.candidate.Record.Rules >= candidate.Rules2 && state.CalledService() != ""
 }
 
-// countAwaitedChanges counts the request for each awaited change that it has tried.
+// countAwaitedChanges counts the request for each change that it has tried and that the canary awaits: the canary needs
+// to see upstreams respond to those.
 func (req *Request) countAwaitedChanges(state *request.State, succeeded bool) {
 	record := req.candidate.Record
 	if !req.open.InCanary || len(record.Awaited) == 0 {

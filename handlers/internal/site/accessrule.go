@@ -49,6 +49,7 @@ func (s Stop) protectionOf(target Stop) Level {
 	own, isAlternative := s.blocksApartFrom(target)
 	switch s.Role {
 	case Login, Plugin:
+		// A login in another handle block does not apply to the target's requests.
 		if isAlternative {
 			return Open
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// Examined reports whether an earlier directive may have told the upstream something about the client that a cache
-// does not know.
+// Examined reports whether an earlier directive may have told the upstream something about the client that a cache does
+// not know. With forward_auth, that depends on whether it has run for this request.
 func (p *Place) Examined(r *http.Request) bool {
 	if p.personalizes || !p.forwardsAuth {
 		return p.personalizes
@@ -112,5 +112,6 @@ func (t tree) alwaysResponds(handler caddyhttp.MiddlewareHandler) bool {
 	if block, ok := handler.(*caddyhttp.Subroute); ok {
 		return t.routesAlwaysRespond(block.Routes)
 	}
+	// The collector finds access rules, but also reports whether the handler ends every request.
 	return new(collector).collectHandler(t, handler, nil)
 }

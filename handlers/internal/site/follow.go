@@ -79,6 +79,7 @@ func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, r
 		gatewaysBefore := w.skippedGateways
 		leaves := w.followHandlers(t, append(slices.Clip(outer), block{route, matched}), enters)
 
+		// If the site had no dgate, it would not have this handle block either, so the block must not take the request.
 		isOnlyForGateway := leaves && route.Group != "" && w.skippedGateways > gatewaysBefore
 		certain := enters && matched == always && !isOnlyForGateway
 
@@ -96,7 +97,7 @@ func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, r
 			if route.Group != "" {
 				takenGroups[route.Group] = true
 			}
-		case enters && !leaves:
+		case enters && !leaves: // the request gets past the block only by not matching it
 			w.assumeRejected(route.MatcherSets)
 		}
 	}

@@ -37,6 +37,7 @@ func (p *probe) find(t tree, routes caddyhttp.RouteList) caddyhttp.MiddlewareHan
 	entered := map[string]bool{} // Caddy runs only one route of a group
 	for _, route := range routes {
 		matches := len(route.MatcherSets) == 0 || slices.ContainsFunc(route.MatcherSets, p.matches)
+		// Once a directive has responded, the other blocks of its group are entered too, to find what it hides.
 		if !matches || (entered[route.Group] && !p.responded) {
 			continue
 		}
