@@ -45,7 +45,7 @@ It covers all namespaces that you may read, or the one given with -n.`,
 func (s *commands) printAudit(report audit.Report) error {
 	hosts := map[string]string{} // by namespace
 	for _, n := range report.Namespaces {
-		hosts[n.Name] = hostList(n.Hosts)
+		hosts[n.Name] = formatHosts(n.Hosts)
 	}
 
 	w := tabwriter.NewWriter(s.Stdout, 0, 0, 2, ' ', 0)
@@ -60,11 +60,11 @@ func (s *commands) printAudit(report audit.Report) error {
 
 		cells := []string{
 			e.Access,
-			cmp.Or(hostList(e.Hosts), hosts[e.Namespace]),
+			cmp.Or(formatHosts(e.Hosts), hosts[e.Namespace]),
 			strings.Join(e.Methods, ","),
 			e.Path,
 			e.Namespace + "/" + e.Route,
-			guardList(e),
+			formatGuards(e),
 		}
 		for i, text := range cells {
 			cells[i] = cmp.Or(display.Line(text), "-")
@@ -72,7 +72,7 @@ func (s *commands) printAudit(report audit.Report) error {
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
 
-	for _, note := range slices.Concat(report.Notes, auditNotes(report.Endpoints), denialNotes(report)) {
+	for _, note := range slices.Concat(report.Notes, routeNotes(report.Endpoints), denialNotes(report)) {
 		fmt.Fprintln(w, "note:", display.Line(note))
 	}
 	if report.Candidate {
@@ -81,8 +81,8 @@ func (s *commands) printAudit(report audit.Report) error {
 	return w.Flush()
 }
 
-// hostList joins the first three hosts, and counts the rest.
-func hostList(hosts []string) string {
+// formatHosts joins the first three hosts, and counts the rest.
+func formatHosts(hosts []string) string {
 	const maxShown = 3
 	if len(hosts) > maxShown {
 		return fmt.Sprintf("%s,+%d", strings.Join(hosts[:maxShown], ","), len(hosts)-maxShown)
@@ -90,8 +90,8 @@ func hostList(hosts []string) string {
 	return strings.Join(hosts, ",")
 }
 
-// guardList names the guards of an endpoint. A question mark follows a step that may or may not be a guard.
-func guardList(e audit.Endpoint) string {
+// formatGuards names the guards of an endpoint. A question mark follows a step that may or may not be a guard.
+func formatGuards(e audit.Endpoint) string {
 	var names []string
 	for i, g := range e.Guards {
 		names = append(names, g.Name)
@@ -112,8 +112,8 @@ func guardList(e audit.Endpoint) string {
 	return strings.Join(names, ", ")
 }
 
-// auditNotes returns at most one note of each kind for a route.
-func auditNotes(endpoints []audit.Endpoint) (notes []string) {
+// routeNotes returns at most one note of each kind for a route.
+func routeNotes(endpoints []audit.Endpoint) (notes []string) {
 	notedSharing := map[string]bool{}
 	notedBypass := map[string]bool{}
 	notedCaveat := map[string]bool{}

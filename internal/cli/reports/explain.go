@@ -81,7 +81,7 @@ func formatExplanation(answer explain.Answer) string {
 		}
 
 		for i, step := range answer.Steps {
-			row(fmt.Sprintf("step %d", i+1), stepName(step), stepState(step))
+			row(fmt.Sprintf("step %d", i+1), stepName(step), describeStep(step))
 		}
 		row("module", answer.Module, strings.Join(answer.Hooks, ", "))
 		row("service", answer.Service, "")
@@ -89,12 +89,12 @@ func formatExplanation(answer explain.Answer) string {
 			row("upstream", url, "")
 		}
 
-		for _, share := range answer.Split {
-			row(fmt.Sprintf("share %.4g%%", share.Percent), cmp.Or(share.Service, "no service"), share.Error)
-			for i, step := range share.Steps {
-				row(fmt.Sprintf("  step %d", len(answer.Steps)+i+1), stepName(step), stepState(step))
+		for _, part := range answer.Split {
+			row(fmt.Sprintf("share %.4g%%", part.Percent), cmp.Or(part.Service, "no service"), part.Error)
+			for i, step := range part.Steps {
+				row(fmt.Sprintf("  step %d", len(answer.Steps)+i+1), stepName(step), describeStep(step))
 			}
-			for _, url := range share.Upstreams {
+			for _, url := range part.Upstreams {
 				row("  upstream", url, "")
 			}
 		}
@@ -124,8 +124,8 @@ func stepName(s explain.Step) string {
 	return s.Policy + " with module " + s.Module
 }
 
-// stepState says which resource lists a step, and whether the step runs.
-func stepState(s explain.Step) string {
+// describeStep says which resource lists a step, and whether the step runs.
+func describeStep(s explain.Step) string {
 	text := "of " + s.Of
 	if len(s.Hooks) > 0 {
 		text += ", " + strings.Join(s.Hooks, ", ")

@@ -32,7 +32,7 @@ var statsFlags = map[string]string{
 
 // statsCommand returns the commands that show the statistics of all nodes.
 func (s *commands) statsCommand() *cobra.Command {
-	stats := s.statsQuery(
+	stats := s.statsSubcommand(
 		"", "Show requests, errors and latency of the last 24 hours", session.Decoded(s.printSeries),
 		"since", "until", "step", "route", "service",
 	)
@@ -50,35 +50,35 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 		return nil
 	}
 
-	ranking := func(kind string) func(json.RawMessage) error {
-		return session.Decoded(func(r traffic.Ranking) error { return s.printRanking(kind, r) })
+	rankingPrinter := func(firstColumns string) func(json.RawMessage) error {
+		return session.Decoded(func(r traffic.Ranking) error { return s.printRanking(firstColumns, r) })
 	}
 	stats.AddCommand(
-		s.statsQuery("routes", "List the routes that fail most", ranking("ROUTE"), "since", "until", "sort", "limit"),
-		s.statsQuery(
-			"services", "List the services that fail most", ranking("SERVICE"), "since", "until", "sort", "limit",
+		s.statsSubcommand("routes", "List the routes that fail most", rankingPrinter("ROUTE"), "since", "until", "sort", "limit"),
+		s.statsSubcommand(
+			"services", "List the services that fail most", rankingPrinter("SERVICE"), "since", "until", "sort", "limit",
 		),
-		s.statsQuery(
-			"instances", "List errors and latency for each upstream of a service", ranking("SERVICE\tADDRESS"), "since",
+		s.statsSubcommand(
+			"instances", "List errors and latency for each upstream of a service", rankingPrinter("SERVICE\tADDRESS"), "since",
 			"until", "service", "sort", "limit",
 		),
-		s.statsQuery("keys", "List when API keys were last used", session.Decoded(s.printKeyUses), "consumer", "key"),
-		s.statsQuery(
+		s.statsSubcommand("keys", "List when API keys were last used", session.Decoded(s.printKeyUses), "consumer", "key"),
+		s.statsSubcommand(
 			"failures", "List failed requests", session.Decoded(s.printFailures), "since", "until", "route", "service",
 			"consumer", "status", "limit",
 		),
-		s.statsQuery(
+		s.statsSubcommand(
 			"events", "List reloads, and background tasks that failed or recovered", session.Decoded(s.printEvents),
 			"since", "until", "limit",
 		),
-		s.statsQuery(
+		s.statsSubcommand(
 			"runs", "List the last runs of scheduled modules", session.Decoded(s.printRuns), "module", "limit",
 		),
-		s.statsQuery(
+		s.statsSubcommand(
 			"upstreams", "List the upstreams that are unhealthy on any node", session.Decoded(s.printUpstreams),
 		),
-		s.statsQuery("certificates", "List the certificates that expire soon", session.Decoded(s.printCertificates)),
-		s.statsQuery(
+		s.statsSubcommand("certificates", "List the certificates that expire soon", session.Decoded(s.printCertificates)),
+		s.statsSubcommand(
 			"quotas", "List the consumers that have used 80% of a quota", session.Decoded(s.printQuotas), "limit",
 		),
 		session.HelpCommand(stats),
@@ -86,9 +86,9 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 	return stats
 }
 
-// statsQuery returns the command for a path below /stats, or with an empty name for the time series. params are the
-// query parameters that it offers as flags.
-func (s *commands) statsQuery(
+// statsSubcommand returns the command for a path below /stats, or with an empty name for the time series. params are
+// the query parameters that it offers as flags.
+func (s *commands) statsSubcommand(
 	name, short string, printTable func(json.RawMessage) error, params ...string,
 ) *cobra.Command {
 	path := strings.Fields("stats " + name)
@@ -107,7 +107,7 @@ func (s *commands) statsQuery(
 				return s.Call(cmd, adminclient.Get(query, path...), s.Last(s.PrintData))
 			}
 			if name == "" && !query.Has("step") {
-				query.Set("step", screenStep(query, time.Now()).String())
+				query.Set("step", stepToFitScreen(query, time.Now()).String())
 			}
 			return s.Call(cmd, adminclient.Get(query, path...), printTable)
 		},
@@ -119,8 +119,8 @@ func (s *commands) statsQuery(
 	return cmd
 }
 
-// screenStep returns the step with which the range of a query fits on a screen.
-func screenStep(query url.Values, now time.Time) time.Duration {
+// stepToFitScreen returns the step with which the range of a query fits on a screen.
+func stepToFitScreen(query url.Values, now time.Time) time.Duration {
 	const rows = 24
 	ago := func(param string, fallback time.Duration) time.Duration {
 		if d, err := duration.Parse(query.Get(param)); err == nil {

@@ -63,7 +63,7 @@ func (s *commands) printSeries(series traffic.Series) error {
 	return s.printRows("TIME\t"+summaryHeader, "", rows, 0, series.Missing)
 }
 
-func (s *commands) printRanking(kind string, ranking traffic.Ranking) error {
+func (s *commands) printRanking(firstColumns string, ranking traffic.Ranking) error {
 	var rows [][]any
 	for _, r := range ranking.Rows {
 		row := []any{cmp.Or(r.Name, "(no route)")}
@@ -72,7 +72,7 @@ func (s *commands) printRanking(kind string, ranking traffic.Ranking) error {
 		}
 		rows = append(rows, slices.Concat(row, []any{r.Namespace}, summaryCells(r.Summary)))
 	}
-	return s.printRows(kind+"\tNAMESPACE\t"+summaryHeader, "no requests", rows, 0, ranking.Missing)
+	return s.printRows(firstColumns+"\tNAMESPACE\t"+summaryHeader, "no requests", rows, 0, ranking.Missing)
 }
 
 func (s *commands) printFailures(failures traffic.Failures) error {

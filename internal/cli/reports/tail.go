@@ -40,17 +40,17 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 				}
 
 				printer := &tailPrinter{
-					out:           s.Stdout,
-					json:          s.ForPrograms(cmd),
-					useNodeNames:  s.Terminal,
-					detailed:      since != "" || s.Terminal,
-					awaitsEarlier: since != "",
-					warnMissing:   s.WarnMissing,
+					out:                s.Stdout,
+					asJSON:             s.ForPrograms(cmd),
+					useNodeNames:       s.Terminal,
+					detailed:           since != "" || s.Terminal,
+					awaitsPastFailures: since != "",
+					warnMissing:        s.WarnMissing,
 				}
-				if printer.awaitsEarlier {
+				if printer.awaitsPastFailures {
 					query.Set("since", since)
 				}
-				if !printer.json {
+				if !printer.asJSON {
 					printer.hints = s.Stderr
 				}
 
@@ -105,16 +105,16 @@ func followTail(ctx context.Context, client *adminclient.Client, query url.Value
 
 // tailPrinter parses the server's stream, which has a JSON batch on each line, and prints a line for each event.
 type tailPrinter struct {
-	out     io.Writer
-	hints   io.Writer // gets a hint once the server responds; may be nil
-	json    bool
-	partial []byte // the received part of an incomplete line
+	out         io.Writer
+	hints       io.Writer // gets a hint once the server responds; may be nil
+	asJSON      bool
+	partialLine []byte // the received part of an incomplete line
 
-	useNodeNames  bool // lines have the name of a node instead of its ID
-	detailed      bool // lines also name the client and the upstream that has failed
-	awaitsEarlier bool // the next batch must have the earlier failures
-	warnMissing   func(nodes []string)
-	reconnect     bool // the server ends the stream because of a reload
+	useNodeNames       bool // lines have the name of a node instead of its ID
+	detailed           bool // lines also name the client and the upstream that has failed
+	awaitsPastFailures bool // the next batch must have the earlier failures
+	warnMissing        func(nodes []string)
+	reconnect          bool // the server ends the stream because of a reload
 }
 
 // Write implements [io.Writer].
@@ -124,13 +124,13 @@ func (p *tailPrinter) Write(data []byte) (int, error) {
 		p.hints = nil
 	}
 
-	p.partial = append(p.partial, data...)
+	p.partialLine = append(p.partialLine, data...)
 	for {
-		line, rest, complete := bytes.Cut(p.partial, []byte("\n"))
+		line, rest, complete := bytes.Cut(p.partialLine, []byte("\n"))
 		if !complete {
 			return len(data), nil
 		}
-		p.partial = rest
+		p.partialLine = rest
 
 		var batch struct {
 			tail.Batch
@@ -147,17 +147,17 @@ func (p *tailPrinter) Write(data []byte) (int, error) {
 }
 
 func (p *tailPrinter) printBatch(batch tail.Batch) error {
-	if p.awaitsEarlier && batch.Since.IsZero() {
+	if p.awaitsPastFailures && batch.Since.IsZero() {
 		return errors.New("this server does not support --since: upgrade it")
 	}
-	p.awaitsEarlier = false
+	p.awaitsPastFailures = false
 	p.warnMissing(batch.Missing)
 
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	encoder.SetEscapeHTML(false)
 	for _, e := range batch.Events {
-		if p.json {
+		if p.asJSON {
 			if err := encoder.Encode(e); err != nil {
 				return err
 			}
@@ -175,7 +175,7 @@ func (p *tailPrinter) printBatch(batch tail.Batch) error {
 	}
 
 	switch {
-	case batch.Missed > 0 && p.json:
+	case batch.Missed > 0 && p.asJSON:
 		if err := encoder.Encode(tail.Batch{Missed: batch.Missed}); err != nil {
 			return err
 		}

@@ -40,7 +40,7 @@ The output formats are table, json and csv.`,
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			query := url.Values{"namespace": {s.Flags.Namespace}, "period": {period}}
-			show := printUsageJSON
+			printReport := printUsageJSON
 			if byPlan {
 				query.Set("by", "plan")
 			}
@@ -48,14 +48,14 @@ The output formats are table, json and csv.`,
 			switch s.Flags.Output {
 			case session.FormatJSON:
 			case session.FormatTable:
-				show = printUsageTable
+				printReport = printUsageTable
 				if s.Terminal {
-					show = printNarrowUsageTable
+					printReport = printNarrowUsageTable
 				}
 			case "csv":
 				query.Set("format", "csv")
 				s.Flags.Output = session.FormatJSON // Connected accepts only the common formats
-				show = nil                          // the server's CSV is copied unchanged
+				printReport = nil                   // the server's CSV is copied unchanged
 			default:
 				return errors.New("output must be one of table, json, csv")
 			}
@@ -73,7 +73,7 @@ The output formats are table, json and csv.`,
 					return err
 				}
 
-				if show == nil {
+				if printReport == nil {
 					return download(s.Stdout)
 				}
 				// The report is formatted while it is being downloaded.
@@ -81,7 +81,7 @@ The output formats are table, json and csv.`,
 				defer body.Close()
 				go func() { w.CloseWithError(download(w)) }()
 				out := bufio.NewWriter(s.Stdout)
-				if err := show(out, body); err != nil {
+				if err := printReport(out, body); err != nil {
 					return err
 				}
 				_, err := io.Copy(io.Discard, body) // wait for the end of download, which prints the warning

@@ -32,7 +32,7 @@ of listed documents. Namespaces and tokens are then never deleted.`
 func (s *commands) applyCommand() *cobra.Command {
 	var in plan.Input
 	var yes, dryRun, replace bool
-	var tr trial
+	var trialFlags trial
 	cmd := &cobra.Command{
 		Use: "apply -f <file>…", Short: "Apply resource files to the server", GroupID: session.GroupFiles,
 		Long: `Apply resource files to the server.
@@ -53,7 +53,7 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 			" apply -f ./dgate --prune --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if replace {
-				in.BeforePlan = s.abortCandidatesOf
+				in.BeforePlan = s.abortCandidatesOfProject
 			}
 
 			return in.WithPlan(s.Session, cmd, args, func(client *adminclient.Client, p *plan.Plan) error {
@@ -65,15 +65,15 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 				}
 
 				if !p.Differs() {
-					err := s.checkCanaries(cmd.Context(), client, p, in.Prune, tr.isRequested())
-					if err != nil || tr.rehearse != 0 {
+					err := s.checkRunningCanaries(cmd.Context(), client, p, in.Prune, trialFlags.isRequested())
+					if err != nil || trialFlags.rehearse != 0 {
 						return err
 					}
 					return p.RecordCopies(cmd.Context(), client)
 				}
 
-				if tr.isRequested() {
-					return tr.run(s, cmd, client, p)
+				if trialFlags.isRequested() {
+					return trialFlags.run(s, cmd, client, p)
 				}
 
 				if err := s.Confirm(yes); err != nil {
@@ -90,7 +90,7 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without applying it")
 	cmd.Flags().BoolVar(&replace, "replace", false, "first abort a running rehearsal or canary of the same project")
 	cmd.MarkFlagsMutuallyExclusive("replace", "dry-run")
-	tr.register(s, cmd)
+	trialFlags.register(s, cmd)
 	return cmd
 }
 

@@ -96,13 +96,13 @@ func (s *commands) candidateCall(method string, path ...string) adminclient.Call
 	return call
 }
 
-// checkCanaries is for files that match the stored resources. It warns if a running canary would still change one of
-// their resources, as happens after the canary's commit was reverted. If fail is true, that is an error.
-func (s *commands) checkCanaries(
+// checkRunningCanaries is for files that match the stored resources. It warns if a running canary would still change
+// one of their resources, as happens after the canary's commit was reverted. If fail is true, that is an error.
+func (s *commands) checkRunningCanaries(
 	ctx context.Context,
 	client *adminclient.Client,
 	p *plan.Plan,
-	prune, fail bool,
+	prune, failIfFound bool,
 ) error {
 	reports, _ := client.Candidates(ctx) // older servers lack the endpoint
 	listed := map[string]bool{}
@@ -113,21 +113,21 @@ func (s *commands) checkCanaries(
 	}
 
 	for _, r := range reports {
-		i := slices.IndexFunc(r.Changes, func(c candidate.Change) bool {
+		changeIndex := slices.IndexFunc(r.Changes, func(c candidate.Change) bool {
 			namespace := c.Key["namespace"]
 			prunesKind := prune && (p.Files.Kinds[c.Kind] || p.Files.Project != "")
 			createsInScope := c.Action == adminapi.Created && namespace != "" && namespaces[namespace]
 			return listed[plan.NameOf(c.Kind, c.Key)] || (prunesKind && createsInScope)
 		})
-		if i < 0 || r.Mode != candidate.Canary || r.State != candidate.Running {
+		if changeIndex < 0 || r.Mode != candidate.Canary || r.State != candidate.Running {
 			continue
 		}
 
 		text := fmt.Sprintf(
 			"a running canary still changes %s, and may be promoted; to stop it, run %s candidate abort",
-			plan.NameOf(r.Changes[i].Kind, r.Changes[i].Key), s.Name,
+			plan.NameOf(r.Changes[changeIndex].Kind, r.Changes[changeIndex].Key), s.Name,
 		)
-		if fail {
+		if failIfFound {
 			return errors.New(text)
 		}
 		s.Warn(lint.CanaryStillRunning.New("%s", text))
@@ -142,9 +142,9 @@ func (s *commands) showBodiesFlag(cmd *cobra.Command) {
 	)
 }
 
-// hideBodies removes the excerpts of response bodies, unless the output is a terminal or --show-bodies is set. That
-// keeps the data of clients out of CI logs, whose readers need no role on the gateway.
-func (s *commands) hideBodies(reports ...*candidate.Report) {
+// removeBodyExcerpts removes the excerpts of response bodies, unless the output is a terminal or --show-bodies is set.
+// That keeps the data of clients out of CI logs, whose readers need no role on the gateway.
+func (s *commands) removeBodyExcerpts(reports ...*candidate.Report) {
 	if s.Terminal || s.showBodies {
 		return
 	}
@@ -158,7 +158,7 @@ func (s *commands) hideBodies(reports ...*candidate.Report) {
 }
 
 func (s *commands) printCandidates(cmd *cobra.Command, reports []*candidate.Report) error {
-	s.hideBodies(reports...)
+	s.removeBodyExcerpts(reports...)
 	if s.ForPrograms(cmd) {
 		return s.PrintValue(reports)
 	}
@@ -176,7 +176,7 @@ func (s *commands) printCandidates(cmd *cobra.Command, reports []*candidate.Repo
 
 // printReport prints a report as text, or in the format of -o.
 func (s *commands) printReport(cmd *cobra.Command, r *candidate.Report) error {
-	s.hideBodies(r)
+	s.removeBodyExcerpts(r)
 	if s.ForPrograms(cmd) {
 		return s.PrintValue(r)
 	}
@@ -216,7 +216,7 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 			"%s; of %d requests, the changes touch %d\n",
 		),
 		candidate.Portion(r.Share, r.By), r.Requests, r.Touched,
-	) + groupLines(r)
+	) + comparisonLines(r)
 	text += s.rejectedLine(r.Rejected, r.Max4xx)
 
 	if r.Unanswered.Canary > 0 {
@@ -226,7 +226,7 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 			r.Unanswered.Live,
 		)
 	}
-	text += latencyLine(r) + emptyStepLines(r, 0)
+	text += latencyLine(r) + emptyStageWarnings(r, 0)
 
 	if r.Schedule == nil || r.State != candidate.Running {
 		return text
@@ -243,8 +243,8 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 	return text + fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
 }
 
-// groupLines formats the requests and failures of the traffic with and without the changes.
-func groupLines(r *candidate.Report) string {
+// comparisonLines formats the requests and failures of the traffic with and without the changes.
+func comparisonLines(r *candidate.Report) string {
 	return display.Tabbed(func(w *tabwriter.Writer) {
 		fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
 		fmt.Fprintf(w, "  without them\t%d requests\t%d failed\n", r.Live.Requests, r.Live.Failures)
@@ -270,8 +270,8 @@ func latencyLine(r *candidate.Report) string {
 	return fmt.Sprintf("%s: %s with the changes; %s without\n", label, format(r.Latency.Canary), format(r.Latency.Live))
 }
 
-// emptyStepLines warns about the stages, from the given share on, that have served no request.
-func emptyStepLines(r *candidate.Report, from float64) string {
+// emptyStageWarnings warns about the stages, from the given share on, that have served no request.
+func emptyStageWarnings(r *candidate.Report, minShare float64) string {
 	advice := "with few clients, use --canary-by request"
 	if r.By == candidate.ByRequest {
 		advice = "use a longer --step"
@@ -279,7 +279,7 @@ func emptyStepLines(r *candidate.Report, from float64) string {
 
 	var text strings.Builder
 	for _, share := range r.EmptySteps {
-		if share >= from {
+		if share >= minShare {
 			fmt.Fprintf(&text, "warning: the step of %s served no request; %s\n", candidate.Percent(share), advice)
 		}
 	}
@@ -343,31 +343,31 @@ func (s *commands) rehearsalLines(r *candidate.Report) string {
 
 // findingLines lists the findings by impact. An older server reports no impact.
 func findingLines(r *candidate.Report) string {
-	var response, upstream strings.Builder
+	var responseLines, upstreamLines strings.Builder
 	if r.Impact == candidate.ImpactResponse {
 		fmt.Fprintf(
-			&response, "%d would get a different response or write different data\n", r.Changed-r.ChangedUpstream,
+			&responseLines, "%d would get a different response or write different data\n", r.Changed-r.ChangedUpstream,
 		)
 	}
 	if r.ChangedUpstream > 0 {
-		fmt.Fprintf(&upstream, "%d differ only in the upstream request or a setting\n", r.ChangedUpstream)
+		fmt.Fprintf(&upstreamLines, "%d differ only in the upstream request or a setting\n", r.ChangedUpstream)
 	}
 
 	for _, f := range r.Findings {
-		text := &response
+		section := &responseLines
 		if f.Impact == candidate.ImpactUpstream {
-			text = &upstream
+			section = &upstreamLines
 		}
 
-		fmt.Fprintf(text, "%7d  %s\n", f.Count, display.Line(f.Text))
+		fmt.Fprintf(section, "%7d  %s\n", f.Count, display.Line(f.Text))
 		for _, e := range f.Examples {
-			fmt.Fprintf(text, "         %s\n", display.Line(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")))
+			fmt.Fprintf(section, "         %s\n", display.Line(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")))
 			if e.Body != (candidate.BodyDiff{}) {
-				fmt.Fprintf(text, "           - %s\n           + %s\n", bodyLine(e.Body.Old), bodyLine(e.Body.New))
+				fmt.Fprintf(section, "           - %s\n           + %s\n", bodyLine(e.Body.Old), bodyLine(e.Body.New))
 			}
 		}
 	}
-	return response.String() + upstream.String()
+	return responseLines.String() + upstreamLines.String()
 }
 
 func bodyLine(excerpt string) string {

@@ -73,7 +73,7 @@ func (s *commands) deployCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.Flags.Unattended = true
 			if !d.dryRun {
-				in.BeforePlan = s.abortCandidatesOf
+				in.BeforePlan = s.abortCandidatesOfProject
 			}
 			return d.withOutcome(in.WithPlan(s.Session, cmd, args, d.run))
 		},

@@ -54,7 +54,7 @@ func (d *deployment) rollOut() error {
 	}
 
 	d.rehearsal = r
-	d.hideBodies(r)
+	d.removeBodyExcerpts(r)
 	fmt.Fprint(d.Notes(d.cmd), d.rehearsalLines(r), missingNodesLine(r))
 	d.checkResponses(r)
 	d.checkCoverage(r)

@@ -12,9 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// abortCandidatesOf implements --replace. It must run before the plan is made, because promoting such a candidate would
-// make the plan outdated. For example, the files of a Git revert would seem to change nothing.
-func (s *commands) abortCandidatesOf(ctx context.Context, client *adminclient.Client, project string) error {
+// abortCandidatesOfProject implements --replace. It must run before the plan is made, because promoting such a
+// candidate would make the plan outdated. For example, the files of a Git revert would seem to change nothing.
+func (s *commands) abortCandidatesOfProject(ctx context.Context, client *adminclient.Client, project string) error {
 	if project == "" {
 		return errors.New(`--replace needs files that declare a project, as in "project: shop"; nothing was applied`)
 	}

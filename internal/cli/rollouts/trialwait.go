@@ -171,7 +171,7 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 
 		if r.Share != last.Share {
 			w.showProgress("")
-			fmt.Fprint(w.Stderr, emptyStepLines(r, last.Share))
+			fmt.Fprint(w.Stderr, emptyStageWarnings(r, last.Share))
 			fmt.Fprintf(w.Notes(w.cmd), "%s are served by these changes\n", candidate.Portion(r.Share, r.By))
 		} else if r.Waiting != "" && !waiting {
 			w.showProgress("")
@@ -245,7 +245,7 @@ func (w *waiter) printCanaryResult(last *candidate.Report) error {
 			last.Counts = r.Counts
 			last.Doubts = r.Doubts
 		}
-		fmt.Fprint(w.Stderr, groupLines(last))
+		fmt.Fprint(w.Stderr, comparisonLines(last))
 	}
 	w.served = max(last.Canary.Requests, r.Canary.Requests)
 
