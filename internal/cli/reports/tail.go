@@ -230,15 +230,15 @@ func formatEvent(e tail.Event) string {
 
 // eventDetails says whose request it was, and which upstream has failed.
 func eventDetails(e tail.Event) (text string) {
-	for _, detail := range [][2]string{
+	for _, detail := range []struct{ label, value string }{
 		{"failed upstream", e.FailedUpstream},
 		{"consumer", e.Consumer},
 		{"user", e.User},
 		{"client", e.Client},
 		{"canary", e.Canary},
 	} {
-		if detail[1] != "" {
-			text += " · " + detail[0] + " " + detail[1]
+		if detail.value != "" {
+			text += " · " + detail.label + " " + detail.value
 		}
 	}
 	return text
