@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
 )
 
+// auditCommand returns the command that lists all routes with their guards.
 func (s *commands) auditCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "audit", Short: "List all routes with their guards, public ones first", GroupID: session.GroupNode,
@@ -42,6 +43,8 @@ It covers all namespaces that you may read, or the one given with -n.`,
 	}
 }
 
+// printAudit prints a table with a line for each endpoint, which is a path of a route with its methods, and then notes
+// about weak spots.
 func (s *commands) printAudit(report audit.Report) error {
 	hosts := map[string]string{} // by namespace
 	for _, n := range report.Namespaces {
@@ -54,7 +57,7 @@ func (s *commands) printAudit(report audit.Report) error {
 		if e.When != "" {
 			e.Path += " when " + display.Shorten(e.When)
 		}
-		if e.Percent != nil {
+		if e.Percent != nil { // the route splits its requests, and this is the part for one service
 			e.Route += fmt.Sprintf(" (%.4g%% %s)", *e.Percent, cmp.Or(e.Service, "no service"))
 		}
 
@@ -112,7 +115,8 @@ func formatGuards(e audit.Endpoint) string {
 	return strings.Join(names, ", ")
 }
 
-// routeNotes returns at most one note of each kind for a route.
+// routeNotes returns up to three notes for each route: that it is unguarded but shares a service with a guarded route,
+// that a guard may not take effect (Caveat), and that a crafted path gets past its guards (Bypass).
 func routeNotes(endpoints []audit.Endpoint) (notes []string) {
 	notedSharing := map[string]bool{}
 	notedBypass := map[string]bool{}
@@ -157,7 +161,7 @@ func denialNotes(report audit.Report) (notes []string) {
 	for _, n := range report.Namespaces {
 		var routes []string
 		for _, e := range denied[n.Name] {
-			if !e.Denial.All || e.Percent != nil {
+			if !e.Denial.All || e.Percent != nil { // it depends on conditions, or on the part of a split
 				e.Route += " (some requests)"
 			}
 			routes = append(routes, e.Route)
@@ -175,7 +179,7 @@ func denialNotes(report audit.Report) (notes []string) {
 			notes = append(notes, fmt.Sprintf(
 				"denyByDefault on namespace %s would reject: %s", n.Name, strings.Join(routes, ", "),
 			))
-		case seen[[2]string{n.Name}]:
+		case seen[[2]string{n.Name}]: // the namespace has routes
 			notes = append(notes, "denyByDefault on namespace "+n.Name+" would reject nothing")
 		}
 	}

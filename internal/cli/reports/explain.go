@@ -62,6 +62,7 @@ func formatExplanation(answer explain.Answer) string {
 	}
 
 	text += "\n" + display.Tabbed(func(w *tabwriter.Writer) {
+		// A row without a value is left out.
 		row := func(name, value, detail string) {
 			if value != "" {
 				fmt.Fprintln(w, strings.TrimRight(name+"\t"+display.Line(value)+"\t"+display.Line(detail), "\t"))
@@ -89,6 +90,7 @@ func formatExplanation(answer explain.Answer) string {
 			row("upstream", url, "")
 		}
 
+		// A split divides the route's requests between services. The steps of each follow the common ones.
 		for _, part := range answer.Split {
 			row(fmt.Sprintf("share %.4g%%", part.Percent), cmp.Or(part.Service, "no service"), part.Error)
 			for i, step := range part.Steps {

@@ -32,6 +32,7 @@ var statsFlags = map[string]string{
 
 // statsCommand returns the commands that show the statistics of all nodes.
 func (s *commands) statsCommand() *cobra.Command {
+	// stats itself, whose name is empty here, shows the time series.
 	stats := s.statsSubcommand(
 		"", "Show requests, errors and latency of the last 24 hours", session.Decoded(s.printSeries),
 		"since", "until", "step", "route", "service",
@@ -97,6 +98,7 @@ func (s *commands) statsSubcommand(
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			query := url.Values{"namespace": {s.Flags.Namespace}}
+			// Each flag that the user has set becomes the query parameter of the same name.
 			cmd.Flags().Visit(func(f *pflag.Flag) {
 				if statsFlags[f.Name] != "" {
 					query.Set(f.Name, f.Value.String())
@@ -119,7 +121,7 @@ func (s *commands) statsSubcommand(
 	return cmd
 }
 
-// stepToFitScreen returns the step with which the range of a query fits on a screen.
+// stepToFitScreen returns the time that one row should cover, so that the range of a query fits on a screen.
 func stepToFitScreen(query url.Values, now time.Time) time.Duration {
 	const rows = 24
 	ago := func(param string, fallback time.Duration) time.Duration {

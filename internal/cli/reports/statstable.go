@@ -75,9 +75,11 @@ func (s *commands) printRanking(firstColumns string, ranking traffic.Ranking) er
 	return s.printRows(firstColumns+"\tNAMESPACE\t"+summaryHeader, "no requests", rows, 0, ranking.Missing)
 }
 
+// printFailures prints a table of failed requests, in the reverse of the server's order.
 func (s *commands) printFailures(failures traffic.Failures) error {
 	header := strings.Fields("TIME STATUS TOOK REQUEST NAMESPACE ROUTE CONSUMER CLIENT REASON")
-	// Scripts count columns, so a pipe gets the node only with -o table, and after the others.
+	// The column NODE needs the table format and a server that names its nodes. Scripts count columns, so in a pipe it
+	// comes last.
 	withNode := s.Flags.Output == session.FormatTable && len(failures.Events) > 0 &&
 		failures.Events[0].NodeName != ""
 	nodeColumn := 1
@@ -154,6 +156,7 @@ func (s *commands) printQuotas(list traffic.Quotas) error {
 			q.Consumer,
 			q.Namespace,
 			q.Plan,
+			// Count is the unit of the quota, such as requests or cost.
 			ratelimit.Format(q.Count, q.Used),
 			ratelimit.Format(q.Count, q.Limit),
 			q.Window,

@@ -81,6 +81,7 @@ const (
 // Caddy's old listener can still accept a connection and then close it, so a reconnection that gets no response is
 // repeated.
 func followTail(ctx context.Context, client *adminclient.Client, query url.Values, printer *tailPrinter) error {
+	// triesLeft is 0 until a reload, so a failure of the first connection is returned at once.
 	for triesLeft := 0; ; {
 		printer.reconnect = false
 		_, err := client.Download(ctx, adminclient.Get(query, "tail"), printer)
@@ -112,12 +113,12 @@ type tailPrinter struct {
 
 	useNodeNames       bool // lines have the name of a node instead of its ID
 	detailed           bool // lines also name the client and the upstream that has failed
-	awaitsPastFailures bool // the next batch must have the earlier failures
+	awaitsPastFailures bool // with --since, the first batch must have the failures since then
 	warnMissing        func(nodes []string)
 	reconnect          bool // the server ends the stream because of a reload
 }
 
-// Write implements [io.Writer].
+// Write implements [io.Writer]. It prints the batch on each complete line, and keeps the rest for the next call.
 func (p *tailPrinter) Write(data []byte) (int, error) {
 	if p.hints != nil {
 		fmt.Fprintln(p.hints, "waiting for requests; press Ctrl+C to stop")
@@ -146,7 +147,9 @@ func (p *tailPrinter) Write(data []byte) (int, error) {
 	}
 }
 
+// printBatch prints the events of a batch in one write, as JSON or text, followed by the number that were dropped.
 func (p *tailPrinter) printBatch(batch tail.Batch) error {
+	// An older server ignores the parameter since, and so does not set Since in its first batch.
 	if p.awaitsPastFailures && batch.Since.IsZero() {
 		return errors.New("this server does not support --since: upgrade it")
 	}

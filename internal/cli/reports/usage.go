@@ -22,6 +22,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
+// usageReportCommand returns the command that lists what all consumers have used, for billing. The report may be large,
+// so it is streamed.
 func (s *commands) usageReportCommand() *cobra.Command {
 	var period string
 	var byPlan, strict, incomplete bool
@@ -46,7 +48,7 @@ The output formats are table, json and csv.`,
 			}
 
 			switch s.Flags.Output {
-			case session.FormatJSON:
+			case session.FormatJSON: // the default
 			case session.FormatTable:
 				printReport = printUsageTable
 				if s.Terminal {
@@ -55,7 +57,7 @@ The output formats are table, json and csv.`,
 			case "csv":
 				query.Set("format", "csv")
 				s.Flags.Output = session.FormatJSON // Connected accepts only the common formats
-				printReport = nil                   // the server's CSV is copied unchanged
+				printReport = nil                   // so that the server's CSV is copied unchanged
 			default:
 				return errors.New("output must be one of table, json, csv")
 			}
@@ -63,6 +65,7 @@ The output formats are table, json and csv.`,
 			err := s.Connected(cmd, func(client *adminclient.Client) error {
 				download := func(w io.Writer) error {
 					header, err := client.Download(cmd.Context(), adminclient.Get(query, "api", "v1", "usage"), w)
+					// Headers name the nodes that did not respond, and other reasons why the report is incomplete.
 					missing := header.Values(adminapi.MissingHeader)
 					gaps := header.Values(adminapi.IncompleteHeader)
 					s.WarnMissing(missing)
@@ -161,6 +164,7 @@ func printNarrowUsageTable(w io.Writer, body io.Reader) error {
 		return nil
 	})
 
+	// lines[0] is the header, and the rows follow.
 	lines := make([][]string, 1+len(rows))
 	for column, name := range adminapi.UsageColumns {
 		isUsed := slices.ContainsFunc(rows, func(cells []string) bool { return cells[column] != emptyCell })

@@ -29,6 +29,8 @@ is limited to kinds that have a list in the files, even an empty one (routes: []
 to namespaces named by the files or by -n, and, for documents, to the collections
 of listed documents. Namespaces and tokens are then never deleted.`
 
+// applyCommand returns the command that shows the plan for resource files and applies it, or starts a rehearsal or
+// canary of it instead.
 func (s *commands) applyCommand() *cobra.Command {
 	var in plan.Input
 	var yes, dryRun, replace bool
@@ -57,13 +59,15 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 			}
 
 			return in.WithPlan(s.Session, cmd, args, func(client *adminclient.Client, p *plan.Plan) error {
-				if p.Effects.ReadOnly && !dryRun {
+				if p.Effects.ReadOnly && !dryRun { // the token may only plan
 					return plan.ErrReadOnly
 				}
 				if err := cmp.Or(plan.Show(s.Session, cmd, p), s.CheckStrict()); err != nil || dryRun {
 					return err
 				}
 
+				// There is nothing to change. A running canary may still differ from the files, though. And unless this
+				// is a rehearsal, the server should learn if the files have caught up with a manual change.
 				if !p.Differs() {
 					err := s.checkRunningCanaries(cmd.Context(), client, p, in.Prune, trialFlags.isRequested())
 					if err != nil || trialFlags.rehearse != 0 {
@@ -94,6 +98,8 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 	return cmd
 }
 
+// diffCommand returns the command that shows the plan for resource files, and says by its exit code whether they
+// differ.
 func (s *commands) diffCommand() *cobra.Command {
 	var in plan.Input
 	cmd := &cobra.Command{

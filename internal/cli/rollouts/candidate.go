@@ -36,6 +36,7 @@ func (s *commands) candidateCommand() *cobra.Command {
 several, select one with -n; -n '*' selects the one that covers all namespaces.`,
 	}
 
+	// RequestCommand supplies the name, help and argument checks of each subcommand. Its RunE is then replaced.
 	status := s.RequestCommand(
 		"status", "Show how the candidate affects requests on all nodes", http.MethodGet, "candidate",
 	)
@@ -97,7 +98,7 @@ func (s *commands) candidateCall(method string, path ...string) adminclient.Call
 }
 
 // checkRunningCanaries is for files that match the stored resources. It warns if a running canary would still change
-// one of their resources, as happens after the canary's commit was reverted. If fail is true, that is an error.
+// one of their resources, as happens after the canary's commit was reverted. With failIfFound, that is an error.
 func (s *commands) checkRunningCanaries(
 	ctx context.Context,
 	client *adminclient.Client,
@@ -113,6 +114,8 @@ func (s *commands) checkRunningCanaries(
 	}
 
 	for _, r := range reports {
+		// A change of the canary matters if the files list its resource, or if it creates one that --prune would
+		// delete.
 		changeIndex := slices.IndexFunc(r.Changes, func(c candidate.Change) bool {
 			namespace := c.Key["namespace"]
 			prunesKind := prune && (p.Files.Kinds[c.Kind] || p.Files.Project != "")
@@ -204,7 +207,8 @@ func (s *commands) formatReport(r *candidate.Report) string {
 	return text + "\n" + s.rehearsalLines(r) + missingNodesLine(r) + verdictLine(r)
 }
 
-// canaryLines formats the counts of a canary and, while it runs on a schedule, its next stage.
+// canaryLines formats the counts of a canary and, while it runs on a schedule, its next stage. In a report, Canary is
+// the traffic that is served with the changes, and Live the traffic without them.
 func (s *commands) canaryLines(r *candidate.Report) string {
 	if r.Began.IsZero() && r.Share == 0 { // only the history knows this canary, and it has no counts
 		return ""
@@ -226,7 +230,7 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 			r.Unanswered.Live,
 		)
 	}
-	text += latencyLine(r) + emptyStageWarnings(r, 0)
+	text += latencyLine(r) + emptyStageWarnings(r, 0) // 0: all stages
 
 	if r.Schedule == nil || r.State != candidate.Running {
 		return text
@@ -237,7 +241,7 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 		next = candidate.Percent(share)
 	}
 
-	if r.Waiting != "" {
+	if r.Waiting != "" { // why the canary does not advance, although that is due
 		return text + "next: " + next + "; " + display.Line(r.Waiting) + "\n"
 	}
 	return text + fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
@@ -270,7 +274,7 @@ func latencyLine(r *candidate.Report) string {
 	return fmt.Sprintf("%s: %s with the changes; %s without\n", label, format(r.Latency.Canary), format(r.Latency.Live))
 }
 
-// emptyStageWarnings warns about the stages, from the given share on, that have served no request.
+// emptyStageWarnings warns about each finished stage of at least minShare that has served no request.
 func emptyStageWarnings(r *candidate.Report, minShare float64) string {
 	advice := "with few clients, use --canary-by request"
 	if r.By == candidate.ByRequest {
@@ -305,7 +309,8 @@ func (s *commands) rejectedLine(n candidate.ByGroup, limit *float64) string {
 // maxUntestedShown is how many untested resources a report names.
 const maxUntestedShown = 50
 
-// rehearsalLines formats what a rehearsal has found, and what it could not decide or test.
+// rehearsalLines formats what a rehearsal has found, and what it could not decide or test. A request is decided if the
+// rehearsal knows whether it would change, and touched if the changes affect it.
 func (s *commands) rehearsalLines(r *candidate.Report) string {
 	var text strings.Builder
 	switch {
@@ -341,7 +346,8 @@ func (s *commands) rehearsalLines(r *candidate.Report) string {
 	return text.String()
 }
 
-// findingLines lists the findings by impact. An older server reports no impact.
+// findingLines lists the differences that a rehearsal has found, with examples: first those that clients would notice,
+// then those that are only in upstream requests or settings. An older server does not tell them apart.
 func findingLines(r *candidate.Report) string {
 	var responseLines, upstreamLines strings.Builder
 	if r.Impact == candidate.ImpactResponse {
