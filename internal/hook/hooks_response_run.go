@@ -27,8 +27,8 @@ func (s *Scope) StartResponseModifier(
 	vm *js.VM, resp *http.Response, types BodyTypes, repeater *Repeater,
 ) *ResponseRun {
 	f := s.frameOn(vm)
-	up := newUpstream(resp, s.info.MaxBody, types)
-	up.partial = newPartial(f, up, repeater)
+	up := newUpstreamResponse(resp, s.info.MaxBody, types)
+	up.partial = newPartialResponse(f, up, repeater)
 
 	f.up = up
 	f.hook = ResponseModifier
@@ -92,13 +92,13 @@ func (r *ResponseRun) completeBodyLoad(body []byte, err error) {
 	if up.settleDelivery != nil {
 		settle := up.settleDelivery
 		up.settleDelivery = nil
-		settle(up.wake)
+		settle(up.wakeWaiters)
 	}
 }
 
 // Abandon cancels the hook when there is no longer a response to modify. Call it instead of Finish.
 func (r *ResponseRun) Abandon() {
-	r.up.partial.end()
+	r.up.partial.hookEnded()
 	_ = r.f.endHook(r.run, nil)
 	r.f.background.hookEnded()
 	r.f.up = nil
@@ -127,10 +127,10 @@ func (r *ResponseRun) Finish() error {
 	}
 	// If the client asked for only a part of the response, it gets either that part or the whole one that the hook saw.
 	if err == nil && r.up.partial != nil && !f.scope.headerWritten {
-		err = r.run.Do(func() error { f.vm.Must(r.up.partial.decideResponse()); return nil })
+		err = r.run.Do(func() error { f.vm.Must(r.up.partial.chooseWholeOrFirst()); return nil })
 	}
 
-	r.up.partial.end()
+	r.up.partial.hookEnded()
 	err = f.endHook(r.run, err)
 	f.background.hookEnded()
 	f.up = nil
@@ -139,7 +139,7 @@ func (r *ResponseRun) Finish() error {
 	}
 
 	if err == nil {
-		r.up.finish()
+		r.up.prepareForSending()
 		up := r.up
 		bodyUntouched := up.src == nil && !r.delivered && !up.replaced
 		if bodyUntouched && up.resp.Body != http.NoBody {

@@ -245,7 +245,7 @@ func (c *vmCache) newRequestProxy(functionProto *goja.Object) goja.Proxy {
 }
 
 //nolint:gochecknoglobals // a table
-var requestMethods = fetchMethods(map[string]method{
+var requestMethods = withFetchBodyMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
 		return f.toArrayBuffer(f.scope.body.readOrThrow(f))

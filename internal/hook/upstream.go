@@ -75,12 +75,12 @@ func (v *upstreamView) Get(key string) goja.Value {
 	case "uncompressed":
 		return c.rt.ToValue(resp.Uncompressed)
 	case "contentLength":
-		up.partial.fetchHeaders()
+		up.partial.fetchMissingHeaders()
 		return c.rt.ToValue(resp.ContentLength)
 	case "transferEncoding":
 		return native.Strings(c.vm, resp.TransferEncoding)
 	case "body": // the whole body as a string, for compatibility with the Rust version of DGate
-		return c.rt.ToValue(string(up.readNow(f)))
+		return c.rt.ToValue(string(up.readSync(f)))
 	}
 	return c.upstream.Get(f.vm, c, key)
 }
@@ -145,14 +145,14 @@ func (c *vmCache) parseUpstreamJSON(data []byte) (goja.Value, error) {
 }
 
 //nolint:gochecknoglobals // a table
-var upstreamMethods = fetchMethods(map[string]method{
+var upstreamMethods = withFetchBodyMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		return f.mustUpstream().read(f, func(data []byte) (goja.Value, error) { return f.toArrayBuffer(data), nil })
+		return f.mustUpstream().readAsync(f, func(data []byte) (goja.Value, error) { return f.toArrayBuffer(data), nil })
 	}},
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		return f.mustUpstream().read(f, c.parseUpstreamJSON)
+		return f.mustUpstream().readAsync(f, c.parseUpstreamJSON)
 	}},
 	"writeBody": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
@@ -175,7 +175,7 @@ var upstreamMethods = fetchMethods(map[string]method{
 	"redirect": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
 		status := http.StatusTemporaryRedirect
-		if s := f.mustUpstream().resp.StatusCode; f.up.isScriptStatus(s) && s >= 300 && s <= 399 {
+		if s := f.mustUpstream().resp.StatusCode; f.up.wasSetByScript(s) && s >= 300 && s <= 399 {
 			status = s
 		}
 		target := redirectArgs(f, "upstream.redirect", call, &status)
@@ -201,5 +201,5 @@ var upstreamMethods = fetchMethods(map[string]method{
 		return c.cookieArray(setCookiesOf(c.currentFrame().mustUpstream().resp.Header))
 	}},
 }, func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
-	return f.mustUpstream().read(f, convert)
+	return f.mustUpstream().readAsync(f, convert)
 }, (*vmCache).parseUpstreamJSON)

@@ -20,8 +20,8 @@ type upstreamResponse struct {
 	resp *http.Response
 	// src is the original response body, or nil if the body will be passed to [ResponseRun.Deliver] instead.
 	src io.ReadCloser
-	// status and encoding hold the values from the upstream's original response.
-	status          int
+	// originalStatus and encoding hold the values from the upstream's original response.
+	originalStatus  int
 	encoding        []string // Content-Encoding
 	originalHeaders bodyHeaders
 	restoreHeader   func(http.Header) // see ResponseRun.Keep; may be nil
@@ -51,14 +51,14 @@ type bodyLoad struct {
 	err  error
 }
 
-func newUpstream(resp *http.Response, limit int64, types BodyTypes) *upstreamResponse {
+func newUpstreamResponse(resp *http.Response, limit int64, types BodyTypes) *upstreamResponse {
 	return &upstreamResponse{
 		resp:            resp,
 		src:             resp.Body,
 		limit:           limit,
 		types:           types,
 		contentType:     resp.Header.Get("Content-Type"),
-		status:          resp.StatusCode,
+		originalStatus:  resp.StatusCode,
 		originalHeaders: bodyHeadersOf(resp.Header),
 		encoding:        resp.Header["Content-Encoding"],
 	}
@@ -74,13 +74,13 @@ type brokenBodyError struct{ err error }
 func (b *brokenBodyError) Error() string   { return "read the upstream's body: " + b.err.Error() }
 func (b *brokenBodyError) Unwrap() []error { return []error{ErrUpstreamBody, b.err} }
 
-// isScriptStatus reports whether status differs from the one that the upstream sent, which means that a script set it.
-func (up *upstreamResponse) isScriptStatus(status int) bool { return status != up.status }
+// wasSetByScript reports whether status differs from the one that the upstream sent, which means that a script set it.
+func (up *upstreamResponse) wasSetByScript(status int) bool { return status != up.originalStatus }
 
 // tryLoad reports whether up.content can be called without waiting for the body. If the whole body has arrived but has
 // not been read yet, it reads it.
 func (up *upstreamResponse) tryLoad() bool {
-	if up.replaced || !bodyAllowed(up.status) {
+	if up.replaced || !bodyAllowed(up.originalStatus) {
 		return true
 	}
 
@@ -128,7 +128,7 @@ func (up *upstreamResponse) beforeRead(f *frame) {
 	}
 
 	if up.types.Declared != nil {
-		up.partial.fetchHeaders()
+		up.partial.fetchMissingHeaders()
 	}
 	if !up.types.allows(up.contentType) {
 		err := f.cache.rt.NewTypeError(
@@ -140,12 +140,12 @@ func (up *upstreamResponse) beforeRead(f *frame) {
 	}
 
 	if up.partial != nil {
-		up.partial.mask()
+		up.partial.showAsWhole()
 	}
 }
 
-// read returns a promise that resolves to the result of calling convert on the decoded response body.
-func (up *upstreamResponse) read(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
+// readAsync returns a promise that resolves to the result of calling convert on the decoded response body.
+func (up *upstreamResponse) readAsync(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
 	up.beforeRead(f)
 	promise, resolve, reject := f.vm.NewPromise()
 
@@ -178,19 +178,19 @@ func (up *upstreamResponse) read(f *frame, convert func([]byte) (goja.Value, err
 		up.load = &bodyLoad{done: make(chan struct{})}
 		up.settleDelivery = settle
 	case up.load == nil:
-		up.startLoad(f, func() { settle(up.wake) })
-	default: // readNow has already started the read
+		up.startLoad(f, func() { settle(up.wakeWaiters) })
+	default: // readSync has already started the read
 		reading := up.load
 		go func() {
 			<-reading.done
-			settle(up.wake)
+			settle(up.wakeWaiters)
 		}()
 	}
 	return promise
 }
 
-// wake completes the promises that wait for the body.
-func (up *upstreamResponse) wake() {
+// wakeWaiters completes the promises that wait for the body.
+func (up *upstreamResponse) wakeWaiters() {
 	waiters := up.waiters
 	up.waiters = nil
 	for _, complete := range waiters {
@@ -198,9 +198,9 @@ func (up *upstreamResponse) wake() {
 	}
 }
 
-// readNow is the synchronous form of read: it blocks the script until the response body has arrived, and returns the
+// readSync is the synchronous form of read: it blocks the script until the response body has arrived, and returns the
 // decoded body. It throws on failure.
-func (up *upstreamResponse) readNow(f *frame) []byte {
+func (up *upstreamResponse) readSync(f *frame) []byte {
 	up.beforeRead(f)
 	if !up.tryLoad() {
 		if up.src == nil {
@@ -233,7 +233,7 @@ func (up *upstreamResponse) content(f *frame) ([]byte, error) {
 	switch {
 	case up.replaced:
 		return up.written, nil
-	case !bodyAllowed(up.status) && up.load == nil: // in particular, the upgraded connection of a 101 is never read
+	case !bodyAllowed(up.originalStatus) && up.load == nil: // in particular, the upgraded connection of a 101 is never read
 		return nil, nil
 	case errors.Is(up.load.err, errBodyLimit):
 		return nil, bodyTooLargeError("upstream", up.limit)
@@ -271,7 +271,7 @@ func (up *upstreamResponse) decodeBody(f *frame, raw []byte) (_ []byte, err erro
 
 // write replaces the body for a script, and keeps the other headers of the whole response.
 func (up *upstreamResponse) write(data []byte) {
-	up.partial.fetchHeaders()
+	up.partial.fetchMissingHeaders()
 	up.replace(data)
 }
 
@@ -296,11 +296,11 @@ func (up *upstreamResponse) replace(data []byte) {
 	resp.Header["Content-Length"] = []string{strconv.Itoa(len(data))}
 }
 
-// finish sets resp.Body, and the headers that describe it, for forwarding.
-func (up *upstreamResponse) finish() {
+// prepareForSending sets resp.Body, and the headers that describe it, for forwarding.
+func (up *upstreamResponse) prepareForSending() {
 	resp := up.resp
 	isHead := resp.Request != nil && resp.Request.Method == http.MethodHead
-	if !bodyAllowed(up.status) && !bodyAllowed(resp.StatusCode) {
+	if !bodyAllowed(up.originalStatus) && !bodyAllowed(resp.StatusCode) {
 		up.replaced = false // there is no body to replace
 	}
 
@@ -313,7 +313,7 @@ func (up *upstreamResponse) finish() {
 
 		up.originalHeaders.dropStale(resp.Header)
 		setLength(resp.Header, resp.ContentLength)
-		stillPartial := up.status == http.StatusPartialContent && resp.StatusCode == http.StatusPartialContent
+		stillPartial := up.originalStatus == http.StatusPartialContent && resp.StatusCode == http.StatusPartialContent
 		if stillPartial && resp.Header["Content-Range"] == nil {
 			up.setStatus(http.StatusOK) // the script's body is complete, so 206 no longer applies
 		}
@@ -323,9 +323,9 @@ func (up *upstreamResponse) finish() {
 
 	bodyless := !bodyAllowed(resp.StatusCode)
 	switch {
-	case resp.StatusCode == http.StatusSwitchingProtocols && up.status == resp.StatusCode:
+	case resp.StatusCode == http.StatusSwitchingProtocols && up.originalStatus == resp.StatusCode:
 		// The upgraded connection stays the body.
-	case bodyless && bodyAllowed(up.status), up.status == http.StatusSwitchingProtocols && !up.replaced:
+	case bodyless && bodyAllowed(up.originalStatus), up.originalStatus == http.StatusSwitchingProtocols && !up.replaced:
 		// The script has changed the status, so the original body no longer fits.
 		up.closeOriginal()
 		resp.Body = http.NoBody

@@ -52,8 +52,9 @@ func (b BodyTypes) allows(contentType string) bool {
 	})
 }
 
-// expects reports whether the module must be shown the whole of a response with this Content-Type, which may be "".
-func (b BodyTypes) expects(contentType string) bool {
+// needsWholeResponse reports whether the module must be shown the whole of a response with this Content-Type, which may
+// be "".
+func (b BodyTypes) needsWholeResponse(contentType string) bool {
 	return b.Mentioned || (b.Declared != nil && b.allows(contentType))
 }
 

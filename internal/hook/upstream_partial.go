@@ -23,13 +23,13 @@ type partialResponse struct {
 	up       *upstreamResponse
 	repeater *Repeater
 
-	first  http.Response // the upstream's first response as it came, with a copy of the header
-	ranged bool          // first has content, which is unsafe to send if the hook could not check it
-	opaque bool          // see [Repeater.Opaque]
-	offset int64         // the start of a single range, or -1
-	size   int64         // the size of the whole body, or -1
+	first             http.Response // the upstream's first response as it came, with a copy of the header
+	ranged            bool          // first has content, which is unsafe to send if the hook could not check it
+	headersIncomplete bool          // see [Repeater.Opaque]
+	offset            int64         // the start of a single range, or -1
+	size              int64         // the size of the whole body, or -1
 
-	masked           bool              // the hook sees the whole response
+	shownAsWhole     bool              // the hook sees the whole response
 	headersRequested bool              // the headers that first lacks have been requested
 	edited           map[string]bool   // the headers that the hook has set or deleted
 	adopted          http.Header       // the headers taken from repeated requests
@@ -41,30 +41,30 @@ type partialResponse struct {
 // contentHeaders differ between a partial response and the whole one, even if both have them.
 var contentHeaders = []string{"Content-Type", "Content-Length", "Content-Encoding", "Content-Range"}
 
-// newPartial returns nil if the response is whole. repeater may be nil.
-func newPartial(f *frame, up *upstreamResponse, repeater *Repeater) *partialResponse {
+// newPartialResponse returns nil if the response is whole. repeater may be nil.
+func newPartialResponse(f *frame, up *upstreamResponse, repeater *Repeater) *partialResponse {
 	if repeater == nil {
 		return nil
 	}
 
 	h := up.resp.Header
-	ranged := repeater.isRange(up.status, h)
-	opaque := repeater.Opaque(up.status, h)
-	if !ranged && !opaque && repeater.request.Method != http.MethodHead {
+	ranged := repeater.isRange(up.originalStatus, h)
+	headersIncomplete := repeater.Opaque(up.originalStatus, h)
+	if !ranged && !headersIncomplete && repeater.request.Method != http.MethodHead {
 		return nil
 	}
 
 	p := &partialResponse{
-		f:        f,
-		up:       up,
-		repeater: repeater,
-		first:    *up.resp,
-		ranged:   ranged,
-		opaque:   opaque,
-		offset:   -1,
-		size:     -1,
-		edited:   map[string]bool{},
-		adopted:  http.Header{},
+		f:                 f,
+		up:                up,
+		repeater:          repeater,
+		first:             *up.resp,
+		ranged:            ranged,
+		headersIncomplete: headersIncomplete,
+		offset:            -1,
+		size:              -1,
+		edited:            map[string]bool{},
+		adopted:           http.Header{},
 	}
 	p.first.Header = h.Clone()
 
@@ -72,26 +72,26 @@ func newPartial(f *frame, up *upstreamResponse, repeater *Repeater) *partialResp
 		var last int64
 		// Values that cannot be parsed stay at -1.
 		_, _ = fmt.Sscanf(h.Get("Content-Range"), "bytes %d-%d/%d", &p.offset, &last, &p.size)
-	} else if !opaque {
+	} else if !headersIncomplete {
 		p.size = up.resp.ContentLength
 	}
 
-	if opaque {
+	if headersIncomplete {
 		up.contentType = ""
 	}
-	if up.types.expects(up.contentType) {
-		p.mask()
+	if up.types.needsWholeResponse(up.contentType) {
+		p.showAsWhole()
 	}
 	return p
 }
 
-// mask makes the response look like the whole one.
-func (p *partialResponse) mask() {
-	if p.masked {
+// showAsWhole makes the response look like the whole one.
+func (p *partialResponse) showAsWhole() {
+	if p.shownAsWhole {
 		return
 	}
-	p.masked = true
-	if resp := p.up.resp; p.ranged || p.opaque {
+	p.shownAsWhole = true
+	if resp := p.up.resp; p.ranged || p.headersIncomplete {
 		p.showStatus(http.StatusOK)
 		resp.ContentLength = p.size
 		setLength(resp.Header, p.size)
@@ -101,21 +101,21 @@ func (p *partialResponse) mask() {
 
 // showStatus changes the status that counts as the upstream's. One that the hook has set stays.
 func (p *partialResponse) showStatus(status int) {
-	if !p.up.isScriptStatus(p.up.resp.StatusCode) {
+	if !p.up.wasSetByScript(p.up.resp.StatusCode) {
 		p.up.setStatus(status)
 	}
-	p.up.status = status
+	p.up.originalStatus = status
 }
 
 // BeforeWrite implements headers.Watcher.
 func (p *partialResponse) BeforeWrite(name string) { p.edited[name] = true }
 
 // BeforeRead implements headers.Watcher.
-func (p *partialResponse) BeforeRead() { p.fetchHeaders() }
+func (p *partialResponse) BeforeRead() { p.fetchMissingHeaders() }
 
-// fetchHeaders repeats the request to get the headers that an opaque response lacks, at most once. p may be nil.
-func (p *partialResponse) fetchHeaders() {
-	if p == nil || !p.masked || !p.opaque {
+// fetchMissingHeaders repeats the request to get the headers that an opaque response lacks, at most once. p may be nil.
+func (p *partialResponse) fetchMissingHeaders() {
+	if p == nil || !p.shownAsWhole || !p.headersIncomplete {
 		return
 	}
 	if p.headersRequested || p.ended || p.up.replaced {
@@ -145,7 +145,7 @@ func (p *partialResponse) fetchWhole() {
 	switch {
 	case err != nil:
 		p.err = repeatError(err)
-	case p.up.status == http.StatusOK && res.status != http.StatusOK: // the hook would take an error page for content
+	case p.up.originalStatus == http.StatusOK && res.status != http.StatusOK: // the hook would take an error page for content
 		p.err = repeatError(fmt.Errorf("got status %d", res.status))
 	default:
 		p.whole = res
@@ -187,7 +187,7 @@ func (p *partialResponse) adoptHeaders(whole http.Header) {
 
 // wholeBody returns the whole body, still encoded. firstBody is the part that the first response had.
 func (p *partialResponse) wholeBody(firstBody []byte) ([]byte, error) {
-	if p.offset == 0 && !p.opaque && int64(len(firstBody)) == p.size { // the range covers everything
+	if p.offset == 0 && !p.headersIncomplete && int64(len(firstBody)) == p.size { // the range covers everything
 		return firstBody, nil
 	}
 	if limit := p.up.limit; limit > 0 && p.size > limit {
@@ -204,10 +204,10 @@ func (p *partialResponse) wholeBody(firstBody []byte) ([]byte, error) {
 	return p.whole.body.data, nil
 }
 
-// decideResponse decides whether the client gets the whole body or the first response, after the hook has returned.
-func (p *partialResponse) decideResponse() error {
+// chooseWholeOrFirst decides whether the client gets the whole body or the first response, after the hook has returned.
+func (p *partialResponse) chooseWholeOrFirst() error {
 	up := p.up
-	if !p.masked || up.replaced {
+	if !p.shownAsWhole || up.replaced {
 		return nil
 	}
 
@@ -215,7 +215,7 @@ func (p *partialResponse) decideResponse() error {
 		_, _ = p.wholeBody(nil)
 	}
 
-	statusChanged := up.isScriptStatus(up.resp.StatusCode)
+	statusChanged := up.wasSetByScript(up.resp.StatusCode)
 	bodyless := !bodyAllowed(up.resp.StatusCode) || p.repeater.request.Method == http.MethodHead
 	switch {
 	case statusChanged && bodyless:
@@ -228,13 +228,13 @@ func (p *partialResponse) decideResponse() error {
 	case p.ranged && p.err != nil: // even if the hook has caught the error
 		return p.err
 	default:
-		p.restore()
+		p.restoreFirstResponse()
 	}
 	return nil
 }
 
-// end records that the hook has returned. p may be nil.
-func (p *partialResponse) end() {
+// hookEnded records that the hook has returned. p may be nil.
+func (p *partialResponse) hookEnded() {
 	if p == nil {
 		return
 	}
@@ -253,7 +253,7 @@ func (p *partialResponse) mayDifferFromWhole() bool {
 	case p.whole == nil || !up.isDecoded:
 		return false
 	case !p.ranged:
-		return !p.opaque && p.whole.status != p.first.StatusCode
+		return !p.headersIncomplete && p.whole.status != p.first.StatusCode
 	}
 
 	containsRange := func(body []byte) bool {
@@ -262,14 +262,14 @@ func (p *partialResponse) mayDifferFromWhole() bool {
 	return !containsRange(p.whole.body.data) && !containsRange(up.decoded) // many servers compress only whole bodies
 }
 
-// restore undoes mask and adoptHeaders.
-func (p *partialResponse) restore() {
+// restoreFirstResponse undoes mask and adoptHeaders.
+func (p *partialResponse) restoreFirstResponse() {
 	resp := p.up.resp
 	h := resp.Header
 	resp.StatusCode = p.first.StatusCode
 	resp.Status = p.first.Status
 	resp.ContentLength = p.first.ContentLength
-	p.up.status = resp.StatusCode
+	p.up.originalStatus = resp.StatusCode
 
 	for name, values := range p.adopted {
 		if !p.edited[name] && slices.Equal(h[name], values) {
@@ -277,7 +277,7 @@ func (p *partialResponse) restore() {
 		}
 	}
 
-	isErrorPage := p.opaque && resp.StatusCode >= http.StatusBadRequest
+	isErrorPage := p.headersIncomplete && resp.StatusCode >= http.StatusBadRequest
 	multipart := p.ranged && p.first.Header["Content-Range"] == nil
 	// The hook's Content-Type is meant for the content, and not for an error page or a multipart envelope.
 	notContent := isErrorPage || multipart

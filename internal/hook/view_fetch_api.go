@@ -12,18 +12,18 @@ import (
 // The request and the upstream response are not a Request and a Response, but scripts treat them as such. This file has
 // the methods that they share with those classes, and the warnings for what they cannot share.
 
-// fetchMethods adds the body methods of the Fetch API (json, text and arrayBuffer) to table, and returns it. read
-// returns the converted body or a promise of it, and parse converts it for json.
-func fetchMethods(
+// withFetchBodyMethods adds the body methods of the Fetch API (json, text and arrayBuffer) to table, and returns it.
+// read returns the converted body or a promise of it, and parse converts it for json.
+func withFetchBodyMethods(
 	table map[string]method,
 	read func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value,
 	parse func(c *vmCache, data []byte) (goja.Value, error),
 ) map[string]method {
-	add := func(name, writer string, convert func(*vmCache, []byte) (goja.Value, error)) {
+	add := func(name, writeMethod string, convert func(*vmCache, []byte) (goja.Value, error)) {
 		table[name] = method{Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 			f := c.currentFrame()
 			if len(call.Arguments) > 0 { // as with ctx.response().json(value)
-				c.vm.ThrowType("%s: expected no argument, because it reads the body; to replace it, call "+writer, name)
+				c.vm.ThrowType("%s: expected no argument, because it reads the body; to replace it, call "+writeMethod, name)
 			}
 			return native.Promise(c.vm, func() goja.Value {
 				return read(f, func(data []byte) (goja.Value, error) { return convert(c, data) })
@@ -74,7 +74,7 @@ func (up *upstreamResponse) warnOfMistakes(f *frame, v goja.Value) {
 	// An arrow function also returns the value of an assignment, of a chained call, or of a condition.
 	obj, _ := v.(*goja.Object)
 	meantAsBody := (obj != nil && obj != f.upstreamObj) || (goja.IsString(v) && v.ToBoolean())
-	meantAsStatus := goja.IsNumber(v) && v.ToBoolean() && !up.isScriptStatus(up.resp.StatusCode)
+	meantAsStatus := goja.IsNumber(v) && v.ToBoolean() && !up.wasSetByScript(up.resp.StatusCode)
 	if !up.replaced && (meantAsBody || meantAsStatus) {
 		js.WarnOnce(f.vm, "responseModifier returned a value that is not a Response, so the upstream's response "+
 			"was sent: call upstream.writeJson(…) or upstream.writeBody(…), or return a Response")
