@@ -34,10 +34,10 @@ func (f *frame) mustUpstream() *upstreamResponse {
 	return f.up
 }
 
-// Get implements goja.DynamicObject.
+// Get implements goja.DynamicObject. It returns a property of the upstream's response, or else a method.
 func (v *upstreamView) Get(key string) goja.Value {
 	f := (*frame)(v)
-	f.Check()
+	f.Check() // throws if the request is finished
 	up := f.mustUpstream()
 	resp := up.resp
 	c := f.cache
@@ -46,7 +46,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 	case "headers":
 		if f.upstreamHeaders == nil {
 			f.upstreamHeaders = new(headers.View)
-			if up.partial != nil {
+			if up.partial != nil { // the response to HEAD, a range or a condition; reading a header may repeat the request
 				f.upstreamHeaders.Watcher = up.partial
 			}
 		}
@@ -56,10 +56,10 @@ func (v *upstreamView) Get(key string) goja.Value {
 	case "ok":
 		return c.rt.ToValue(resp.StatusCode >= 200 && resp.StatusCode <= 299)
 	case "status":
-		if f.vm.Program().StandardObjects() {
+		if f.vm.Program().StandardObjects() { // the module's objects follow the web standards
 			return c.rt.ToValue(resp.StatusCode)
 		}
-		// Without standard objects, status is the method that is returned below.
+		// Otherwise, status is a method, which is returned below. A read without a call gets a warning.
 		up.statusReads.noteRead(f.vm)
 	case "url", "redirected":
 		js.WarnOnce(f.vm, "upstream has no url or redirected: read ctx.request().url, or the header Location")

@@ -127,7 +127,7 @@ func (up *upstreamResponse) beforeRead(f *frame) {
 		return
 	}
 
-	if up.types.Declared != nil {
+	if up.types.Declared != nil { // the module declares types, so the type of the whole response is needed
 		up.partial.fetchMissingHeaders()
 	}
 	if !up.types.allows(up.contentType) {
@@ -172,7 +172,7 @@ func (up *upstreamResponse) readAsync(f *frame, convert func([]byte) (goja.Value
 		return promise // an earlier call has already arranged to wake all waiters
 	}
 
-	settle := f.vm.Pending()
+	settle := f.vm.Pending() // settle runs a function on the VM's event loop
 	switch {
 	case up.src == nil: // the body will come through ResponseRun.Deliver
 		up.load = &bodyLoad{done: make(chan struct{})}
@@ -198,8 +198,8 @@ func (up *upstreamResponse) wakeWaiters() {
 	}
 }
 
-// readSync is the synchronous form of read: it blocks the script until the response body has arrived, and returns the
-// decoded body. It throws on failure.
+// readSync is the synchronous form of readAsync: it blocks the script until the response body has arrived, and returns
+// the decoded body. It throws on failure.
 func (up *upstreamResponse) readSync(f *frame) []byte {
 	up.beforeRead(f)
 	if !up.tryLoad() {
@@ -211,7 +211,7 @@ func (up *upstreamResponse) readSync(f *frame) []byte {
 		}
 
 		ctx := f.vm.Context()
-		f.vm.Blocking(func() {
+		f.vm.Blocking(func() { // the wait does not count as CPU time
 			select {
 			case <-up.load.done:
 			case <-ctx.Done():
@@ -275,8 +275,8 @@ func (up *upstreamResponse) write(data []byte) {
 	up.replace(data)
 }
 
-// replace makes data the response body, and updates the headers. If the final status allows no body, finish discards
-// data.
+// replace makes data the response body, and updates the headers. If the final status allows no body, prepareForSending
+// discards data.
 func (up *upstreamResponse) replace(data []byte) {
 	resp := up.resp
 	up.written = data
@@ -296,7 +296,8 @@ func (up *upstreamResponse) replace(data []byte) {
 	resp.Header["Content-Length"] = []string{strconv.Itoa(len(data))}
 }
 
-// prepareForSending sets resp.Body, and the headers that describe it, for forwarding.
+// prepareForSending sets resp.Body, and the headers that describe it, after the hook has ended. The body is the
+// script's, the one that it has read, the untouched original, or none if the final status allows none.
 func (up *upstreamResponse) prepareForSending() {
 	resp := up.resp
 	isHead := resp.Request != nil && resp.Request.Method == http.MethodHead

@@ -25,11 +25,11 @@ type partialResponse struct {
 
 	first             http.Response // the upstream's first response as it came, with a copy of the header
 	ranged            bool          // first has content, which is unsafe to send if the hook could not check it
-	headersIncomplete bool          // see [Repeater.Opaque]
+	headersIncomplete bool          // first's headers do not describe the whole body, as with a 304
 	offset            int64         // the start of a single range, or -1
 	size              int64         // the size of the whole body, or -1
 
-	shownAsWhole     bool              // the hook sees the whole response
+	shownAsWhole     bool              // the hook sees the status and length of the whole response
 	headersRequested bool              // the headers that first lacks have been requested
 	edited           map[string]bool   // the headers that the hook has set or deleted
 	adopted          http.Header       // the headers taken from repeated requests
@@ -41,7 +41,8 @@ type partialResponse struct {
 // contentHeaders differ between a partial response and the whole one, even if both have them.
 var contentHeaders = []string{"Content-Type", "Content-Length", "Content-Encoding", "Content-Range"}
 
-// newPartialResponse returns nil if the response is whole. repeater may be nil.
+// newPartialResponse returns nil if the response is whole. Otherwise it works out what is known about the whole one,
+// and presents the response as that at once if the module is expected to read such a body. repeater may be nil.
 func newPartialResponse(f *frame, up *upstreamResponse, repeater *Repeater) *partialResponse {
 	if repeater == nil {
 		return nil
@@ -72,7 +73,7 @@ func newPartialResponse(f *frame, up *upstreamResponse, repeater *Repeater) *par
 		var last int64
 		// Values that cannot be parsed stay at -1.
 		_, _ = fmt.Sscanf(h.Get("Content-Range"), "bytes %d-%d/%d", &p.offset, &last, &p.size)
-	} else if !headersIncomplete {
+	} else if !headersIncomplete { // HEAD
 		p.size = up.resp.ContentLength
 	}
 
@@ -113,7 +114,7 @@ func (p *partialResponse) BeforeWrite(name string) { p.edited[name] = true }
 // BeforeRead implements headers.Watcher.
 func (p *partialResponse) BeforeRead() { p.fetchMissingHeaders() }
 
-// fetchMissingHeaders repeats the request to get the headers that an opaque response lacks, at most once. p may be nil.
+// fetchMissingHeaders repeats the request to get the headers that the first response lacks, at most once. p may be nil.
 func (p *partialResponse) fetchMissingHeaders() {
 	if p == nil || !p.shownAsWhole || !p.headersIncomplete {
 		return
@@ -170,6 +171,7 @@ func (p *partialResponse) adoptHeaders(whole http.Header) {
 		}
 	}
 
+	// Other headers are only added. They are remembered, so that restoreFirstResponse can remove them.
 	for name, values := range whole {
 		perHop := name == "Via" || slices.Contains(Framing[:], name)
 		if h[name] == nil && !p.edited[name] && !perHop {
@@ -178,6 +180,7 @@ func (p *partialResponse) adoptHeaders(whole http.Header) {
 		}
 	}
 
+	// Validators and digests of the whole body count as original, so that they are dropped if the hook replaces it.
 	for i, name := range bodyHeaderNames {
 		if up.originalHeaders.values[i] == nil {
 			up.originalHeaders.values[i] = whole[name]
@@ -218,8 +221,8 @@ func (p *partialResponse) chooseWholeOrFirst() error {
 	statusChanged := up.wasSetByScript(up.resp.StatusCode)
 	bodyless := !bodyAllowed(up.resp.StatusCode) || p.repeater.request.Method == http.MethodHead
 	switch {
-	case statusChanged && bodyless:
-	case statusChanged, p.mayDifferFromWhole():
+	case statusChanged && bodyless: // there is no body to send
+	case statusChanged, p.mayDifferFromWhole(): // the client gets the whole body
 		data, err := up.decodeBody(p.f, nil)
 		if err != nil {
 			return err
@@ -262,7 +265,7 @@ func (p *partialResponse) mayDifferFromWhole() bool {
 	return !containsRange(p.whole.body.data) && !containsRange(up.decoded) // many servers compress only whole bodies
 }
 
-// restoreFirstResponse undoes mask and adoptHeaders.
+// restoreFirstResponse undoes showAsWhole and adoptHeaders, but keeps the hook's own changes to the headers.
 func (p *partialResponse) restoreFirstResponse() {
 	resp := p.up.resp
 	h := resp.Header

@@ -78,7 +78,7 @@ func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeatedResp
 
 	res := &repeatedResponse{body: limitedBuffer{limit: limit, budget: vm.Bodies()}}
 	w := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &res.body}
-	vm.Blocking(func() { err = rp.serve(w, r) })
+	vm.Blocking(func() { err = rp.serve(w, r) }) // the wait does not count as CPU time
 	err = errors.Join(err, ctx.Err())
 	if err != nil && !res.body.exceeded {
 		return nil, err

@@ -33,9 +33,9 @@ func (r *record) find(key string) *field {
 	return nil
 }
 
-// Get implements goja.DynamicObject.
+// Get implements goja.DynamicObject. It returns a field as a JavaScript value, or else a method.
 func (r *record) Get(key string) goja.Value {
-	r.f.Check()
+	r.f.Check() // throws if the request is finished
 	found := r.find(key)
 	if found == nil {
 		if key == "targets" && r.find("urls") == nil { // only a service has targets
