@@ -18,7 +18,7 @@ type Quotas []*sharedUse
 
 // sharedUse is a limit with the resources that use it.
 type sharedUse struct {
-	limitUse
+	limitInChain
 	owners []string
 }
 
@@ -32,7 +32,7 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 
 	all := map[string]Quotas{}
 	known := map[identity]*sharedUse{}
-	for u := range limitUses(limiter, table) {
+	for u := range limitsInChains(limiter, table) {
 		_, perConsumer := u.clientOfConsumer(&resource.Consumer{Name: "any"}) // any consumer shows whether the limit counts consumers
 		isShortWindow := u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota
 		if !perConsumer || isShortWindow {
@@ -41,7 +41,7 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 
 		id := identity{u.keyByClientID(u.place, client{}), u.RateLimit}
 		if known[id] == nil {
-			known[id] = &sharedUse{limitUse: u}
+			known[id] = &sharedUse{limitInChain: u}
 			all[u.namespace()] = append(all[u.namespace()], known[id])
 		}
 		known[id].owners = append(known[id].owners, u.owner.Kind+" "+u.owner.Name)
@@ -70,7 +70,7 @@ func (qs Quotas) Near(consumer *resource.Consumer) (near []ratelimit.Quota) {
 			continue
 		}
 
-		quota := u.quota(claim)
+		quota := u.currentQuota(claim)
 		quota.Of = u.owners
 		near = append(near, *quota)
 	}

@@ -16,14 +16,14 @@ import (
 
 // billedQuota is a calendar quota that exists now.
 type billedQuota struct {
-	limitUse
+	limitInChain
 	item   ratelimit.Item
 	period ratelimit.Period
 	limits []*RateLimit // the limits that share the counter
 }
 
-// limit returns the highest limit of a plan.
-func (q *billedQuota) limit(plan string) (highest int) {
+// highestLimit returns the highest limit of a plan.
+func (q *billedQuota) highestLimit(plan string) (highest int) {
 	for _, l := range q.limits {
 		highest = max(highest, l.ruleOf(plan).Limit())
 	}
@@ -34,7 +34,7 @@ func (q *billedQuota) limit(plan string) (highest int) {
 func (q *billedQuota) entryOf(consumer, plan string) ratelimit.Entry {
 	return ratelimit.Entry{
 		Namespace: q.namespace(), Account: ratelimit.Account{Consumer: consumer}, Item: q.item, Plan: plan,
-		Limit: q.limit(plan), Calendar: q.calendar,
+		Limit: q.highestLimit(plan), Calendar: q.calendar,
 	}
 }
 
@@ -56,8 +56,8 @@ func ReportIn(
 ) adminapi.UsageReport {
 	now := clock.Now()
 	r := &report{totals: map[ratelimit.Account][]ratelimit.Total{}, listed: map[string]bool{}}
-	r.current = span.IsCurrent()
-	if r.current || span.Previous {
+	r.isCurrentPeriod = span.IsCurrent()
+	if r.isCurrentPeriod || span.Previous {
 		r.quotas = billedQuotas(limiter, table, now, span.Previous)[namespace]
 	}
 
@@ -74,10 +74,10 @@ func ReportIn(
 
 // report has the data of one call of [ReportIn].
 type report struct {
-	quotas  []*billedQuota
-	totals  map[ratelimit.Account][]ratelimit.Total
-	listed  map[string]bool // the consumers whose rows have been requested
-	current bool            // whether the report is for the current period
+	quotas          []*billedQuota
+	totals          map[ratelimit.Account][]ratelimit.Total
+	listed          map[string]bool // the consumers whose rows have been requested
+	isCurrentPeriod bool            // whether the report is for the current period
 }
 
 // rowsOfConsumer returns the rows of an existing consumer, including the quotas that it has not used.
@@ -85,7 +85,7 @@ func (r *report) rowsOfConsumer(c *resource.Consumer) []ratelimit.PeriodUsage {
 	r.listed[c.Name] = true
 	byItem := map[ratelimit.Item]ratelimit.Total{}
 	for _, t := range r.totals[ratelimit.Account{Consumer: c.Name}] {
-		if r.current {
+		if r.isCurrentPeriod {
 			t.Plan = c.Plan
 		}
 		byItem[t.Item] = t
@@ -94,7 +94,7 @@ func (r *report) rowsOfConsumer(c *resource.Consumer) []ratelimit.PeriodUsage {
 	for _, q := range r.quotas {
 		t, used := byItem[q.item]
 		switch {
-		case r.current && (used || q.afterKeyAuth):
+		case r.isCurrentPeriod && (used || q.afterKeyAuth):
 			t.Entry = q.entryOf(c.Name, c.Plan)
 			t.Period = cmp.Or(t.Period, q.period)
 		case !used && q.afterKeyAuth && c.CreatedAt.Before(q.period.End):
@@ -187,13 +187,13 @@ func billedQuotas(
 	}
 
 	known := map[identity]*billedQuota{}
-	for u := range limitUses(limiter, table) {
+	for u := range limitsInChains(limiter, table) {
 		if !u.isBilled {
 			continue
 		}
 		id := identity{u.namespace(), u.billingItem(u.place)}
 		if known[id] == nil {
-			known[id] = &billedQuota{limitUse: u, item: id.item}
+			known[id] = &billedQuota{limitInChain: u, item: id.item}
 		}
 
 		q := known[id]

@@ -27,7 +27,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 
 	var d ratelimit.Decision
 	if state.Counted.Has(key) {
-		d = l.decideCounted(r, &claim, where, cl)
+		d = l.decideAlreadyCounted(r, &claim, where, cl)
 	} else {
 		if claim.Key != key { // it counts by position, perhaps in a table that RecordPositions has not seen
 			l.env.Limiter.AddPosition(l.keyByClientID(where, client{}), where.step, time.Duration(l.Window))
@@ -37,7 +37,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 
 	header := w.Header()
 	itemIndex := len(header["Ratelimit"])
-	remaining := l.addHeaders(header, rule, d)
+	remainingItem := l.addHeaders(header, rule, d)
 	state.Limited = !d.Pass
 	if state.Limited {
 		return policy.Reject(
@@ -66,7 +66,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	refunded = state.Throttled(w, err) || (l.SkipGatewayErrors && state.FailedByGateway(w, err))
 	if refunded {
 		rehearsal.Refund(ctx, l.env.Limiter, d.Receipt)
-		if items := header["Ratelimit"]; itemIndex < len(items) && items[itemIndex] == remaining {
+		if items := header["Ratelimit"]; itemIndex < len(items) && items[itemIndex] == remainingItem {
 			d.Left++
 			items[itemIndex] = rule.remainingItem(d)
 		}
@@ -77,12 +77,12 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 // addHeaders adds the headers RateLimit-Policy, RateLimit and Retry-After for a decision. It returns the item that it
 // has added to RateLimit.
 func (l *RateLimit) addHeaders(header http.Header, rule limitRule, d ratelimit.Decision) string {
-	quota := rule.policyHeader
+	policyItem := rule.policyHeader
 	remaining := rule.remainingItem(d)
 	if l.calendar != nil {
-		quota += formatSeconds(l.calendar.Length())
+		policyItem += formatSeconds(l.calendar.Length())
 	}
-	header["Ratelimit-Policy"] = append(header["Ratelimit-Policy"], quota)
+	header["Ratelimit-Policy"] = append(header["Ratelimit-Policy"], policyItem)
 	header["Ratelimit"] = append(header["Ratelimit"], remaining)
 	if !d.Pass {
 		header["Retry-After"] = []string{formatSeconds(d.More)}
@@ -90,8 +90,8 @@ func (l *RateLimit) addHeaders(header http.Header, rule limitRule, d ratelimit.D
 	return remaining
 }
 
-// decideCounted decides about a request that an earlier step has counted on the same counter.
-func (l *RateLimit) decideCounted(r *http.Request, claim *ratelimit.Claim, where place, cl client) ratelimit.Decision {
+// decideAlreadyCounted decides about a request that an earlier step has counted on the same counter.
+func (l *RateLimit) decideAlreadyCounted(r *http.Request, claim *ratelimit.Claim, where place, cl client) ratelimit.Decision {
 	if l.countsByPosition() {
 		claim.Also = nil // each step has its own counter
 		return rehearsal.Decide(r.Context(), l.env.Limiter, claim)

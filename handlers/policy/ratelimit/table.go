@@ -16,16 +16,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// limitUse is a limit in one chain.
-type limitUse struct {
+// limitInChain is a limit in one chain.
+type limitInChain struct {
 	*RateLimit
 	place
 	afterKeyAuth bool // whether key-auth or auth comes earlier in the chain
 }
 
-// limitUses yields the valid limits in the chains of a table, in their order within each.
-func limitUses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[limitUse] {
-	return func(yield func(limitUse) bool) {
+// limitsInChains yields the valid limits in the chains of a table, in their order within each.
+func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[limitInChain] {
+	return func(yield func(limitInChain) bool) {
 		env := &policy.Env{Limiter: limiter}
 		decoded := map[string]*RateLimit{} // by options; nil if they are invalid
 		for _, chain := range table.Chains() {
@@ -44,7 +44,7 @@ func limitUses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[limitU
 					}
 					decoded[string(step.Options)] = l
 				}
-				if l != nil && !yield(limitUse{RateLimit: l, place: placeOf(chain, i), afterKeyAuth: afterKeyAuth}) {
+				if l != nil && !yield(limitInChain{RateLimit: l, place: placeOf(chain, i), afterKeyAuth: afterKeyAuth}) {
 					return
 				}
 			}
@@ -56,7 +56,7 @@ func limitUses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[limitU
 // dgate app.
 func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
 	seen := map[ratelimit.Key]bool{} // two steps with one identity have counted the same requests
-	for u := range limitUses(limiter, table) {
+	for u := range limitsInChains(limiter, table) {
 		if key := u.keyByClientID(u.place, client{}); u.supportsPosition() && !seen[key] {
 			seen[key] = true
 			limiter.AddPosition(key, u.step, time.Duration(u.Window))
@@ -76,10 +76,10 @@ func Usage(
 	}
 
 	rows := map[row]*ratelimit.Quota{}
-	for u := range limitUses(limiter, table) {
-		cl, ok := u.clientOfConsumer(consumer)
+	for u := range limitsInChains(limiter, table) {
+		cl, countsConsumer := u.clientOfConsumer(consumer)
 		isQuota := u.Period != "" || time.Duration(u.Window) >= ratelimit.MinQuota
-		if !ok || u.namespace() != consumer.Namespace || !isQuota {
+		if !countsConsumer || u.namespace() != consumer.Namespace || !isQuota {
 			continue
 		}
 
@@ -94,7 +94,7 @@ func Usage(
 			if reset {
 				limiter.Reset(&claim)
 			}
-			rows[id] = u.quota(claim)
+			rows[id] = u.currentQuota(claim)
 		}
 		rows[id].Of = append(rows[id].Of, u.owner.Kind+" "+u.owner.Name)
 	}
@@ -128,8 +128,8 @@ func (l *RateLimit) clientOfConsumer(c *resource.Consumer) (client, bool) {
 	return client{kind: byValue, id: text}, strings.Contains(l.By, defaultBy) && !strings.Contains(text, "{")
 }
 
-// quota describes the limit and the current state of the claim's counter.
-func (u limitUse) quota(claim ratelimit.Claim) *ratelimit.Quota {
+// currentQuota describes the limit and the current state of the claim's counter.
+func (u limitInChain) currentQuota(claim ratelimit.Claim) *ratelimit.Quota {
 	limit := claim.Rule.Limit()
 	if u.Period == "" {
 		claim.Rule = ratelimit.NewRule(limit, 0, time.Duration(u.Window)) // a burst does not change what remains

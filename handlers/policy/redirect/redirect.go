@@ -56,8 +56,8 @@ func Spec() policy.Spec {
 }
 
 var (
-	hostName     = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*\.?$`)
-	defaultPorts = map[string]string{"http": "80", "https": "443"}
+	hostNamePattern = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*\.?$`)
+	defaultPorts    = map[string]string{"http": "80", "https": "443"}
 )
 
 // Provision implements [caddy.Provisioner].
@@ -72,7 +72,7 @@ func (p *Redirect) Provision(caddy.Context) error {
 		return errors.New("scheme, host, port, path or prefix is required")
 	case p.Scheme != "" && defaultPorts[p.Scheme] == "":
 		return policy.OptionError("scheme", "must be http or https")
-	case p.Host != "" && addrErr != nil && !hostName.MatchString(p.Host):
+	case p.Host != "" && addrErr != nil && !hostNamePattern.MatchString(p.Host):
 		return policy.OptionError("host", "must be a name such as shop.example, without a scheme, port or path")
 	case p.Port < 0 || p.Port > math.MaxUint16:
 		return policy.OptionError("port", "must be between 1 and 65535")

@@ -59,14 +59,14 @@ func (v *Validate) provisionContent() (err error) {
 	return nil
 }
 
-// releaseShapes frees the decoded schemas that only JSON bodies use, because JSON needs no conversion.
-func (v *Validate) releaseShapes() {
+// releaseUnusedShapes frees the decoded schemas that only JSON bodies use, because JSON needs no conversion.
+func (v *Validate) releaseUnusedShapes() {
 	needed := map[*partSchema]bool{v.body: false}
 	for media, s := range v.content {
 		needed[s] = needed[s] || !isJSON(media)
 	}
-	for s, forForms := range needed {
-		if s != nil && !forForms {
+	for s, neededForForms := range needed {
+		if s != nil && !neededForForms {
 			s.shape = nil
 			s.properties = nil
 		}

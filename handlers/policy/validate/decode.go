@@ -52,8 +52,8 @@ func (s *partSchema) decode(fields map[string][]string, asString func(name strin
 	return d
 }
 
-// reject records a violation of the current field.
-func (d *decoder) reject(problem string) {
+// addViolation records a violation of the current field.
+func (d *decoder) addViolation(problem string) {
 	d.violations = append(d.violations, violation{resource.MemberField(d.part, d.name), problem})
 }
 
@@ -122,29 +122,29 @@ func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*
 	var openObjects []string // the objects that also take undeclared fields
 	for name, style := range s.styles {
 		prop := s.properties[name]
-		if !style.spreads(s.part) || !prop.isObject() {
+		if !style.spreadsMembers(s.part) || !prop.isObject() {
 			continue
 		}
 
 		members := prop.propertyNames()
-		owns := func(key string) bool { return fields[key] != nil && (key == name || s.properties[key] == nil) }
-		present := slices.ContainsFunc(members, owns)
-		direct := fields[name] != nil && !slices.Contains(members, name)
-		if direct && !present { // JSON in a form, or an alternative to the object
+		isMemberField := func(key string) bool { return fields[key] != nil && (key == name || s.properties[key] == nil) }
+		hasMemberFields := slices.ContainsFunc(members, isMemberField)
+		hasOwnField := fields[name] != nil && !slices.Contains(members, name)
+		if hasOwnField && !hasMemberFields { // JSON in a form, or an alternative to the object
 			continue
 		}
 
-		if present || s.shape.requires(name) {
+		if hasMemberFields || s.shape.requires(name) {
 			t := top.child(name)
 			t.children = map[string]*fieldTree{}
-			if direct { // an empty object has no fields
+			if hasOwnField { // an empty object has no fields
 				t.texts = fields[name]
 			}
 			for _, key := range members {
 				if fields[key] != nil {
 					t.child(key).texts = fields[key]
 				}
-				if owns(key) {
+				if isMemberField(key) {
 					delete(undeclared, key)
 					delete(rest, key)
 				}
@@ -172,7 +172,7 @@ func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
 	case t.children == nil:
 		return d.decodeValues(t.texts, s)
 	case t.texts != nil:
-		d.reject("must not have both a value and members")
+		d.addViolation("must not have both a value and members")
 		return nil
 	}
 
@@ -190,15 +190,15 @@ func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
 	}
 
 	list := []any{}
-	items := s.items()
+	itemShape := s.items()
 	for _, key := range keys {
 		child := t.children[key]
 		if key != "" || child.children != nil {
-			list = append(list, d.decodeTree(child, items(len(list))))
+			list = append(list, d.decodeTree(child, itemShape(len(list))))
 			continue
 		}
 		for _, text := range child.texts {
-			list = append(list, d.decodeScalar(text, items(len(list))))
+			list = append(list, d.decodeScalar(text, itemShape(len(list))))
 		}
 	}
 	return list
@@ -216,16 +216,16 @@ func (d *decoder) decodeField(texts []string, s *shape) any {
 	case style.Style == "json" && len(texts) == 1:
 		return d.decodeJSON(texts[0])
 	case style.Style == "json":
-		d.reject("must be given once")
+		d.addViolation("must be given once")
 		return nil
 	}
 	isObject := s.isObject() && !s.allowsType("array")
 	var items []string
 	for _, text := range texts {
-		text, delimiter, problem := style.unwrap(d.part, d.name, text, isObject)
+		text, delimiter, problem := style.stripStylePrefix(d.part, d.name, text, isObject)
 		switch {
 		case problem != "":
-			d.reject(problem)
+			d.addViolation(problem)
 			return nil
 		case delimiter == "" || (!isObject && !s.allowsType("array")) || d.prefersString(s):
 			items = append(items, text)
@@ -261,7 +261,7 @@ func (d *decoder) decodePairs(items []string, exploded bool, s *shape) any {
 		}
 
 		if !ok {
-			d.reject("must have a value for each name")
+			d.addViolation("must have a value for each name")
 			return nil
 		}
 
@@ -285,9 +285,9 @@ func (d *decoder) decodeValues(texts []string, s *shape) any {
 	}
 
 	list := make([]any, len(texts))
-	items := s.items()
+	itemShape := s.items()
 	for i, text := range texts {
-		item := items(i)
+		item := itemShape(i)
 		if len(texts) == 1 && d.takesJSON(item) && strings.HasPrefix(strings.TrimSpace(text), "[") {
 			return d.decodeJSON(text) // the whole array in one field
 		}
@@ -321,11 +321,11 @@ func (d *decoder) decodeScalar(text string, s *shape) any {
 // decodeJSON converts a field whose value is JSON.
 func (d *decoder) decodeJSON(text string) any {
 	if !json.Valid([]byte(text)) {
-		d.reject("must be JSON")
+		d.addViolation("must be JSON")
 		return nil
 	}
 	if err := checkDuplicateMembers(json.NewDecoder(strings.NewReader(text))); err != nil {
-		d.reject(err.Error())
+		d.addViolation(err.Error())
 	}
 	return json.RawMessage(text)
 }

@@ -18,38 +18,38 @@ var inPlaceKeywords = []string{"allOf", "anyOf", "oneOf", "then", "else", "depen
 
 // translator rewrites OpenAPI's keywords nullable, readOnly and discriminator in plain JSON Schema.
 type translator struct {
-	root     any                        // the schema as written
-	defs     object                     // the translated definitions, which become $defs
-	names    map[variant]string         // the name of each variant in defs
-	closures map[string]closure         // caches closureOf
-	subtypes map[string]map[string]bool // caches subtypesOf
-	count    int                        // the subschemas translated so far
-	err      error                      // the first error
+	root            any                        // the schema as written
+	defs            object                     // the translated definitions, which become $defs
+	names           map[refContext]string      // the name of each variant in defs
+	inclusionsByRef map[string]inclusions      // caches inclusionsOfRef
+	subtypes        map[string]map[string]bool // caches subtypesOf
+	count           int                        // the subschemas translated so far
+	err             error                      // the first error
 }
 
-// variant is a definition in the context of a reference to it.
-type variant struct {
-	ref      string
-	base     bool   // a subtype inherits from it, so it does not select a subtype again
-	readOnly string // the properties that other subschemas of the same value mark
+// refContext is a definition in the context of a reference to it.
+type refContext struct {
+	ref        string
+	asBaseType bool   // a subtype inherits from it, so it does not select a subtype again
+	readOnly   string // the properties that other subschemas of the same value mark
 }
 
 // scope is what the translation of a subschema depends on.
 type scope struct {
-	owner    string // the reference to the definition that applies to the same value, or ""
-	base     bool
-	branch   bool // an alternative of the owner, not something that it always includes
-	readOnly []string
+	owner         string // the reference to the definition that applies to the same value, or ""
+	asBaseType    bool
+	inAlternative bool // an alternative of the owner, not something that it always includes
+	readOnly      []string
 }
 
-// translate returns a JSON Schema that accepts the requests that an OpenAPI schema accepts.
-func translate(root any) (any, error) {
+// translateOpenAPI returns a JSON Schema that accepts the requests that an OpenAPI schema accepts.
+func translateOpenAPI(root any) (any, error) {
 	t := &translator{
-		root:     root,
-		defs:     object{},
-		names:    map[variant]string{},
-		closures: map[string]closure{},
-		subtypes: map[string]map[string]bool{},
+		root:            root,
+		defs:            object{},
+		names:           map[refContext]string{},
+		inclusionsByRef: map[string]inclusions{},
+		subtypes:        map[string]map[string]bool{},
 	}
 	translated := t.translateSchema(root, scope{owner: "#"})
 	if node, ok := translated.(object); ok && len(t.defs) > 0 {
@@ -60,7 +60,7 @@ func translate(root any) (any, error) {
 
 // translateSchema returns the translation of one subschema. An error is recorded in t.err.
 func (t *translator) translateSchema(schema any, in scope) any {
-	from, ok := schema.(object)
+	source, ok := schema.(object)
 	t.count++
 	if t.count > maxTranslated {
 		t.err = cmp.Or(t.err, errors.New("has too many combinations of readOnly properties and references"))
@@ -69,36 +69,36 @@ func (t *translator) translateSchema(schema any, in scope) any {
 		return schema
 	}
 
-	in.readOnly = slices.Concat(in.readOnly, t.readOnlyOf(from))
-	base := in.base
-	in.base = false
+	in.readOnly = slices.Concat(in.readOnly, t.readOnlyOf(source))
+	asBaseType := in.asBaseType
+	in.asBaseType = false
 
-	to := object{}
-	for _, keyword := range slices.Sorted(maps.Keys(from)) {
-		value := from[keyword]
+	result := object{}
+	for _, keyword := range slices.Sorted(maps.Keys(source)) {
+		value := source[keyword]
 		inner := scope{}
 		if slices.Contains(inPlaceKeywords, keyword) {
 			inner = in
-			inner.branch = in.branch || keyword != "allOf"
+			inner.inAlternative = in.inAlternative || keyword != "allOf"
 		}
 
 		switch {
 		case keyword == "$defs", keyword == "definitions", keyword == "nullable", keyword == "discriminator":
 			// Definitions are translated where they are referred to, and the others after the loop.
-		case (keyword == "oneOf" || keyword == "anyOf") && (base || from["discriminator"] != nil) &&
-			keyword == alternativesKeyword(from):
+		case (keyword == "oneOf" || keyword == "anyOf") && (asBaseType || source["discriminator"] != nil) &&
+			keyword == alternativesKeyword(source):
 			// The list of subtypes is left to translateDiscriminator, and is dropped from a base type.
 		case keyword == "$dynamicRef", keyword == "$recursiveRef":
 			t.err = cmp.Or(t.err, fmt.Errorf("cannot have %s with openapi: true; use $ref", keyword))
 		case keyword == "$ref":
 			ref, _ := value.(string)
 			// A schema that includes itself adds nothing, so such a reference is dropped.
-			if ref != in.owner && (in.branch || !t.closureOf(ref).refs[in.owner]) {
-				to[keyword] = t.translateRef(ref, t.subtypesOf(ref)[in.owner], in.readOnly)
+			if ref != in.owner && (in.inAlternative || !t.inclusionsOfRef(ref).refs[in.owner]) {
+				result[keyword] = t.translateRef(ref, t.subtypesOf(ref)[in.owner], in.readOnly)
 			}
 		case keyword == "$id", keyword == "$anchor", keyword == "$dynamicAnchor": // references are rewritten
 		case keyword == "required":
-			to[keyword] = slices.DeleteFunc(slices.Clone(listOf(value)), func(name any) bool {
+			result[keyword] = slices.DeleteFunc(slices.Clone(listOf(value)), func(name any) bool {
 				return slices.Contains(in.readOnly, fmt.Sprint(name))
 			})
 		case slices.Contains(mapKeywords, keyword):
@@ -106,23 +106,23 @@ func (t *translator) translateSchema(schema any, in scope) any {
 			for _, name := range slices.Sorted(maps.Keys(objectOf(value))) {
 				members[name] = t.translateSchema(objectOf(value)[name], inner)
 			}
-			to[keyword] = members
+			result[keyword] = members
 		case slices.Contains(schemaKeywords, keyword) && listOf(value) != nil:
-			to[keyword] = t.translateList(listOf(value), inner)
+			result[keyword] = t.translateList(listOf(value), inner)
 		case slices.Contains(schemaKeywords, keyword):
-			to[keyword] = t.translateSchema(value, inner)
+			result[keyword] = t.translateSchema(value, inner)
 		default:
-			to[keyword] = value
+			result[keyword] = value
 		}
 	}
 
-	if from["discriminator"] != nil && !base {
-		to["allOf"] = append(listOf(to["allOf"]), t.translateDiscriminator(from, in))
+	if source["discriminator"] != nil && !asBaseType {
+		result["allOf"] = append(listOf(result["allOf"]), t.translateDiscriminator(source, in))
 	}
-	if from["nullable"] == true {
-		allowNull(to)
+	if source["nullable"] == true {
+		allowNull(result)
 	}
-	return to
+	return result
 }
 
 func (t *translator) translateList(schemas []any, in scope) []any {
@@ -134,8 +134,8 @@ func (t *translator) translateList(schemas []any, in scope) []any {
 }
 
 // translateRef translates the target of a reference, and returns the reference to the result.
-func (t *translator) translateRef(ref string, base bool, readOnly []string) string {
-	target := resolve(t.root, ref)
+func (t *translator) translateRef(ref string, asBaseType bool, readOnly []string) string {
+	target := resolveRef(t.root, ref)
 	if target == nil {
 		t.err = cmp.Or(t.err, fmt.Errorf(
 			"refers to %s; with openapi: true, a reference must be a JSON pointer such as #/$defs/name", ref,
@@ -153,52 +153,52 @@ func (t *translator) translateRef(ref string, base bool, readOnly []string) stri
 
 	slices.Sort(readOnly)
 	readOnly = slices.Compact(readOnly)
-	key := variant{ref: ref, base: base, readOnly: strings.Join(readOnly, "\x00")}
+	key := refContext{ref: ref, asBaseType: asBaseType, readOnly: strings.Join(readOnly, "\x00")}
 	name, ok := t.names[key]
 	if !ok {
 		name = strconv.Itoa(len(t.names))
 		t.names[key] = name
-		t.defs[name] = t.translateSchema(target, scope{owner: ref, base: base, readOnly: readOnly})
+		t.defs[name] = t.translateSchema(target, scope{owner: ref, asBaseType: asBaseType, readOnly: readOnly})
 	}
 	return "#/$defs/" + name
 }
 
-// closure is a schema with those that it includes through $ref and allOf. All of them apply to a value.
-type closure struct {
+// inclusions is a schema with those that it includes through $ref and allOf. All of them apply to a value.
+type inclusions struct {
 	nodes []object
 	refs  map[string]bool
 }
 
-// newClosure collects the closure of a schema.
-func (t *translator) newClosure(schema any) closure {
-	c := closure{refs: map[string]bool{}}
+// collectInclusions collects the closure of a schema.
+func (t *translator) collectInclusions(schema any) inclusions {
+	c := inclusions{refs: map[string]bool{}}
 	for queue := []any{schema}; len(queue) > 0; queue = queue[1:] {
 		node := objectOf(queue[0])
 		c.nodes = append(c.nodes, node)
 		if ref, ok := node["$ref"].(string); ok && !c.refs[ref] {
 			c.refs[ref] = true
-			queue = append(queue, resolve(t.root, ref))
+			queue = append(queue, resolveRef(t.root, ref))
 		}
 		queue = append(queue, listOf(node["allOf"])...)
 	}
 	return c
 }
 
-// closureOf returns the closure of the target of a reference, which includes that reference.
-func (t *translator) closureOf(ref string) closure {
-	c, ok := t.closures[ref]
+// inclusionsOfRef returns the closure of the target of a reference, which includes that reference.
+func (t *translator) inclusionsOfRef(ref string) inclusions {
+	c, ok := t.inclusionsByRef[ref]
 	if !ok {
-		c = t.newClosure(object{"$ref": ref})
-		t.closures[ref] = c
+		c = t.collectInclusions(object{"$ref": ref})
+		t.inclusionsByRef[ref] = c
 	}
 	return c
 }
 
 // readOnlyOf returns the properties that a schema marks as readOnly. A request need not have them.
 func (t *translator) readOnlyOf(schema object) (names []string) {
-	for _, node := range t.newClosure(schema).nodes {
+	for _, node := range t.collectInclusions(schema).nodes {
 		for name, property := range objectOf(node["properties"]) {
-			if slices.ContainsFunc(t.newClosure(property).nodes, func(node object) bool {
+			if slices.ContainsFunc(t.collectInclusions(property).nodes, func(node object) bool {
 				return node["readOnly"] == true
 			}) {
 				names = append(names, name)

@@ -39,16 +39,16 @@ func (t *translator) subtypesOf(ref string) map[string]bool {
 		return found
 	}
 
-	schema := objectOf(resolve(t.root, ref))
+	schema := objectOf(resolveRef(t.root, ref))
 	subtypes := slices.Collect(maps.Values(mappingOf(schema)))
 	for _, alternative := range listOf(schema[alternativesKeyword(schema)]) {
-		subtypes = slices.AppendSeq(subtypes, maps.Keys(t.newClosure(alternative).refs))
+		subtypes = slices.AppendSeq(subtypes, maps.Keys(t.collectInclusions(alternative).refs))
 	}
 
 	found := map[string]bool{}
 	for _, subtype := range subtypes {
-		for included := range t.closureOf(subtype).refs {
-			found[included] = found[included] || (included != ref && t.closureOf(included).refs[ref])
+		for included := range t.inclusionsOfRef(subtype).refs {
+			found[included] = found[included] || (included != ref && t.inclusionsOfRef(included).refs[ref])
 		}
 	}
 	t.subtypes[ref] = found
@@ -57,15 +57,15 @@ func (t *translator) subtypesOf(ref string) map[string]bool {
 
 // translateDiscriminator returns a schema that validates an object against the subtype that its discriminator property
 // names.
-func (t *translator) translateDiscriminator(from object, in scope) any {
-	property, _ := objectOf(from["discriminator"])["propertyName"].(string)
+func (t *translator) translateDiscriminator(source object, in scope) any {
+	property, _ := objectOf(source["discriminator"])["propertyName"].(string)
 	if property == "" {
 		t.err = cmp.Or(t.err, errors.New("has a discriminator without propertyName"))
 		return true
 	}
 
 	// Find the schemas that each value selects: first by the mapping, and then by the alternatives themselves.
-	mapping := mappingOf(from)
+	mapping := mappingOf(source)
 	selected := map[string][]any{} // by value
 	for _, value := range slices.Sorted(maps.Keys(mapping)) {
 		selected[value] = []any{true} // for a base type that names itself
@@ -74,8 +74,8 @@ func (t *translator) translateDiscriminator(from object, in scope) any {
 		}
 	}
 
-	alternatives := listOf(from[alternativesKeyword(from)])
-	in.branch = true
+	alternatives := listOf(source[alternativesKeyword(source)])
+	in.inAlternative = true
 	translated := t.translateList(alternatives, in)
 	var unnamed []any // the alternatives that no value selects
 	for i, alternative := range alternatives {
@@ -100,27 +100,27 @@ func (t *translator) translateDiscriminator(from object, in scope) any {
 		}
 	}
 
-	var known []any
+	var knownValues []any
 	cases := []any{true}
 	for _, value := range slices.Sorted(maps.Keys(selected)) {
-		known = append(known, value)
+		knownValues = append(knownValues, value)
 		cases = append(cases, object{"if": hasValueIn(value), "then": anyOf(selected[value])})
 	}
 
 	switch {
 	case alternatives == nil: // subtypes inherit with allOf, and not all of them need to be listed
-	case known == nil:
+	case knownValues == nil:
 		cases = append(cases, anyOf(translated))
 	default:
 		// An unknown value leaves the alternatives that no value selects. Without the property, any of them will do.
-		unknown := any(hasValueIn(known...))
+		valueRule := any(hasValueIn(knownValues...))
 		if unnamed != nil {
-			unknown = anyOf(append(unnamed, unknown))
+			valueRule = anyOf(append(unnamed, valueRule))
 		}
-		named := object{
+		hasStringProperty := object{
 			"type": "object", "required": []any{property}, "properties": object{property: object{"type": "string"}},
 		}
-		cases = append(cases, object{"if": named, "then": unknown, "else": anyOf(translated)})
+		cases = append(cases, object{"if": hasStringProperty, "then": valueRule, "else": anyOf(translated)})
 	}
 	return object{"allOf": cases}
 }
@@ -136,8 +136,8 @@ func anyOf(schemas []any) any {
 // definition. Many OpenAPI descriptions rely on the const or enum of the property instead, so those count if they
 // exclude the name.
 func (t *translator) selectingValues(alternative any, property string) (values []string) {
-	for _, node := range t.newClosure(alternative).nodes {
-		for _, schema := range t.newClosure(objectOf(node["properties"])[property]).nodes {
+	for _, node := range t.collectInclusions(alternative).nodes {
+		for _, schema := range t.collectInclusions(objectOf(node["properties"])[property]).nodes {
 			listed := append(stringsOf(schema["enum"]), stringsOf(schema["const"])...)
 			if listed != nil && (values == nil || len(listed) < len(values)) {
 				values = listed

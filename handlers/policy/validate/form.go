@@ -87,7 +87,7 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 // isMember reports whether a field is a scalar or a list in an exploded object.
 func (s *partSchema) isMember(field string) bool {
 	for name, style := range s.styles {
-		if p := s.properties[name]; style.spreads(s.part) && slices.Contains(p.propertyNames(), field) {
+		if p := s.properties[name]; style.spreadsMembers(s.part) && slices.Contains(p.propertyNames(), field) {
 			return !p.property(field).isObject()
 		}
 	}

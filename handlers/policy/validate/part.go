@@ -46,7 +46,7 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 	dec.UseNumber()
 	_ = dec.Decode(&root) // it has compiled
 	if openAPI {
-		if root, err = translate(root); err != nil {
+		if root, err = translateOpenAPI(root); err != nil {
 			return nil, errors.New(option + " " + err.Error())
 		}
 		translated, _ := resource.PlainJSON(root) // it comes from JSON

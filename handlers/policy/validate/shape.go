@@ -36,7 +36,7 @@ func newShape(root any, schemas ...any) *shape {
 		s.nodes = append(s.nodes, node)
 		if ref, ok := node["$ref"].(string); ok && !seen[ref] {
 			seen[ref] = true
-			add(resolve(root, ref))
+			add(resolveRef(root, ref))
 		}
 		for _, keyword := range []string{"allOf", "anyOf", "oneOf"} {
 			for _, subschema := range listOf(node[keyword]) {
@@ -158,8 +158,8 @@ func (s *shape) items() func(index int) *shape {
 	}
 }
 
-// resolve returns the subschema that a reference such as #/$defs/id points to, or nil.
-func resolve(root any, ref string) any {
+// resolveRef returns the subschema that a reference such as #/$defs/id points to, or nil.
+func resolveRef(root any, ref string) any {
 	pointer, ok := strings.CutPrefix(ref, "#")
 	pointer, err := url.PathUnescape(pointer)
 	isPointer := pointer == "" || pointer[0] == '/' // and not an anchor, such as #id

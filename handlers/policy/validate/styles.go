@@ -111,16 +111,16 @@ func (s *partSchema) setStyle(name string, style serialization) (declared bool) 
 	return declared
 }
 
-// spreads reports whether the style writes each property of an object as a field of its own.
-func (st serialization) spreads(part string) bool {
+// spreadsMembers reports whether the style writes each property of an object as a field of its own.
+func (st serialization) spreadsMembers(part string) bool {
 	hasFormFields := part != "path" && part != "headers"
 	underOneName := st.Style == "json" || st.Style == "deepObject"
 	return hasFormFields && !underOneName && *st.Explode
 }
 
-// unwrap removes the prefix of the styles label and matrix from text, and returns the delimiter of its items. problem
-// is not empty if the prefix is missing.
-func (st serialization) unwrap(part, name, text string, isObject bool) (rest, delimiter, problem string) {
+// stripStylePrefix removes the prefix of the styles label and matrix from text, and returns the delimiter of its items.
+// problem is not empty if the prefix is missing.
+func (st serialization) stripStylePrefix(part, name, text string, isObject bool) (rest, delimiter, problem string) {
 	prefix := ""
 	delimiter = cmp.Or(delimiters[st.Style], ",")
 	switch {
@@ -139,7 +139,7 @@ func (st serialization) unwrap(part, name, text string, isObject bool) (rest, de
 		if *st.Explode {
 			delimiter = prefix
 		}
-	case st.spreads(part):
+	case st.spreadsMembers(part):
 		delimiter = ""
 	}
 

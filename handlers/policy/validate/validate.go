@@ -146,7 +146,7 @@ func (v *Validate) Provision(ctx caddy.Context) error {
 	if err := errors.Join(errs[:]...); err != nil {
 		return err
 	}
-	v.releaseShapes()
+	v.releaseUnusedShapes()
 	return v.provisionStyles()
 }
 
