@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// billedQuota is a calendar quota that exists now.
+// billedQuota is a calendar quota that exists now, and whose use is totaled for each consumer.
 type billedQuota struct {
 	limitInChain
 	item   ratelimit.Item
@@ -22,7 +22,7 @@ type billedQuota struct {
 	limits []*RateLimit // the limits that share the counter
 }
 
-// highestLimit returns the highest limit of a plan.
+// highestLimit returns the highest limit that a plan has among the limits that share the counter.
 func (q *billedQuota) highestLimit(plan string) (highest int) {
 	for _, l := range q.limits {
 		highest = max(highest, l.ruleOf(plan).Limit())
@@ -94,9 +94,11 @@ func (r *report) rowsOfConsumer(c *resource.Consumer) []ratelimit.PeriodUsage {
 	for _, q := range r.quotas {
 		t, used := byItem[q.item]
 		switch {
-		case r.isCurrentPeriod && (used || q.afterKeyAuth):
+		case r.isCurrentPeriod && (used || q.afterKeyAuth): // afterKeyAuth: the quota counts consumers
 			t.Entry = q.entryOf(c.Name, c.Plan)
 			t.Period = cmp.Or(t.Period, q.period)
+			// The previous period: list an unused quota if the consumer existed then. Its plan is known only if it has
+			// not changed since.
 		case !used && q.afterKeyAuth && c.CreatedAt.Before(q.period.End):
 			t.Consumer = c.Name
 			t.Item = q.item
@@ -145,7 +147,7 @@ func rowsOf(totals []ratelimit.Total) (rows []ratelimit.PeriodUsage) {
 			Account: t.Account, Plan: t.Plan, Quota: t.Quota, Window: t.Window, Period: t.Period, Count: t.Count,
 			Limit: t.Limit, Used: t.Used, Plans: t.Plans,
 		}
-		if t.Quota == "" {
+		if t.Quota == "" { // the total of a model's tokens
 			row.ModelUsage = &ratelimit.ModelUsage{Model: t.Model, Input: t.Input, Cached: t.Cached, Output: t.Output}
 			row.Used = t.Input + t.Output
 			row.CacheWrite = t.CacheWrite
@@ -176,8 +178,8 @@ func CarryOver(limiter *ratelimit.Limiter, table *gateway.Table, plans map[resou
 	}
 }
 
-// billedQuotas returns the calendar quotas of a table by namespace. Limits that share a counter are listed once, with
-// the highest of them.
+// billedQuotas returns the calendar quotas of a routing table by namespace, for the current or the previous period.
+// Limits that share a counter are listed once, with the highest of them.
 func billedQuotas(
 	limiter *ratelimit.Limiter, table *gateway.Table, now time.Time, previous bool,
 ) map[string][]*billedQuota {
@@ -201,7 +203,7 @@ func billedQuotas(
 			q.limits = append(q.limits, u.RateLimit)
 		}
 		q.afterKeyAuth = q.afterKeyAuth || u.afterKeyAuth
-		if cmp.Or(cmp.Compare(u.Limit, q.Limit), cmp.Compare(u.Timezone, q.Timezone)) > 0 {
+		if cmp.Or(cmp.Compare(u.Limit, q.Limit), cmp.Compare(u.Timezone, q.Timezone)) > 0 { // the time zone only breaks ties
 			q.RateLimit = u.RateLimit
 		}
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
-// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+// ServeHTTP implements [caddyhttp.MiddlewareHandler]. It counts the request, adds the RateLimit headers, and rejects it
+// if the client is over the limit. Afterwards it bills the request, or takes the count back.
 func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	if l.isBudget() {
 		return l.serveBudget(w, r, next)
@@ -26,17 +27,19 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	claim, key := l.newClaim(where, cl, rule)
 
 	var d ratelimit.Decision
-	if state.Counted.Has(key) {
+	if state.Counted.Has(key) { // an earlier step has the same counter
 		d = l.decideAlreadyCounted(r, &claim, where, cl)
 	} else {
-		if claim.Key != key { // it counts by position, perhaps in a table that RecordPositions has not seen
+		if claim.Key != key {
+			// During an upgrade, the limit counts under its step's position, as older nodes do. Record that position,
+			// because RecordPositions may not have seen this routing table.
 			l.env.Limiter.AddPosition(l.keyByClientID(where, client{}), where.step, time.Duration(l.Window))
 		}
 		d = rehearsal.Decide(ctx, l.env.Limiter, &claim)
 	}
 
 	header := w.Header()
-	itemIndex := len(header["Ratelimit"])
+	itemIndex := len(header["Ratelimit"]) // where this limit's item will be in the header
 	remainingItem := l.addHeaders(header, rule, d)
 	state.Limited = !d.Pass
 	if state.Limited {
@@ -62,7 +65,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	err := next.ServeHTTP(w, r)
 	state.Counted = earlier
 
-	// A request that a later limit has rejected does not count.
+	// A request that a later limit has rejected does not count, nor, with the option, one that the gateway has failed.
 	refunded = state.Throttled(w, err) || (l.SkipGatewayErrors && state.FailedByGateway(w, err))
 	if refunded {
 		rehearsal.Refund(ctx, l.env.Limiter, d.Receipt)
@@ -90,7 +93,8 @@ func (l *RateLimit) addHeaders(header http.Header, rule limitRule, d ratelimit.D
 	return remaining
 }
 
-// decideAlreadyCounted decides about a request that an earlier step has counted on the same counter.
+// decideAlreadyCounted decides about a request that an earlier step has counted on the same counter. It applies this
+// step's limit without counting again, and then its burst, which has its own token bucket.
 func (l *RateLimit) decideAlreadyCounted(r *http.Request, claim *ratelimit.Claim, where place, cl client) ratelimit.Decision {
 	if l.countsByPosition() {
 		claim.Also = nil // each step has its own counter
@@ -107,6 +111,7 @@ func (l *RateLimit) decideAlreadyCounted(r *http.Request, claim *ratelimit.Claim
 	}
 
 	burst := rehearsal.Decide(r.Context(), l.env.Limiter, l.burstClaim(claim, where, cl))
+	// Report whichever of the two is stricter. Only the burst has counted, so a refund needs its receipt.
 	if !burst.Pass || burst.Left < d.Left {
 		return burst
 	}
@@ -114,7 +119,8 @@ func (l *RateLimit) decideAlreadyCounted(r *http.Request, claim *ratelimit.Claim
 	return d
 }
 
-// RetryAfter implements [policy.Throttler].
+// RetryAfter implements [policy.Throttler]. It returns how long the client must wait for this limit, or 0. It counts
+// nothing.
 func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 	where, cl, rule := l.placeClientAndRule(r)
 	if state := request.StateOf(r); l.isBudget() {
@@ -137,7 +143,8 @@ func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 	return wait
 }
 
-// burstWait returns the wait for the step's own bucket, which is in use only if an earlier step has the same counter.
+// burstWait returns how long the client must wait for the step's own token bucket, which is in use only if an earlier
+// step has the same counter.
 func (l *RateLimit) burstWait(r *http.Request, shared *ratelimit.Claim, where place, cl client) time.Duration {
 	if l.Burst == 0 {
 		return 0

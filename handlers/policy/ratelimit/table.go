@@ -16,7 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// limitInChain is a limit in one chain.
+// limitInChain is a limit in one chain: the steps that run for a route.
 type limitInChain struct {
 	*RateLimit
 	place
@@ -52,8 +52,8 @@ func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[l
 	}
 }
 
-// RecordPositions tells a limiter under which steps format 2 counts the limits of a table. It is for the
-// dgate app.
+// RecordPositions tells a limiter under which steps older nodes, which use the limiter's format 2, count the limits of
+// a table. It is for the dgate app.
 func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
 	seen := map[ratelimit.Key]bool{} // two steps with one identity have counted the same requests
 	for u := range limitsInChains(limiter, table) {
@@ -89,7 +89,8 @@ func Usage(
 		if rows[id] == nil {
 			claim.Mode = u.decideOnlyMode()
 			if !u.afterKeyAuth && limiter.Decide(&claim).Used == 0 {
-				continue // unless a site authenticates, the limit counts addresses or the users of tokens
+				// Without key-auth before it, an unused limit probably counts addresses or the users of tokens.
+				continue
 			}
 			if reset {
 				limiter.Reset(&claim)
@@ -132,7 +133,7 @@ func (l *RateLimit) clientOfConsumer(c *resource.Consumer) (client, bool) {
 func (u limitInChain) currentQuota(claim ratelimit.Claim) *ratelimit.Quota {
 	limit := claim.Rule.Limit()
 	if u.Period == "" {
-		claim.Rule = ratelimit.NewRule(limit, 0, time.Duration(u.Window)) // a burst does not change what remains
+		claim.Rule = ratelimit.NewRule(limit, 0, time.Duration(u.Window)) // no burst, because it does not change what remains
 	}
 
 	d := u.env.Limiter.Decide(&claim)

@@ -60,7 +60,7 @@ var (
 	defaultPorts    = map[string]string{"http": "80", "https": "443"}
 )
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. It validates the options, and escapes the paths.
 func (p *Redirect) Provision(caddy.Context) error {
 	const wantPath = "must be a path such as /new, without a host, query or fragment; write a percent sign as %%25"
 
@@ -68,7 +68,7 @@ func (p *Redirect) Provision(caddy.Context) error {
 	_, addrErr := netip.ParseAddr(p.Host)
 
 	switch {
-	case *p == Redirect{Status: p.Status}:
+	case *p == Redirect{Status: p.Status}: // no option but status is set
 		return errors.New("scheme, host, port, path or prefix is required")
 	case p.Scheme != "" && defaultPorts[p.Scheme] == "":
 		return policy.OptionError("scheme", "must be http or https")

@@ -59,7 +59,8 @@ func (v *Validate) provisionContent() (err error) {
 	return nil
 }
 
-// releaseUnusedShapes frees the decoded schemas that only JSON bodies use, because JSON needs no conversion.
+// releaseUnusedShapes frees the decoded schemas (shapes) that only JSON bodies use. They serve to convert the strings
+// of a form to their types, which JSON does not need.
 func (v *Validate) releaseUnusedShapes() {
 	needed := map[*partSchema]bool{v.body: false}
 	for media, s := range v.content {
@@ -91,6 +92,7 @@ func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 		return v.body, true
 	}
 
+	// Fall back to ranges such as image/* and */*. Only JSON and forms can be checked against their schema.
 	s, accepted = v.content[major+"/*"]
 	if !accepted || !ok {
 		s, accepted = v.content["*/*"]
@@ -102,7 +104,8 @@ func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 }
 
 // checkBody validates the body, and puts it back for later handlers. It rejects bodies that the upstream could parse
-// differently. status is that of the response if there are violations, and zero means 400.
+// differently. status is that of the response if there are violations, and zero means 400. A violation is a field and
+// its problem.
 func (v *Validate) checkBody(r *http.Request) (status int, violations []violation, _ error) {
 	if httpmsg.IsWebSocketConnect(r) {
 		return 0, nil, nil
@@ -111,7 +114,7 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 	media, params, valid := mediaTypeOf(r.Header)
 	schema, accepted := v.schemaFor(media)
 	acceptedUnchecked := valid && accepted && schema == nil
-	if acceptedUnchecked && r.ContentLength != 0 {
+	if acceptedUnchecked && r.ContentLength != 0 { // an empty body may still be a violation
 		return 0, nil, nil
 	}
 

@@ -15,7 +15,7 @@ import (
 const maxBrackets = 32
 
 // decoder converts the fields of a request to a JSON object.
-type decoder struct {
+type decoder struct { // the schema of one part of the request, such as the query or a form
 	*partSchema
 	data        []byte      // the result
 	violations  []violation // errors in how fields are written, found without validating against the schema
@@ -26,7 +26,8 @@ type decoder struct {
 }
 
 // decode converts fields to JSON, and returns the decoder with the result. asString selects the fields that are to be
-// read as strings where the schema allows it, and may be nil.
+// read as strings where the schema allows it, and may be nil. A shape, here and below, is what the schema says about
+// the types of one value.
 func (s *partSchema) decode(fields map[string][]string, asString func(name string) bool) *decoder {
 	d := &decoder{partSchema: s}
 	members := make(object, len(fields))
@@ -86,8 +87,8 @@ func (t *fieldTree) child(key string) *fieldTree {
 	return t.children[key]
 }
 
-// groupFields collects the fields that belong to a deepObject or an exploded object into trees, by property. rest has
-// the other fields.
+// groupFields collects the fields that belong to one object into a tree, by property. In OpenAPI's style deepObject
+// they are written a[b]=1, and in an exploded object b=1. rest has the other fields.
 func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*fieldTree, rest map[string][]string) {
 	if len(s.styles) == 0 {
 		return nil, fields
@@ -134,6 +135,7 @@ func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*
 			continue
 		}
 
+		// A required object exists even if the request has none of its members.
 		if hasMemberFields || s.shape.requires(name) {
 			t := top.child(name)
 			t.children = map[string]*fieldTree{}
@@ -204,7 +206,8 @@ func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
 	return list
 }
 
-// decodeField converts the values of one field by its style.
+// decodeField converts the values of one field by its OpenAPI style, which says how a list or an object is written as
+// text.
 func (d *decoder) decodeField(texts []string, s *shape) any {
 	style, ok := d.styles[d.name]
 	switch {
@@ -219,6 +222,8 @@ func (d *decoder) decodeField(texts []string, s *shape) any {
 		d.addViolation("must be given once")
 		return nil
 	}
+
+	// Split each value into items at the style's delimiter, unless it is to be read as one scalar.
 	isObject := s.isObject() && !s.allowsType("array")
 	var items []string
 	for _, text := range texts {

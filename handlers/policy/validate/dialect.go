@@ -20,14 +20,14 @@ var inPlaceKeywords = []string{"allOf", "anyOf", "oneOf", "then", "else", "depen
 type translator struct {
 	root            any                        // the schema as written
 	defs            object                     // the translated definitions, which become $defs
-	names           map[refContext]string      // the name of each variant in defs
+	names           map[refContext]string      // the name of each translation in defs
 	inclusionsByRef map[string]inclusions      // caches inclusionsOfRef
 	subtypes        map[string]map[string]bool // caches subtypesOf
 	count           int                        // the subschemas translated so far
 	err             error                      // the first error
 }
 
-// refContext is a definition in the context of a reference to it.
+// refContext is a definition in the context of a reference to it. Each context needs its own translation.
 type refContext struct {
 	ref        string
 	asBaseType bool   // a subtype inherits from it, so it does not select a subtype again
@@ -58,7 +58,8 @@ func translateOpenAPI(root any) (any, error) {
 	return translated, t.err
 }
 
-// translateSchema returns the translation of one subschema. An error is recorded in t.err.
+// translateSchema returns the translation of one subschema. An error is recorded in t.err. It copies the keywords one
+// by one, translates their subschemas, and drops readOnly properties from required.
 func (t *translator) translateSchema(schema any, in scope) any {
 	source, ok := schema.(object)
 	t.count++
@@ -71,7 +72,7 @@ func (t *translator) translateSchema(schema any, in scope) any {
 
 	in.readOnly = slices.Concat(in.readOnly, t.readOnlyOf(source))
 	asBaseType := in.asBaseType
-	in.asBaseType = false
+	in.asBaseType = false // it applies to this schema only, not to its subschemas
 
 	result := object{}
 	for _, keyword := range slices.Sorted(maps.Keys(source)) {
@@ -133,7 +134,8 @@ func (t *translator) translateList(schemas []any, in scope) []any {
 	return list
 }
 
-// translateRef translates the target of a reference, and returns the reference to the result.
+// translateRef translates the target of a reference, and returns the reference to the result. asBaseType is true if a
+// subtype inherits from the target, and readOnly names the properties that need not be present.
 func (t *translator) translateRef(ref string, asBaseType bool, readOnly []string) string {
 	target := resolveRef(t.root, ref)
 	if target == nil {
@@ -143,7 +145,7 @@ func (t *translator) translateRef(ref string, asBaseType bool, readOnly []string
 		return ""
 	}
 
-	if len(readOnly) > 0 { // only names that make a difference need another variant
+	if len(readOnly) > 0 { // only names that make a difference need another translation
 		own := t.readOnlyOf(objectOf(target))
 		s := newShape(t.root, target)
 		readOnly = slices.DeleteFunc(slices.Clone(readOnly), func(name string) bool {
@@ -169,7 +171,7 @@ type inclusions struct {
 	refs  map[string]bool
 }
 
-// collectInclusions collects the closure of a schema.
+// collectInclusions returns a schema with all that it includes, directly or not.
 func (t *translator) collectInclusions(schema any) inclusions {
 	c := inclusions{refs: map[string]bool{}}
 	for queue := []any{schema}; len(queue) > 0; queue = queue[1:] {
@@ -184,7 +186,7 @@ func (t *translator) collectInclusions(schema any) inclusions {
 	return c
 }
 
-// inclusionsOfRef returns the closure of the target of a reference, which includes that reference.
+// inclusionsOfRef returns the inclusions of the target of a reference, which contain that reference itself.
 func (t *translator) inclusionsOfRef(ref string) inclusions {
 	c, ok := t.inclusionsByRef[ref]
 	if !ok {

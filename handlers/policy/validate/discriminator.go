@@ -61,14 +61,14 @@ func (t *translator) translateDiscriminator(source object, in scope) any {
 	property, _ := objectOf(source["discriminator"])["propertyName"].(string)
 	if property == "" {
 		t.err = cmp.Or(t.err, errors.New("has a discriminator without propertyName"))
-		return true
+		return true // the schema that accepts everything
 	}
 
 	// Find the schemas that each value selects: first by the mapping, and then by the alternatives themselves.
 	mapping := mappingOf(source)
 	selected := map[string][]any{} // by value
 	for _, value := range slices.Sorted(maps.Keys(mapping)) {
-		selected[value] = []any{true} // for a base type that names itself
+		selected[value] = []any{true} // accept all: a base type may name itself
 		if mapping[value] != in.owner {
 			selected[value] = []any{object{"$ref": t.translateRef(mapping[value], false, in.readOnly)}}
 		}
@@ -101,7 +101,7 @@ func (t *translator) translateDiscriminator(source object, in scope) any {
 	}
 
 	var knownValues []any
-	cases := []any{true}
+	cases := []any{true} // allOf must not be empty, and true accepts all
 	for _, value := range slices.Sorted(maps.Keys(selected)) {
 		knownValues = append(knownValues, value)
 		cases = append(cases, object{"if": hasValueIn(value), "then": anyOf(selected[value])})
@@ -109,7 +109,7 @@ func (t *translator) translateDiscriminator(source object, in scope) any {
 
 	switch {
 	case alternatives == nil: // subtypes inherit with allOf, and not all of them need to be listed
-	case knownValues == nil:
+	case knownValues == nil: // no value selects anything, so any alternative will do
 		cases = append(cases, anyOf(translated))
 	default:
 		// An unknown value leaves the alternatives that no value selects. Without the property, any of them will do.
@@ -139,6 +139,7 @@ func (t *translator) selectingValues(alternative any, property string) (values [
 	for _, node := range t.collectInclusions(alternative).nodes {
 		for _, schema := range t.collectInclusions(objectOf(node["properties"])[property]).nodes {
 			listed := append(stringsOf(schema["enum"]), stringsOf(schema["const"])...)
+			// The shortest list is the most specific.
 			if listed != nil && (values == nil || len(listed) < len(values)) {
 				values = listed
 			}
