@@ -31,7 +31,7 @@ func compactLog(d Dir) (old *bolt.DB, err error) {
 		old, err = bolt.Open(path, 0o600, LogOptions(false))
 		return err
 	})
-	if isTimeout(err) {
+	if isLockTimeout(err) {
 		return nil, inUseError(d)
 	}
 

@@ -113,7 +113,7 @@ func openBolt(d Dir, fresh bool) (opened *raftboltdb.BoltStore, err error) {
 		return err
 	})
 	switch {
-	case isTimeout(err):
+	case isLockTimeout(err):
 		return nil, inUseError(d)
 	case fresh && state.NoSpace(err):
 		err = errors.Join(err, atomicfile.Remove(d.path(LogFile)))
@@ -124,8 +124,8 @@ func openBolt(d Dir, fresh bool) (opened *raftboltdb.BoltStore, err error) {
 	return opened, nil
 }
 
-// isTimeout reports whether err means that another process holds the database lock.
-func isTimeout(err error) bool { return errors.Is(err, bolterrors.ErrTimeout) }
+// isLockTimeout reports whether err means that another process holds the database lock.
+func isLockTimeout(err error) bool { return errors.Is(err, bolterrors.ErrTimeout) }
 
 // checkLog checks raft.db for corruption before the file is opened for writing. It holds a shared file lock during the
 // check, so that writes by another process are not mistaken for damage.
@@ -144,7 +144,7 @@ func checkLog(d Dir) (report boltfile.Report, err error) {
 		shared, err = bolt.Open(path, 0o600, LogOptions(true))
 		return err
 	})
-	if isTimeout(err) {
+	if isLockTimeout(err) {
 		return report, inUseError(d)
 	}
 	if err != nil {

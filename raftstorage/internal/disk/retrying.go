@@ -184,10 +184,10 @@ func Safely(op func() error) (err error) {
 	return op()
 }
 
-// call runs op for raft and, after Start, retries until op succeeds. If s.Stop is closed first, call ends the calling
-// goroutine with runtime.Goexit. That goroutine belongs to raft, which is shutting down and would panic if call
+// callForRaft runs op for raft and, after Start, retries until op succeeds. If s.Stop is closed first, call ends the
+// calling goroutine with runtime.Goexit. That goroutine belongs to raft, which is shutting down and would panic if call
 // returned the error.
-func (s *RetryingStore) call(operation string, op func() error) error {
+func (s *RetryingStore) callForRaft(operation string, op func() error) error {
 	if !s.running.Load() {
 		return Safely(op)
 	}
@@ -213,19 +213,19 @@ func IsNilOrNotFound(err error) bool {
 
 // FirstIndex implements raft.LogStore.
 func (s *RetryingStore) FirstIndex() (index uint64, err error) {
-	err = s.call("read log", func() (err error) { index, err = s.Logs.FirstIndex(); return err })
+	err = s.callForRaft("read log", func() (err error) { index, err = s.Logs.FirstIndex(); return err })
 	return index, err
 }
 
 // LastIndex implements raft.LogStore.
 func (s *RetryingStore) LastIndex() (index uint64, err error) {
-	err = s.call("read log", func() (err error) { index, err = s.Logs.LastIndex(); return err })
+	err = s.callForRaft("read log", func() (err error) { index, err = s.Logs.LastIndex(); return err })
 	return index, err
 }
 
 // GetLog implements raft.LogStore.
 func (s *RetryingStore) GetLog(index uint64, entry *raft.Log) error {
-	return s.call("read log", func() error { return s.Logs.GetLog(index, entry) })
+	return s.callForRaft("read log", func() error { return s.Logs.GetLog(index, entry) })
 }
 
 // StoreLog implements raft.LogStore.
@@ -237,7 +237,7 @@ func (s *RetryingStore) StoreLogs(entries []*raft.Log) error {
 	s.appendStarted.Store(&began)
 	defer s.appendStarted.Store(nil)
 
-	err := s.call("write log", func() error { return s.Logs.StoreLogs(entries) })
+	err := s.callForRaft("write log", func() error { return s.Logs.StoreLogs(entries) })
 	if err == nil && s.Grown != nil {
 		var size int
 		for _, e := range entries {
@@ -255,7 +255,7 @@ func (s *RetryingStore) DeleteRange(first, last uint64) error {
 
 // Set implements raft.StableStore.
 func (s *RetryingStore) Set(key, value []byte) error {
-	return s.save(
+	return s.saveIfChanged(
 		func() bool {
 			old, err := s.Stable.Get(key)
 			return err == nil && bytes.Equal(old, value)
@@ -264,12 +264,12 @@ func (s *RetryingStore) Set(key, value []byte) error {
 	)
 }
 
-// save calls write to update the stable store, unless isStored reports that the value is already there. Unchanged
-// values are common: raft saves its term at every start, and a sole voter always votes for itself. A retry always
-// writes, because a value that can be read back after a failed write may not be durable.
-func (s *RetryingStore) save(isStored func() bool, write func() error) error {
+// saveIfChanged calls write to update the stable store, unless isStored reports that the value is already there.
+// Unchanged values are common: raft saves its term at every start, and a sole voter always votes for itself. A retry
+// always writes, because a value that can be read back after a failed write may not be durable.
+func (s *RetryingStore) saveIfChanged(isStored func() bool, write func() error) error {
 	tried := false
-	return s.call("write raft state", func() error {
+	return s.callForRaft("write raft state", func() error {
 		if !tried && isStored() {
 			return nil
 		}
@@ -280,13 +280,13 @@ func (s *RetryingStore) save(isStored func() bool, write func() error) error {
 
 // Get implements raft.StableStore.
 func (s *RetryingStore) Get(key []byte) (value []byte, err error) {
-	err = s.call("read raft state", func() (err error) { value, err = s.Stable.Get(key); return err })
+	err = s.callForRaft("read raft state", func() (err error) { value, err = s.Stable.Get(key); return err })
 	return value, err
 }
 
 // SetUint64 implements raft.StableStore.
 func (s *RetryingStore) SetUint64(key []byte, value uint64) error {
-	return s.save(
+	return s.saveIfChanged(
 		func() bool {
 			old, err := s.Stable.GetUint64(key)
 			return err == nil && old == value
@@ -297,7 +297,7 @@ func (s *RetryingStore) SetUint64(key []byte, value uint64) error {
 
 // GetUint64 implements raft.StableStore.
 func (s *RetryingStore) GetUint64(key []byte) (value uint64, err error) {
-	err = s.call("read raft state", func() (err error) { value, err = s.Stable.GetUint64(key); return err })
+	err = s.callForRaft("read raft state", func() (err error) { value, err = s.Stable.GetUint64(key); return err })
 	return value, err
 }
 

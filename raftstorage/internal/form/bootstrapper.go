@@ -43,32 +43,32 @@ type Survey struct {
 // maxFailedRounds is how often this server tries to get all servers to accept its [Proposal] before it withdraws it.
 const maxFailedRounds = 4
 
-// fate is the status of a proposal to form a cluster.
-type fate struct {
+// proposalStatus is the status of a proposal to form a cluster.
+type proposalStatus struct {
 	// State is open, gone or formed.
 	State string `json:"state"`
 }
 
 // The values of fate.State.
 const (
-	fateOpen   = "open"
-	fateGone   = "gone"
-	fateFormed = "formed"
+	statusOpen      = "open"
+	statusWithdrawn = "gone"
+	statusFormed    = "formed"
 )
 
 // Round runs one step of the bootstrap protocol. It returns the reason why this server must keep waiting, or "" if
 // there is a cluster to join or the bootstrap has begun. Round is not safe for concurrent use.
-func (b *Bootstrapper) Round(ctx context.Context, seen Survey) (string, error) {
+func (b *Bootstrapper) Round(ctx context.Context, survey Survey) (string, error) {
 	promised := b.pledge.Promises().Promised
 	self, _ := b.host.Self()
 	switch {
-	case promised == nil && seen.Exists != "":
+	case promised == nil && survey.Exists != "":
 		return "", nil // the caller joins that cluster
-	case promised != nil && promised.Proposer == self.ID && seen.Exists != "" && seen.Exists != promised.Cluster:
-		why := fmt.Sprintf("cluster %s already exists; not bootstrapping another", seen.Exists)
+	case promised != nil && promised.Proposer == self.ID && survey.Exists != "" && survey.Exists != promised.Cluster:
+		why := fmt.Sprintf("cluster %s already exists; not bootstrapping another", survey.Exists)
 		return why, b.withdraw(ctx, *promised)
 	case promised == nil:
-		chosen, why := b.choose(seen)
+		chosen, why := b.chooseServers(survey)
 		if why != "" {
 			return why, nil
 		}
@@ -82,14 +82,14 @@ func (b *Bootstrapper) Round(ctx context.Context, seen Survey) (string, error) {
 	case promised.Proposer == self.ID:
 		return b.collectPromises(ctx, *promised)
 	}
-	return b.pollProposer(ctx, *promised, seen.Waiting)
+	return b.pollProposer(ctx, *promised, survey.Waiting)
 }
 
-// choose picks the members of a new cluster: the reachable servers with the lowest IDs. Only the server with the lowest
-// ID may propose. If this server must wait, why gives the reason.
-func (b *Bootstrapper) choose(seen Survey) (chosen []Server, why string) {
+// chooseServers picks the members of a new cluster: the reachable servers with the lowest IDs. Only the server with the
+// lowest ID may propose. If this server must wait, why gives the reason.
+func (b *Bootstrapper) chooseServers(survey Survey) (chosen []Server, why string) {
 	self, expect := b.host.Self()
-	all := append([]Server{self}, seen.Waiting...)
+	all := append([]Server{self}, survey.Waiting...)
 	// A server without an address is still starting.
 	all = slices.DeleteFunc(all, func(s Server) bool { return s.Address == "" })
 	slices.SortFunc(all, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
@@ -100,7 +100,7 @@ func (b *Bootstrapper) choose(seen Survey) (chosen []Server, why string) {
 			"%d of the %d servers needed to bootstrap the cluster are reachable (option expect)", len(all), expect,
 		)
 	}
-	if servers := max(seen.Listed, len(all)); expect > 1 && servers >= 2*expect {
+	if servers := max(survey.Listed, len(all)); expect > 1 && servers >= 2*expect {
 		return nil, fmt.Sprintf("the join list has %d servers, so any %d could bootstrap a separate cluster (option "+
 			"expect): list fewer than %d until the cluster has formed, or raise expect", servers, expect, 2*expect)
 	}
@@ -169,7 +169,7 @@ func (b *Bootstrapper) withdraw(ctx context.Context, p Proposal) error {
 // pollProposer polls the proposer of the cluster that this server has promised to join. If the proposal was withdrawn,
 // the promise is dropped.
 func (b *Bootstrapper) pollProposer(ctx context.Context, p Proposal, waiting []Server) (string, error) {
-	proposer, _ := p.find(p.Proposer)
+	proposer, _ := p.findServer(p.Proposer)
 	for _, w := range waiting {
 		if w.ID == p.Proposer {
 			proposer = w // w has the proposer's current address
@@ -177,8 +177,8 @@ func (b *Bootstrapper) pollProposer(ctx context.Context, p Proposal, waiting []S
 	}
 
 	why := fmt.Sprintf("%s forms the cluster", p.Proposer)
-	var answer fate
-	if err := b.host.Call(ctx, proposer.Address, methodFate, p, &answer); err != nil {
+	var status proposalStatus
+	if err := b.host.Call(ctx, proposer.Address, methodStatus, p, &status); err != nil {
 		return fmt.Sprintf(
 			"%s, which does not respond (%v); if it is permanently lost, stop this server and delete the file %s in its data directory",
 			why,
@@ -187,7 +187,7 @@ func (b *Bootstrapper) pollProposer(ctx context.Context, p Proposal, waiting []S
 		), nil
 	}
 
-	if answer.State == fateGone {
+	if status.State == statusWithdrawn {
 		return why, b.pledge.release(p.Cluster)
 	}
 	return why, nil
@@ -197,17 +197,17 @@ func (b *Bootstrapper) pollProposer(ctx context.Context, p Proposal, waiting []S
 const (
 	methodPromise = "promise" // promise to join the proposed cluster and no other
 	methodRelease = "release" // the proposal was withdrawn
-	methodFate    = "fate"    // query a proposal's status
+	methodStatus  = "fate"    // query a proposal's status
 )
 
 // Methods returns the RPC names that [Bootstrapper.Answer] handles. Their body is a [Proposal].
-func Methods() []string { return []string{methodPromise, methodRelease, methodFate} }
+func Methods() []string { return []string{methodPromise, methodRelease, methodStatus} }
 
 // Answer handles a bootstrap RPC from the server identified by senderID.
 func (b *Bootstrapper) Answer(method, senderID string, p Proposal) (any, error) {
 	switch {
-	case method == methodFate:
-		return b.fateOf(p)
+	case method == methodStatus:
+		return b.statusOf(p)
 	case senderID != p.Proposer:
 		return nil, resource.Errorf(resource.Unauthorized, "server %s claims to be server %s", senderID, p.Proposer)
 	case method == methodRelease:
@@ -220,7 +220,7 @@ func (b *Bootstrapper) Answer(method, senderID string, p Proposal) (any, error) 
 // committed to another cluster, or if the proposal does not match this server's ID, address or expect option.
 func (b *Bootstrapper) acceptProposal(proposal Proposal) error {
 	self, expect := b.host.Self()
-	listed, ok := proposal.find(self.ID)
+	listed, isListed := proposal.findServer(self.ID)
 	id, member := b.host.Cluster()
 	bound := b.pledge.Bound(id)
 
@@ -229,7 +229,7 @@ func (b *Bootstrapper) acceptProposal(proposal Proposal) error {
 		return nil // a delayed request: this server has already joined the proposed cluster
 	case member:
 		return resource.Errorf(resource.Conflict, "this server is in cluster %s", bound)
-	case !ok:
+	case !isListed:
 		return resource.Errorf(resource.Conflict, "%s is not the expected server", self.ID)
 	case listed.Address != self.Address:
 		return resource.Errorf(
@@ -242,22 +242,22 @@ func (b *Bootstrapper) acceptProposal(proposal Proposal) error {
 	return b.pledge.promise(proposal)
 }
 
-// fateOf reports whether a cluster that this server proposed is pending, formed or withdrawn. Promises.Promised is
-// cleared once the cluster exists, so fateOf must read that field before the cluster ID. In the opposite order, it
+// statusOf reports whether a cluster that this server proposed is pending, formed or withdrawn. Promises.Promised is
+// cleared once the cluster exists, so statusOf must read that field before the cluster ID. In the opposite order, it
 // could find neither and report a formed cluster as withdrawn.
-func (b *Bootstrapper) fateOf(proposal Proposal) (fate, error) {
+func (b *Bootstrapper) statusOf(proposal Proposal) (proposalStatus, error) {
 	promised := b.pledge.Promises().Promised
 	if self, _ := b.host.Self(); proposal.Proposer != self.ID {
-		return fate{}, resource.Errorf(
+		return proposalStatus{}, resource.Errorf(
 			resource.Conflict, "%s is not the server %s that made the proposal", self.ID, proposal.Proposer,
 		)
 	}
 
 	if promised != nil && promised.Cluster == proposal.Cluster {
-		return fate{fateOpen}, nil
+		return proposalStatus{statusOpen}, nil
 	}
 	if id, _ := b.host.Cluster(); id == proposal.Cluster {
-		return fate{fateFormed}, nil
+		return proposalStatus{statusFormed}, nil
 	}
-	return fate{fateGone}, nil
+	return proposalStatus{statusWithdrawn}, nil
 }

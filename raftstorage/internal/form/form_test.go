@@ -95,8 +95,8 @@ func (g *gathering) call(from, address, method string, in, out any) error {
 	if g.rnd.Float64() < g.loss {
 		return errors.New("the answer was lost")
 	}
-	if f, ok := answer.(fate); ok && err == nil {
-		*out.(*fate) = f
+	if f, ok := answer.(proposalStatus); ok && err == nil {
+		*out.(*proposalStatus) = f
 	}
 
 	return err

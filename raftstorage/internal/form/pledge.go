@@ -36,7 +36,7 @@ type Proposal struct {
 	Servers []Server `json:"servers"`
 }
 
-func (p *Proposal) find(id string) (Server, bool) {
+func (p *Proposal) findServer(id string) (Server, bool) {
 	i := slices.IndexFunc(p.Servers, func(s Server) bool { return s.ID == id })
 	if i < 0 {
 		return Server{}, false
