@@ -90,7 +90,8 @@ func OpenLog(d Dir) (*Log, error) {
 		}
 	}
 
-	opened, err := openBolt(d, report.Size == 0)
+	fresh := report.Size == 0
+	opened, err := openBolt(d, fresh)
 	if err != nil {
 		return nil, err
 	}

@@ -254,10 +254,10 @@ func (b *Bootstrapper) statusOf(proposal Proposal) (proposalStatus, error) {
 	}
 
 	if promised != nil && promised.Cluster == proposal.Cluster {
-		return proposalStatus{statusOpen}, nil
+		return proposalStatus{State: statusOpen}, nil
 	}
 	if id, _ := b.host.Cluster(); id == proposal.Cluster {
-		return proposalStatus{statusFormed}, nil
+		return proposalStatus{State: statusFormed}, nil
 	}
-	return proposalStatus{statusWithdrawn}, nil
+	return proposalStatus{State: statusWithdrawn}, nil
 }
