@@ -46,7 +46,7 @@ func ReadCommitIndex(d Dir) (*CommitIndex, error) {
 
 	data, err := io.ReadAll(io.LimitReader(f, commitSize+1))
 	if err == nil && len(data) == commitSize {
-		if index := binary.BigEndian.Uint64(data); bytes.Equal(data, encodeCommit(index)) {
+		if index := binary.BigEndian.Uint64(data); bytes.Equal(data, encodeCommit(index)) { // its checksum matches
 			c.index = index
 			c.valid = true
 		}

@@ -28,7 +28,7 @@ func compactLog(d Dir) (old *bolt.DB, err error) {
 	temp := path + ".compact"
 
 	err = Safely(func() (err error) {
-		old, err = bolt.Open(path, 0o600, LogOptions(false))
+		old, err = bolt.Open(path, 0o600, LogOptions(false)) // for writing, which takes the exclusive lock
 		return err
 	})
 	if isLockTimeout(err) {

@@ -60,7 +60,8 @@ func LogOptions(readOnly bool) *bolt.Options {
 	}
 }
 
-// OpenLog opens raft.db exclusively. No file in the directory is changed before the lock is held.
+// OpenLog opens raft.db exclusively, after checking it for damage and compacting it if it is mostly unused. No file in
+// the directory is changed before the lock is held.
 func OpenLog(d Dir) (*Log, error) {
 	if err := os.MkdirAll(d.Path, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
@@ -142,7 +143,7 @@ func checkLog(d Dir) (report boltfile.Report, err error) {
 
 	var shared *bolt.DB
 	err = Safely(func() (err error) {
-		shared, err = bolt.Open(path, 0o600, LogOptions(true))
+		shared, err = bolt.Open(path, 0o600, LogOptions(true)) // read-only
 		return err
 	})
 	if isLockTimeout(err) {

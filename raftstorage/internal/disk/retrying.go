@@ -115,7 +115,8 @@ func (s *RetryingStore) Stalled() error {
 // Options.Stall divided by this value.
 const failureStallDivisor = 8
 
-// Note records that the named operation failed with err. A nil err records that the operation works again.
+// Note records that the named operation failed with err. A nil err records that the operation works again. It logs only
+// the first failure and the recovery.
 func (s *RetryingStore) Note(operation string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,12 +126,12 @@ func (s *RetryingStore) Note(operation string, err error) {
 
 	i := slices.IndexFunc(s.failures, func(f failure) bool { return f.operation == operation })
 	if i < 0 && err == nil {
-		return
+		return // it was not failing before either
 	}
 
 	task := event.StateOf("storage (" + operation + ")")
 	switch {
-	case i < 0:
+	case i < 0: // a new failure
 		s.failures = append(s.failures, failure{operation: operation, err: err, since: time.Now()})
 		s.Logger().Error("storage is failing; retrying", zap.String("operation", operation), zap.Error(err), task)
 	case err == nil:

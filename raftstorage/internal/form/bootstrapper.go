@@ -43,13 +43,13 @@ type Survey struct {
 // maxFailedRounds is how often this server tries to get all servers to accept its [Proposal] before it withdraws it.
 const maxFailedRounds = 4
 
-// proposalStatus is the status of a proposal to form a cluster.
+// proposalStatus is the proposer's response when it is asked what has become of its proposal to form a cluster.
 type proposalStatus struct {
 	// State is open, gone or formed.
 	State string `json:"state"`
 }
 
-// The values of fate.State.
+// The values of proposalStatus.State.
 const (
 	statusOpen      = "open"
 	statusWithdrawn = "gone"
@@ -64,10 +64,10 @@ func (b *Bootstrapper) Round(ctx context.Context, survey Survey) (string, error)
 	switch {
 	case promised == nil && survey.Exists != "":
 		return "", nil // the caller joins that cluster
-	case promised != nil && promised.Proposer == self.ID && survey.Exists != "" && survey.Exists != promised.Cluster:
+	case promised != nil && promised.Proposer == self.ID && survey.Exists != "" && survey.Exists != promised.Cluster: // ours is too late
 		why := fmt.Sprintf("cluster %s already exists; not bootstrapping another", survey.Exists)
 		return why, b.withdraw(ctx, *promised)
-	case promised == nil:
+	case promised == nil: // propose a cluster, if it is this server's turn
 		chosen, why := b.chooseServers(survey)
 		if why != "" {
 			return why, nil
@@ -79,10 +79,10 @@ func (b *Bootstrapper) Round(ctx context.Context, survey Survey) (string, error)
 		}
 		b.failedRounds = 0
 		return b.collectPromises(ctx, proposal)
-	case promised.Proposer == self.ID:
+	case promised.Proposer == self.ID: // our proposal is pending
 		return b.collectPromises(ctx, *promised)
 	}
-	return b.pollProposer(ctx, *promised, survey.Waiting)
+	return b.pollProposer(ctx, *promised, survey.Waiting) // another server's proposal is pending
 }
 
 // chooseServers picks the members of a new cluster: the reachable servers with the lowest IDs. Only the server with the
@@ -100,6 +100,7 @@ func (b *Bootstrapper) chooseServers(survey Survey) (chosen []Server, why string
 			"%d of the %d servers needed to bootstrap the cluster are reachable (option expect)", len(all), expect,
 		)
 	}
+	// Two disjoint groups of expect servers could each form a cluster.
 	if servers := max(survey.Listed, len(all)); expect > 1 && servers >= 2*expect {
 		return nil, fmt.Sprintf("the join list has %d servers, so any %d could bootstrap a separate cluster (option "+
 			"expect): list fewer than %d until the cluster has formed, or raise expect", servers, expect, 2*expect)
