@@ -73,14 +73,14 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	)
 
 	rules := jwt.Rules{
-		Keys:     c.keys(opts),
+		Keys:     c.keySource(opts),
 		Issuer:   opts.text("issuer"),
 		Tenants:  opts.texts("tenants"),
 		Audience: opts.texts("audience"),
 		Leeway:   jwt.Leeway,
 	}
 	if err := jwt.CheckTenants(rules.Issuer, rules.Tenants); err != nil {
-		opts.fail("%s", err)
+		opts.throw("%s", err)
 	}
 
 	if !native.Missing(opts.obj.Get("leeway")) {
@@ -120,23 +120,23 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}, native.ParseJSON)
 }
 
-// keys returns the key source that the options specify, and throws if there is none.
-func (c *keyCache) keys(o options) (keys jwt.Keys) {
+// keySource returns the key source that the options specify, and throws if there is none.
+func (c *keyCache) keySource(o options) (keys jwt.Keys) {
 	var err error
 	switch o.oneOf("secret", "pem", "jwks") {
 	case "secret":
 		if keys, err = jwt.Secret(o.bytes("secret")); err != nil {
-			o.fail("secret: %s", err)
+			o.throw("secret: %s", err)
 		}
 	case "pem":
 		if keys, err = jwt.Public(o.pem()); err != nil {
-			o.fail("pem %s", err)
+			o.throw("pem %s", err)
 		}
 	case "jwks":
 		return c.remote(o.text("jwks"), "")
 	default:
 		if o.text("issuer") == "" {
-			o.fail("one of secret, pem, jwks and issuer is required")
+			o.throw("one of secret, pem, jwks and issuer is required")
 		}
 		return c.remote("", o.text("issuer"))
 	}
@@ -146,7 +146,7 @@ func (c *keyCache) keys(o options) (keys jwt.Keys) {
 // sign implements sign(claims, options).
 func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	o := readOptions(vm, "sign", call.Argument(1), "secret", "pem", "algorithm", "expiresIn")
-	claims := o.claims(call.Argument(0))
+	payload := o.claimsJSON(call.Argument(0))
 
 	var key any
 	var algorithms []jose.SignatureAlgorithm
@@ -155,16 +155,16 @@ func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	case "secret":
 		keys, secretErr := jwt.Secret(o.bytes("secret"))
 		if secretErr != nil {
-			o.fail("secret: %s", secretErr)
+			o.throw("secret: %s", secretErr)
 		}
 		key = slices.Clone(o.bytes("secret"))
 		algorithms = keys.Algorithms()
 	case "pem":
 		if key, algorithms, err = jwt.Private(o.pem()); err != nil {
-			o.fail("pem %s", err)
+			o.throw("pem %s", err)
 		}
 	default:
-		o.fail("secret or pem is required")
+		o.throw("secret or pem is required")
 	}
 
 	algorithm := algorithms[0]
@@ -173,14 +173,14 @@ func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 
 	var token string
-	vm.Blocking(func() { token, err = jwt.Sign(claims, key, algorithm) })
+	vm.Blocking(func() { token, err = jwt.Sign(payload, key, algorithm) })
 	vm.Must(err)
 	return vm.Runtime().ToValue(token)
 }
 
-// claims returns v, the first argument of sign, as JSON. It adds "iat" if that claim is missing, and sets "exp" from
-// the expiresIn option. It throws if the token would have no expiry.
-func (o options) claims(v goja.Value) []byte {
+// claimsJSON returns v, the first argument of sign, as JSON. It adds "iat" if that claim is missing, and sets "exp"
+// from the expiresIn option. It throws if the token would have no expiry.
+func (o options) claimsJSON(v goja.Value) []byte {
 	data, err := o.vm.Stringify(v)
 	o.vm.Must(err)
 
@@ -188,7 +188,7 @@ func (o options) claims(v goja.Value) []byte {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.UseNumber() // avoids rounding numbers to float64
 	if dec.Decode(&claims) != nil || claims == nil {
-		o.fail("the claims must be an object")
+		o.throw("the claims must be an object")
 	}
 
 	now := o.vm.Now()
@@ -199,7 +199,7 @@ func (o options) claims(v goja.Value) []byte {
 		claims["exp"] = now.Add(o.duration("expiresIn")).Unix()
 	}
 	if _, ok := claims["exp"]; !ok {
-		o.fail(`expiresIn is required, such as "1h", or the claim exp`)
+		o.throw(`expiresIn is required, such as "1h", or the claim exp`)
 	}
 
 	data, err = json.Marshal(claims)

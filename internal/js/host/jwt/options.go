@@ -29,22 +29,22 @@ func readOptions(vm *js.VM, what string, v goja.Value, names ...string) options 
 	o := options{vm: vm, what: what}
 	obj, ok := v.(*goja.Object)
 	if !ok {
-		o.fail("expected an options object, got %s", native.TypeName(v))
+		o.throw("expected an options object, got %s", native.TypeName(v))
 	}
 	o.obj = obj
 
 	for _, name := range obj.Keys() {
 		if !slices.Contains(names, name) {
-			o.fail("unknown option %s%s", name, resource.Hint(name, "available:", names))
+			o.throw("unknown option %s%s", name, resource.Hint(name, "available:", names))
 		}
 		if goja.IsUndefined(obj.Get(name)) {
-			o.fail("%s is undefined; omit it if that is intended", name)
+			o.throw("%s is undefined; omit it if that is intended", name)
 		}
 	}
 	return o
 }
 
-func (o options) fail(format string, args ...any) {
+func (o options) throw(format string, args ...any) {
 	o.vm.ThrowType("%s: %s", o.what, js.Errorf(format, args...))
 }
 
@@ -53,7 +53,7 @@ func (o options) fail(format string, args ...any) {
 func (o options) oneOf(names ...string) string {
 	names = slices.DeleteFunc(names, func(name string) bool { return o.obj.Get(name) == nil })
 	if len(names) > 1 {
-		o.fail("%s are mutually exclusive", strings.Join(names, " and "))
+		o.throw("%s are mutually exclusive", strings.Join(names, " and "))
 	}
 	return strings.Join(names, "")
 }
@@ -65,7 +65,7 @@ func (o options) text(name string) string {
 		return ""
 	}
 	if !goja.IsString(v) || v.String() == "" {
-		o.fail("%s must be a non-empty string", name)
+		o.throw("%s must be a non-empty string", name)
 	}
 	return v.String()
 }
@@ -80,7 +80,7 @@ func (o options) texts(name string) (list []string) {
 		return list
 	}
 	if o.vm.Runtime().ExportTo(obj, &list) != nil || len(list) == 0 || slices.Contains(list, "") {
-		o.fail("%s must be a string or a list of strings, none of them empty", name)
+		o.throw("%s must be a string or a list of strings, none of them empty", name)
 	}
 	return list
 }
@@ -89,7 +89,7 @@ func (o options) texts(name string) (list []string) {
 func (o options) bytes(name string) []byte {
 	data, ok := o.vm.Bytes(o.obj.Get(name))
 	if !ok {
-		o.fail("%s must be a string or bytes, not %s", name, native.TypeName(o.obj.Get(name)))
+		o.throw("%s must be a string or bytes, not %s", name, native.TypeName(o.obj.Get(name)))
 	}
 	return data
 }
@@ -97,7 +97,7 @@ func (o options) bytes(name string) []byte {
 func (o options) pem() string {
 	text := o.text("pem")
 	if len(text) > maxPEM {
-		o.fail("pem must not be longer than %d bytes", maxPEM)
+		o.throw("pem must not be longer than %d bytes", maxPEM)
 	}
 	return text
 }
@@ -111,7 +111,7 @@ func (o options) duration(name string) time.Duration {
 
 	d, err := duration.Parse(v.String())
 	if err != nil || !goja.IsString(v) || d < 0 {
-		o.fail(`%s must be a number of seconds or a duration like "1h"`, name)
+		o.throw(`%s must be a number of seconds or a duration like "1h"`, name)
 	}
 	return d
 }
@@ -119,7 +119,7 @@ func (o options) duration(name string) time.Duration {
 // algorithm returns name as a signature algorithm. It throws unless name is among the algorithms that the key supports.
 func (o options) algorithm(option, name string, supported []jose.SignatureAlgorithm) jose.SignatureAlgorithm {
 	if !slices.Contains(supported, jose.SignatureAlgorithm(name)) {
-		o.fail("%s: %q does not match this key type, which supports %s", option, name, jwt.Names(supported))
+		o.throw("%s: %q does not match this key type, which supports %s", option, name, jwt.Names(supported))
 	}
 	return jose.SignatureAlgorithm(name)
 }

@@ -38,17 +38,17 @@ func (s *Script) result(vm *js.VM) *scriptResult {
 
 // Object returns the object that the script's function returns. It calls the function on first use on each VM.
 func (s *Script) Object(vm *js.VM) *goja.Object {
-	m := s.result(vm)
-	if m.Object == nil {
+	cached := s.result(vm)
+	if cached.Object == nil {
 		var args []goja.Value
 		if s.args != nil {
 			args = s.args(vm)
 		}
 		fn, err := vm.Runtime().RunProgram(s.program())
 		vm.Must(err)
-		m.Object = Invoke(Callback(vm, s.name, fn), goja.Undefined(), args...).ToObject(vm.Runtime())
+		cached.Object = Invoke(Callback(vm, s.name, fn), goja.Undefined(), args...).ToObject(vm.Runtime())
 	}
-	return m.Object
+	return cached.Object
 }
 
 // Exports returns an export for each of the named properties of [Script.Object].

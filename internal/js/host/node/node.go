@@ -30,7 +30,7 @@ type module struct {
 
 // Modules returns this package's Node.js modules. Node's "crypto" is built on hashes, the exports of "dgate/crypto",
 // and on web, the Web Crypto global.
-func Modules(hashes []js.Export, web js.Global) []js.Module {
+func Modules(dgateCrypto []js.Export, webCrypto js.Global) []js.Module {
 	list := []module{
 		{
 			name: "path",
@@ -50,7 +50,7 @@ func Modules(hashes []js.Export, web js.Global) []js.Module {
 		{
 			name: "crypto",
 			needs: slices.Concat(
-				[]js.Export{{Name: "web", New: web.New}}, hashes, webcrypto.Scrypt(), webcrypto.NodeKeys(),
+				[]js.Export{{Name: "web", New: webCrypto.New}}, dgateCrypto, webcrypto.Scrypt(), webcrypto.NodeKeys(),
 			),
 			exports: []string{
 				"KeyObject", "createHash", "createHmac", "createPrivateKey", "createPublicKey", "createSecretKey",
