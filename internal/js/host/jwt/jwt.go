@@ -65,7 +65,8 @@ func (c *keyCache) remote(url, issuer string) *jwt.Remote {
 	return found
 }
 
-// verify implements verify(token, options).
+// verify implements verify(token, options). It throws for invalid options. The returned promise yields the claims, or
+// is rejected with the code "unauthorized" if the token is invalid.
 func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	opts := readOptions(
 		vm, "verify", call.Argument(1), "issuer", "tenants", "audience", "jwks", "secret", "pem", "algorithms",
@@ -106,6 +107,7 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 	return js.Async(vm, func(ctx context.Context) ([]byte, error) {
 		claims, err := rules.Verify(ctx, token)
+		// Record whether the issuer's keys could be fetched, for the operator's list of events.
 		if remote, ok := rules.Keys.(*jwt.Remote); ok && c.events != nil {
 			c.events.Attempted(event.Subject{Namespace: namespace, Task: "JWKS", Name: remote.Name()}, remote.Problem())
 		}
@@ -143,7 +145,8 @@ func (c *keyCache) keySource(o options) (keys jwt.Keys) {
 	return keys
 }
 
-// sign implements sign(claims, options).
+// sign implements sign(claims, options), which returns a token. The algorithm defaults to the first that the key
+// supports.
 func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	o := readOptions(vm, "sign", call.Argument(1), "secret", "pem", "algorithm", "expiresIn")
 	payload := o.claimsJSON(call.Argument(0))

@@ -56,6 +56,7 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	}
 
 	decision := rehearsal.Decide(vm.Context(), limiter, &claim)
+	// decision.More is the time until the limit allows more.
 	retryAfter := 0.0
 	if decision.More == ratelimit.Never {
 		retryAfter = math.Inf(1)

@@ -247,7 +247,7 @@ type NamespacedScope interface {
 func Namespace(vm *js.VM, what string) string {
 	scope := vm.Scope()
 	switch {
-	case scope == nil && vm.Call() != 0:
+	case scope == nil && vm.Call() != 0: // a call without a scope is the top-level code
 		vm.ThrowType("%s is not available while a module is being loaded: call it in a hook", what)
 	case scope == nil:
 		vm.ThrowType("request is finished")
@@ -286,9 +286,8 @@ func Duration(vm *js.VM, what string, v goja.Value) time.Duration {
 const maxPreallocated = 1 << 20
 
 // ReadAll is like [io.ReadAll], but preallocates the buffer if size, the declared length, is at most maxPreallocated.
-// Pass
-// -1 if the length is unknown. Preallocating avoids the spare capacity of a growing buffer, which the memory budget for
-// bodies does not count.
+// Pass -1 if the length is unknown. Preallocating avoids the spare capacity of a growing buffer, which the memory
+// budget for bodies does not count.
 func ReadAll(r io.Reader, size int64) ([]byte, error) {
 	if size < 0 || size > maxPreallocated {
 		return io.ReadAll(r)

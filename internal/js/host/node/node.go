@@ -28,8 +28,8 @@ type module struct {
 	needs   []js.Export
 }
 
-// Modules returns this package's Node.js modules. Node's "crypto" is built on hashes, the exports of "dgate/crypto",
-// and on web, the Web Crypto global.
+// Modules returns this package's Node.js modules. Node's "crypto" is built on the exports of "dgate/crypto" and on the
+// Web Crypto global.
 func Modules(dgateCrypto []js.Export, webCrypto js.Global) []js.Module {
 	list := []module{
 		{

@@ -68,6 +68,8 @@ func inspect(vm *js.VM, v, depth goja.Value) string {
 
 // types returns the predicates of util.types.
 func types() []js.Export {
+	// goja's class names do not tell newer built-ins apart, so most tests use t, the Go type that obj would be exported
+	// as.
 	tests := []struct {
 		name string
 		is   func(obj *goja.Object, t reflect.Type) bool
