@@ -28,7 +28,7 @@ func (a *App) validateResourceFiles() error {
 	changes := a.checkableChanges(slices.Concat(implied, a.fileResources))
 	warnings, err := a.planOffline(a.ctx, changes)
 	// A stored namespace may have the guard that a route lacks, so check again without deny-by-default.
-	if err != nil && len(implied) > 0 && a.mayHaveStored() {
+	if err != nil && len(implied) > 0 && a.mayHaveStoredResources() {
 		caveat := lint.FileNotChecked.New("valid only if the stored namespace has a guard: %v", a.fileResources.Locate(err))
 		for _, namespace := range implied {
 			namespace.Object.(*resource.Namespace).DenyByDefault = false
@@ -115,8 +115,8 @@ func (a *App) planOffline(ctx context.Context, changes []change.Change) (warning
 	return warnings, errors.Join(err, gw.Close())
 }
 
-// mayHaveStored reports whether the node has run before, or joins a cluster.
-func (a *App) mayHaveStored() bool {
+// mayHaveStoredResources reports whether the node has run before, or joins a cluster.
+func (a *App) mayHaveStoredResources() bool {
 	return a.nodeKey.Used() || (a.cluster != nil && len(a.cluster.Join) > 0)
 }
 
@@ -124,7 +124,7 @@ func (a *App) mayHaveStored() bool {
 // new node that joins no cluster, that is all of them. Otherwise a resource may validly refer to one that is stored but
 // not in the files, so resources with such references are skipped with a warning.
 func (a *App) checkableChanges(resources manifest.Resources) []change.Change {
-	if !a.mayHaveStored() {
+	if !a.mayHaveStoredResources() {
 		return changesTo(resources)
 	}
 
@@ -133,7 +133,7 @@ func (a *App) checkableChanges(resources manifest.Resources) []change.Change {
 		known[res.Key()] = true
 	}
 
-	skip := func(res manifest.Resource) bool {
+	skipAndWarn := func(res manifest.Resource) bool {
 		for _, ref := range res.References() {
 			if !known[ref.Target] {
 				delete(known, res.Key())
@@ -154,7 +154,7 @@ func (a *App) checkableChanges(resources manifest.Resources) []change.Change {
 	// Repeat until nothing more is skipped, because skipping a resource also skips those that refer to it.
 	for previousLen := 0; previousLen != len(checked); {
 		previousLen = len(checked)
-		checked = slices.DeleteFunc(checked, skip)
+		checked = slices.DeleteFunc(checked, skipAndWarn)
 	}
 
 	changes := changesTo(checked)

@@ -93,7 +93,7 @@ func resolveListenAddress(ctx context.Context, listen, defaultListen string) ([]
 	case addr.StartPort == 0:
 		return nil, fmt.Errorf("%s: the port would be chosen at random; specify one", addr)
 	}
-	return resolve(ctx, addr.Host, uint16(addr.StartPort)) //nolint:gosec // a port fits in 16 bits
+	return resolveHost(ctx, addr.Host, uint16(addr.StartPort)) //nolint:gosec // a port fits in 16 bits
 }
 
 // inheritedAddress returns the address of a socket that this process inherited as a file descriptor.
@@ -116,8 +116,8 @@ func inheritedAddress(ctx context.Context, addr caddy.NetworkAddress) ([]netip.A
 	return nil, nil
 }
 
-// resolve returns the addresses at which a listener on host is reachable.
-func resolve(ctx context.Context, host string, port uint16) ([]netip.AddrPort, error) {
+// resolveHost returns the addresses at which a listener on host is reachable.
+func resolveHost(ctx context.Context, host string, port uint16) ([]netip.AddrPort, error) {
 	host = cmp.Or(host, "0.0.0.0")
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // this also accepts IP addresses
 	if err != nil {

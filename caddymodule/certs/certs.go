@@ -46,8 +46,8 @@ type App interface {
 	Wait(ctx context.Context) error
 }
 
-// appOf returns the dgate app and makes it open its store, which the TLS modules need.
-func appOf(ctx caddy.Context) (App, error) {
+// appWithStore returns the dgate app and makes it open its store, which the TLS modules need.
+func appWithStore(ctx caddy.Context) (App, error) {
 	app, err := ctx.App("dgate")
 	if err != nil {
 		return nil, fmt.Errorf("dgate app: %w", err)
@@ -97,10 +97,10 @@ type Keeper struct {
 	*domaintls.Directory
 	node              Node
 	limiter           *domaintls.Limiter
-	log               *domaintls.Log
+	issuances         *domaintls.Log
 	limitWarnings     warningThrottle
 	restores          restoreState
-	waitingHandshakes sync.Map // maps the context of each to its server name; see cancelOnFailure
+	waitingHandshakes sync.Map // maps the context of each to its server name; see cancelHandshakeIfIssuanceFails
 
 	workers        sync.WaitGroup
 	wakeWatch      chan struct{} // wakes the watch goroutine when the configuration changes
@@ -114,7 +114,7 @@ func New(node Node) *Keeper {
 		Directory:      domaintls.New(node.Keys),
 		node:           node,
 		limiter:        domaintls.NewLimiter(),
-		log:            domaintls.NewLog(),
+		issuances:      domaintls.NewLog(),
 		wakeWatch:      make(chan struct{}, 1),
 		wakePrefetch:   make(chan struct{}, 1),
 		domainsChanged: make(chan struct{}, 1),
@@ -141,7 +141,7 @@ func (k *Keeper) Configure(c *Certificates) { k.limiter.Configure(c.limits()) }
 
 // Wake rechecks all certificates after the active configuration has changed.
 func (k *Keeper) Wake() {
-	k.log.Reconsider()
+	k.issuances.Reconsider()
 	k.evictSuperseded()
 	wake(k.wakeWatch)
 	wake(k.wakePrefetch)
@@ -176,9 +176,9 @@ type warningThrottle struct {
 // warningPause is the minimum interval between warnings about one limit.
 const warningPause = time.Minute
 
-// allow reports whether no warning about limit was logged within warningPause. If so, it records now as the time of the
-// last warning.
-func (w *warningThrottle) allow(limit domaintls.Refusal, now time.Time) bool {
+// claimWarning reports whether no warning about limit was logged within warningPause. If so, it records now as the time
+// of the last warning.
+func (w *warningThrottle) claimWarning(limit domaintls.Refusal, now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 

@@ -77,12 +77,12 @@ func (c *Config) providesCertificate(name string) bool {
 
 // isOnDemand reports whether Caddy gets the certificate for name during a handshake.
 func (c *Config) isOnDemand(name string) bool {
-	policy := c.policy(name)
+	policy := c.automationPolicy(name)
 	return policy != nil && (policy.OnDemand || len(policy.Managers) > 0)
 }
 
-// policy returns the automation policy for name, or nil if there is none.
-func (c *Config) policy(name string) *caddytls.AutomationPolicy {
+// automationPolicy returns the automation policy for name, or nil if there is none.
+func (c *Config) automationPolicy(name string) *caddytls.AutomationPolicy {
 	app := c.tls()
 	if app == nil || app.Automation == nil {
 		return nil
@@ -98,9 +98,9 @@ func (c *Config) policy(name string) *caddytls.AutomationPolicy {
 	return nil
 }
 
-// issuers returns the issuers for name, joined by [joinIssuerKeys], or "" if no automation policy covers it.
-func (c *Config) issuers(name string) string {
-	policy := c.policy(name)
+// issuerKeysFor returns the issuers for name, joined by [joinIssuerKeys], or "" if no automation policy covers it.
+func (c *Config) issuerKeysFor(name string) string {
+	policy := c.automationPolicy(name)
 	switch {
 	case policy == nil:
 		return ""

@@ -21,7 +21,7 @@ func (k *Keeper) evictSuperseded() {
 	if c == nil {
 		return
 	}
-	for name, record := range k.log.All() {
+	for name, record := range k.issuances.All() {
 		if record.Leaf != nil {
 			c.evictIfSuperseded(name)
 		}
@@ -35,7 +35,7 @@ func (c *Config) evictIfSuperseded(name string) bool {
 	if c.keeper.Certificate(name) == nil || c.providesCertificate(name) {
 		return false
 	}
-	if len(c.byPort) > 0 && c.keeper.onlyByPort(name) {
+	if len(c.byPort) > 0 && c.keeper.isAllowedOnlyOnPorts(name) {
 		return false // a port needs it, and [Config.certificateBesidePorts] hides it from the others
 	}
 
@@ -43,7 +43,7 @@ func (c *Config) evictIfSuperseded(name string) bool {
 		_, ok := m.(*Manager)
 		return ok
 	}
-	policy := c.policy(name)
+	policy := c.automationPolicy(name)
 	if policy == nil || !slices.ContainsFunc(policy.Managers, isOurs) {
 		return false
 	}
@@ -54,8 +54,8 @@ func (c *Config) evictIfSuperseded(name string) bool {
 // onCached is called when Caddy has cached a managed certificate for name. If a custom certificate takes precedence,
 // the managed one is evicted. Otherwise, if it belongs to a domain, it is recorded in the keeper's log.
 func (c *Config) onCached(name string) {
-	if !c.evictIfSuperseded(name) && c.keeper.allows(name) && !c.providesCertificate(name) {
-		c.keeper.log.Served(name, cachedManagedCertificate(name))
+	if !c.evictIfSuperseded(name) && c.keeper.allowsIssuance(name) && !c.providesCertificate(name) {
+		c.keeper.issuances.Served(name, cachedManagedCertificate(name))
 	}
 }
 
@@ -69,8 +69,8 @@ func cachedManagedCertificate(name string) *x509.Certificate {
 	return nil
 }
 
-// allows reports whether a domain allows a certificate for a name.
-func (k *Keeper) allows(name string) bool {
+// allowsIssuance reports whether a domain allows a certificate for a name.
+func (k *Keeper) allowsIssuance(name string) bool {
 	_, err := k.Allow(name)
 	return err == nil
 }

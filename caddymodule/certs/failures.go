@@ -65,7 +65,7 @@ func (k *Keeper) loadFailures(ctx context.Context, storage certmagic.Storage, na
 	}
 	for _, scope := range domaintls.Scopes(name) {
 		if record, ok := loadFailure(ctx, storage, failureKey(scope)); ok {
-			k.log.Learn(scope, record)
+			k.issuances.Learn(scope, record)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func loadFailure(ctx context.Context, storage certmagic.Storage, key string) (r 
 
 // pruneFailures deletes old records of failed issuance from k.log and from storage; see [domaintls.Record.Ended].
 func (k *Keeper) pruneFailures(ctx context.Context, storage certmagic.Storage, now time.Time) {
-	k.log.Forget(now)
+	k.issuances.Forget(now)
 	if storage == nil {
 		return
 	}
@@ -107,9 +107,9 @@ func (k *Keeper) pruneFailures(ctx context.Context, storage certmagic.Storage, n
 
 // onObtained records that a certificate was issued for name.
 func (k *Keeper) onObtained(storage certmagic.Storage, name string) {
-	record, _ := k.log.Get(name)
+	record, _ := k.issuances.Get(name)
 	k.reportResult(name, nil)
-	k.log.Obtained(name)
+	k.issuances.Obtained(name)
 	if record.Type == "" || storage == nil {
 		return
 	}
@@ -128,10 +128,10 @@ func (k *Keeper) reportResult(name string, err error) {
 		return
 	}
 
-	before, _ := k.log.Get(name)
+	before, _ := k.issuances.Get(name)
 	stillFailing := func() bool {
 		_, denied := k.Allow(name)
-		current, _ := k.log.Get(name)
+		current, _ := k.issuances.Get(name)
 		return denied == nil && current.Leaf.Equal(before.Leaf)
 	}
 	k.node.Events.Set(event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name}, err, stillFailing)
@@ -160,7 +160,7 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 	now := time.Now()
 	version := k.domainVersion(domain)
 	if resource.IsTemporary(err) {
-		k.log.Refused(name, now, err.Error(), now.Add(storeRetryDelay), version)
+		k.issuances.Refused(name, now, err.Error(), now.Add(storeRetryDelay), version)
 		return
 	}
 
@@ -171,12 +171,12 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 		// The CA's rate limit covers other domains too. Domains changed after failure.Version are exempt from the
 		// backoff, so set it to the latest store revision: then no existing domain is exempt.
 		failure.Version = k.node.Store.Status().Applied
-		k.log.GivenUp(name)
+		k.issuances.GivenUp(name)
 	}
 
-	record := k.log.Failed(scope, now, failure)
+	record := k.issuances.Failed(scope, now, failure)
 	if scope != name && k.Exact(name) {
-		k.log.Learn(name, record)
+		k.issuances.Learn(name, record)
 	}
 
 	// Share the failure with other nodes only if it is an ACME problem and the name has no certificate yet.
@@ -199,19 +199,19 @@ func (k *Keeper) refreshFromStorage(ctx context.Context, storage certmagic.Stora
 	}
 
 	leaf, _ := loadCertificate(ctx, storage, issuersIn(ctx, storage), name)
-	k.log.Served(name, leaf)
+	k.issuances.Served(name, leaf)
 }
 
 // onObtaining records the start of issuance for name. CertMagic holds the issuance lock during the call. Another node's
 // attempt may have failed while this node waited for that lock, so it checks the backoff again and returns an error to
 // abort issuance. Renewals skip this check.
-func (k *Keeper) onObtaining(storage certmagic.Storage, name string, renewal bool) error {
+func (k *Keeper) onObtaining(storage certmagic.Storage, name string, skipBackoff bool) error {
 	domain, err := k.Allow(name)
 	if err != nil {
 		return nil // no domain has the name, so it is Caddy's own
 	}
 
-	if !renewal {
+	if !skipBackoff {
 		ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 		defer cancel()
 		k.loadFailures(ctx, storage, name)
@@ -220,7 +220,7 @@ func (k *Keeper) onObtaining(storage certmagic.Storage, name string, renewal boo
 		}
 	}
 
-	k.log.Obtaining(name, time.Now())
+	k.issuances.Obtaining(name, time.Now())
 	return nil
 }
 

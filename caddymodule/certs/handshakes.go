@@ -14,8 +14,8 @@ import (
 // cancelHandshakeKey is the connection context key for the function that cancels the handshake.
 type cancelHandshakeKey struct{}
 
-// PrepareServer lets [Keeper.cancelOnFailure] cancel TLS handshakes on an HTTP server. ctx is the provisioning context
-// of one of the server's handlers. The server must not have started yet.
+// PrepareServer lets [Keeper.cancelHandshakeIfIssuanceFails] cancel TLS handshakes on an HTTP server. ctx is the
+// provisioning context of one of the server's handlers. The server must not have started yet.
 func (c *Config) PrepareServer(ctx caddy.Context) {
 	server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	if !ok || len(server.TLSConnPolicies) == 0 || slices.Contains(c.servers, server) {
@@ -30,14 +30,14 @@ func (c *Config) PrepareServer(ctx caddy.Context) {
 	})
 }
 
-// maxLeaderlessPolls is how many consecutive polls must find no Raft leader before cancelOnFailure cancels a handshake
-// that is waiting for its certificate. The polls are leaderTimeout apart.
+// maxLeaderlessPolls is how many consecutive polls must find no Raft leader before cancelHandshakeIfIssuanceFails
+// cancels a handshake that is waiting for its certificate. The polls are leaderTimeout apart.
 const maxLeaderlessPolls = 3
 
-// cancelOnFailure arranges for the handshake with context ctx to be canceled if issuance for name fails, or if storage
-// needs a Raft leader and the cluster stays without one. Otherwise the client would wait for minutes while Caddy
-// retries.
-func (k *Keeper) cancelOnFailure(ctx context.Context, storage certmagic.Storage, name string) {
+// cancelHandshakeIfIssuanceFails arranges for the handshake with context ctx to be canceled if issuance for name fails,
+// or if storage needs a Raft leader and the cluster stays without one. Otherwise the client would wait for minutes
+// while Caddy retries.
+func (k *Keeper) cancelHandshakeIfIssuanceFails(ctx context.Context, storage certmagic.Storage, name string) {
 	cancel, ok := ctx.Value(cancelHandshakeKey{}).(context.CancelFunc)
 	if !ok {
 		return
@@ -60,7 +60,7 @@ func (k *Keeper) cancelOnFailure(ctx context.Context, storage certmagic.Storage,
 			}
 		}
 
-		k.log.Refused(name, time.Now(), errNoLeader.Error(), time.Now(), 0)
+		k.issuances.Refused(name, time.Now(), errNoLeader.Error(), time.Now(), 0)
 		cancel()
 	}()
 }

@@ -26,8 +26,8 @@ func init() { caddy.RegisterModule(new(Manager)) }
 // requests.
 type Manager struct {
 	app App
-	// ownPermission is true if domains decide which names get automatic certificates, and not another module.
-	ownPermission bool
+	// usesDGatePermission is true if domains decide which names get automatic certificates, and not another module.
+	usesDGatePermission bool
 }
 
 // CaddyModule implements [caddy.Module].
@@ -39,7 +39,7 @@ func (*Manager) CaddyModule() caddy.ModuleInfo {
 //
 //	get_certificate dgate
 func (*Manager) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
-	return noOptions(d, "get_certificate dgate takes no options")
+	return rejectOptions(d, "get_certificate dgate takes no options")
 }
 
 var errNoPermission = errors.New(
@@ -59,14 +59,14 @@ func (m *Manager) Provision(ctx caddy.Context) error {
 		return errNoPermission
 	}
 
-	m.ownPermission = private.PermissionIs[*Permission](app.(*caddytls.TLS))
-	m.app, err = appOf(ctx)
+	m.usesDGatePermission = private.PermissionIs[*Permission](app.(*caddytls.TLS))
+	m.app, err = appWithStore(ctx)
 	return err
 }
 
 // GetCertificate implements [certmagic.Manager].
 func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	if portOf(hello) != 0 {
+	if domainPortOf(hello) != 0 {
 		return nil, nil // [Config.certificateByPort] has chosen an automatic certificate
 	}
 	name := handshakeName(hello)
@@ -77,7 +77,7 @@ func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo
 	cert := m.app.Certs().Certificate(name)
 	if cert != nil {
 		m.app.Certs().Granted(name)
-	} else if m.ownPermission || hello.ServerName == "" {
+	} else if m.usesDGatePermission || hello.ServerName == "" {
 		cert = m.app.Certs().Default(0, name)
 	}
 	return cert, nil
@@ -119,7 +119,7 @@ func (*anyHandshake) Provision(ctx caddy.Context) error {
 	}
 
 	if app, ok := app.(configuredApp); ok {
-		app.CertConfig().intercept(app)
+		app.CertConfig().interceptPortPolicies(app)
 	}
 	return nil
 }

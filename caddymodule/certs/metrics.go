@@ -65,10 +65,10 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
 	}
 
-	k.refreshAll()
+	k.refreshIssuances()
 	issued := map[resource.Key]*certSummary{}
 	failing := map[resource.Key]int{}
-	for name, record := range k.log.All() {
+	for name, record := range k.issuances.All() {
 		domain, err := k.Allow(name)
 		if err != nil {
 			continue // no domain allows the name any more
@@ -109,9 +109,9 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// refreshAll updates k.log with certificates that have been renewed. It also clears the issuance failures of names
-// for which another node has since stored a certificate.
-func (k *Keeper) refreshAll() {
+// refreshIssuances updates k.log with certificates that have been renewed. It also clears the issuance failures of
+// names for which another node has since stored a certificate.
+func (k *Keeper) refreshIssuances() {
 	config := k.node.Config()
 	if config.tls() == nil {
 		return
@@ -119,9 +119,9 @@ func (k *Keeper) refreshAll() {
 
 	ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
 	defer cancel()
-	for name, record := range k.log.All() {
+	for name, record := range k.issuances.All() {
 		if record.Leaf != nil { // the certificate may have been renewed
-			k.log.Served(name, cachedManagedCertificate(name))
+			k.issuances.Served(name, cachedManagedCertificate(name))
 		}
 		if !record.Failed.IsZero() && ctx.Err() == nil {
 			k.refreshFromStorage(ctx, config.ctx.Storage(), name)

@@ -44,7 +44,7 @@ func Check(c *Certificates) error {
 	}
 
 	var errs []error
-	options := c.options()
+	options := c.fieldsByOption()
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		if value := *options[name]; value != nil && *value < 0 {
 			errs = append(errs, fmt.Errorf("certificates: %s must be 0 or more, not %d", name, *value))
@@ -53,8 +53,8 @@ func Check(c *Certificates) error {
 	return errors.Join(errs...)
 }
 
-// options returns the fields of c by their option names.
-func (c *Certificates) options() map[string]**int {
+// fieldsByOption returns the fields of c by their option names.
+func (c *Certificates) fieldsByOption() map[string]**int {
 	return map[string]**int{
 		"per_hour": &c.PerHour, "per_namespace": &c.PerNamespace, "per_registered_domain": &c.PerRegisteredDomain,
 	}
@@ -92,9 +92,9 @@ func Unmarshal(d *caddyfile.Dispenser) (*Certificates, error) {
 	}
 
 	c := new(Certificates)
-	var once handlers.Once
+	var seenOptions handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
-		if err := once.Check(d); err != nil {
+		if err := seenOptions.Check(d); err != nil {
 			return nil, err
 		}
 
@@ -113,7 +113,7 @@ func Unmarshal(d *caddyfile.Dispenser) (*Certificates, error) {
 			return nil, d.Errf("certificates: %s must be a number of certificates, or off, not %q", option, text)
 		}
 
-		field := c.options()[option]
+		field := c.fieldsByOption()[option]
 		if field == nil {
 			return nil, d.Errf(
 				"unrecognized certificates option %q; available: per_hour, per_namespace and per_registered_domain",

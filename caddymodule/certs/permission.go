@@ -40,12 +40,12 @@ func (*Permission) CaddyModule() caddy.ModuleInfo {
 //
 //	permission dgate
 func (*Permission) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
-	return noOptions(d, "permission dgate takes no options; set limits with the certificates option of the dgate block")
+	return rejectOptions(d, "permission dgate takes no options; set limits with the certificates option of the dgate block")
 }
 
-// noOptions parses the Caddyfile tokens of a module that takes no arguments or block. blockError is the error message
-// for a block.
-func noOptions(d *caddyfile.Dispenser, blockError string) error {
+// rejectOptions parses the Caddyfile tokens of a module that takes no arguments or block. blockError is the error
+// message for a block.
+func rejectOptions(d *caddyfile.Dispenser, blockError string) error {
 	for d.Next() {
 		if d.NextArg() {
 			return d.ArgErr()
@@ -61,7 +61,7 @@ func noOptions(d *caddyfile.Dispenser, blockError string) error {
 func (p *Permission) Provision(ctx caddy.Context) (err error) {
 	p.logger = ctx.Logger()
 	p.storage = ctx.Storage()
-	p.app, err = appOf(ctx)
+	p.app, err = appWithStore(ctx)
 	return err
 }
 
@@ -72,13 +72,13 @@ func (p *Permission) CertificateAllowed(ctx context.Context, name string) error 
 	}
 
 	k := p.app.Certs()
-	err := k.checkAllowed(ctx, p.storage, name)
+	err := k.admitCertificate(ctx, p.storage, name)
 	if err == nil {
 		return nil
 	}
 
 	limited, isLimited := errors.AsType[*domaintls.LimitError](err)
-	if isLimited && k.limitWarnings.allow(limited.Refusal, time.Now()) {
+	if isLimited && k.limitWarnings.claimWarning(limited.Refusal, time.Now()) {
 		p.logger.Warn("certificate issuance limit reached",
 			zap.String("name", name), zap.String("namespace", limited.Namespace), zap.String("limit", limited.Limit),
 			zap.Int("allowed", limited.Bound), zap.Time("until", limited.Until),
@@ -98,12 +98,12 @@ func (e *backoffError) Error() string {
 	return fmt.Sprintf("no retry before %s: %s", e.Next.UTC().Format(time.RFC3339), e.Problem)
 }
 
-// checkAllowed returns nil if a certificate for name may be obtained or loaded from storage. A certificate that is not
-// in storage counts as a new order, and is subject to backoff after a failure.
-func (k *Keeper) checkAllowed(ctx context.Context, storage certmagic.Storage, name string) error {
+// admitCertificate returns nil if a certificate for name may be obtained or loaded from storage. A certificate that is
+// not in storage counts as a new order, and is subject to backoff after a failure.
+func (k *Keeper) admitCertificate(ctx context.Context, storage certmagic.Storage, name string) error {
 	// Prefetching and renewals in the background have no handshake.
 	if hello, ok := ctx.Value(certmagic.ClientHelloInfoCtxKey).(*tls.ClientHelloInfo); ok {
-		if _, err := k.AllowOn(portOf(hello), name); err != nil {
+		if _, err := k.AllowOn(domainPortOf(hello), name); err != nil {
 			return err
 		}
 	}
@@ -114,21 +114,21 @@ func (k *Keeper) checkAllowed(ctx context.Context, storage certmagic.Storage, na
 	}
 
 	if !hasStoredCertificate(ctx, storage, name) {
-		if err := k.checkNewOrder(ctx, storage, name, domain); err != nil {
+		if err := k.reserveNewOrder(ctx, storage, name, domain); err != nil {
 			return err
 		}
-		k.cancelOnFailure(ctx, storage, name)
+		k.cancelHandshakeIfIssuanceFails(ctx, storage, name)
 	}
 
-	if !k.onlyByPort(name) {
+	if !k.isAllowedOnlyOnPorts(name) {
 		k.Granted(name)
 	}
 	return nil
 }
 
-// checkNewOrder returns nil if a new certificate may be ordered for name now, and then counts the order against the
+// reserveNewOrder returns nil if a new certificate may be ordered for name now, and then counts the order against the
 // issuance limits.
-func (k *Keeper) checkNewOrder(ctx context.Context, storage certmagic.Storage, name string, domain resource.Key) error {
+func (k *Keeper) reserveNewOrder(ctx context.Context, storage certmagic.Storage, name string, domain resource.Key) error {
 	now := time.Now()
 	// Check the backoff that this node knows of, and then again with the failures that other nodes have stored.
 	if record, inBackoff := k.backoffOf(name, domain, now); inBackoff {
@@ -140,26 +140,26 @@ func (k *Keeper) checkNewOrder(ctx context.Context, storage certmagic.Storage, n
 	}
 
 	// Clients can make up any number of names under a wildcard, so rejections are recorded only for exact names.
-	exact := k.Exact(name)
+	isExactName := k.Exact(name)
 	if !k.awaitLeader(ctx, storage) {
-		if exact {
-			k.log.Refused(name, now, errNoLeader.Error(), now, k.domainVersion(domain))
+		if isExactName {
+			k.issuances.Refused(name, now, errNoLeader.Error(), now, k.domainVersion(domain))
 		}
 		return errNoLeader
 	}
 
 	err := k.limiter.Take(
-		domaintls.Order{Name: name, Namespace: domain.Namespace, Issuers: k.node.Config().issuers(name)}, now,
+		domaintls.Order{Name: name, Namespace: domain.Namespace, Issuers: k.node.Config().issuerKeysFor(name)}, now,
 	)
-	if limited, ok := errors.AsType[*domaintls.LimitError](err); ok && exact {
-		k.log.Refused(name, now, err.Error(), limited.Until, k.domainVersion(domain))
+	if limited, ok := errors.AsType[*domaintls.LimitError](err); ok && isExactName {
+		k.issuances.Refused(name, now, err.Error(), limited.Until, k.domainVersion(domain))
 	}
 	return err
 }
 
 // backoffOf reports whether issuance for name is in backoff, and returns the record of the failure.
 func (k *Keeper) backoffOf(name string, domain resource.Key, now time.Time) (domaintls.Record, bool) {
-	return k.log.Waits(name, now, k.domainVersion(domain), k.node.Config().issuers(name))
+	return k.issuances.Waits(name, now, k.domainVersion(domain), k.node.Config().issuerKeysFor(name))
 }
 
 func (k *Keeper) domainVersion(domain resource.Key) uint64 {

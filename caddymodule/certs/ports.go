@@ -55,8 +55,8 @@ func (c *Config) SeparatePorts(ctx caddy.Context) {
 	}
 }
 
-// intercept wraps the certificate lookup of the pending policies that Caddy has provisioned.
-func (c *Config) intercept(app App) {
+// interceptPortPolicies wraps the certificate lookup of the pending policies that Caddy has provisioned.
+func (c *Config) interceptPortPolicies(app App) {
 	for policy, server := range c.pending {
 		if policy.TLSConfig == nil {
 			continue
@@ -117,11 +117,11 @@ func acceptingPort(conn net.Conn) int {
 // on some port, it does what CertMagic would do without that port's certificate.
 func (c *Config) certificateBesidePorts(hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
 	name := handshakeName(hello)
-	if !c.keeper.onlyByPort(name) || !c.isOnDemand(name) || c.providesCertificate(name) {
+	if !c.keeper.isAllowedOnlyOnPorts(name) || !c.isOnDemand(name) || c.providesCertificate(name) {
 		return next(hello)
 	}
 
-	for _, manager := range c.policy(name).Managers {
+	for _, manager := range c.automationPolicy(name).Managers {
 		if cert, err := manager.GetCertificate(hello.Context(), hello); cert != nil || err != nil {
 			return cert, err
 		}
@@ -133,10 +133,10 @@ func (c *Config) certificateBesidePorts(hello *tls.ClientHelloInfo, next getCert
 	return next(hello)
 }
 
-// onlyByPort reports whether only domains with ports allow issuance for name.
-func (k *Keeper) onlyByPort(name string) bool {
+// isAllowedOnlyOnPorts reports whether only domains with ports allow issuance for name.
+func (k *Keeper) isAllowedOnlyOnPorts(name string) bool {
 	_, err := k.AllowOn(0, name)
-	return err != nil && k.allows(name)
+	return err != nil && k.allowsIssuance(name)
 }
 
 // portConn carries the port of a handshake through CertMagic, to [Manager] and [Permission].
@@ -145,8 +145,8 @@ type portConn struct {
 	port int
 }
 
-// portOf returns the port whose domains apply to a handshake, or 0 for those without ports.
-func portOf(hello *tls.ClientHelloInfo) int {
+// domainPortOf returns the port whose domains apply to a handshake, or 0 for those without ports.
+func domainPortOf(hello *tls.ClientHelloInfo) int {
 	conn, _ := hello.Conn.(portConn)
 	return conn.port
 }

@@ -187,10 +187,10 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 		return true
 	}
 
-	record, ok := k.log.Get(name)
+	record, ok := k.issuances.Get(name)
 	if !ok || !time.Now().Before(record.Next) { // the event handler has not recorded this failure
 		k.onFailed(config.ctx.Storage(), name, "", err)
-		record, _ = k.log.Get(name)
+		record, _ = k.issuances.Get(name)
 	}
 	k.node.Logger().Warn(
 		"failed to prefetch a certificate", zap.String("name", name), zap.Time("next", record.Next), zap.Error(err),
@@ -200,7 +200,7 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 
 // obtain obtains and caches the certificate for name, if the permission module allows it.
 func (c *Config) obtain(ctx context.Context, name string) error {
-	magic := private.Config(c.policy(name))
+	magic := private.Config(c.automationPolicy(name))
 	if err := magic.OnDemand.DecisionFunc(ctx, name); err != nil {
 		return err
 	}

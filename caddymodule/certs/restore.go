@@ -95,10 +95,10 @@ func (c *Config) loadRestored(ctx context.Context) error {
 	}
 
 	for _, name := range private.Managing(c.tls()) {
-		if c.policy(name) == nil || c.isOnDemand(name) {
+		if c.automationPolicy(name) == nil || c.isOnDemand(name) {
 			continue
 		}
-		magic := private.Config(c.policy(name))
+		magic := private.Config(c.automationPolicy(name))
 		if cachedManagedCertificate(name) != nil {
 			// This certificate stays in service. If the backup has none, CertMagic would have nothing to renew.
 			go magic.ObtainCertAsync(c.ctx, name) //nolint:errcheck // it logs its failures, and retries
@@ -111,12 +111,12 @@ func (c *Config) loadRestored(ctx context.Context) error {
 	return nil
 }
 
-// beforeIssuing keeps a CA that a restore has just replaced from adding a certificate to the restored storage.
-func (c *Config) beforeIssuing(ctx context.Context, name string) error {
+// checkCANotReplaced keeps a CA that a restore has just replaced from adding a certificate to the restored storage.
+func (c *Config) checkCANotReplaced(ctx context.Context, name string) error {
 	if c != c.keeper.node.Config() || c.keeper.node.Store.DB() == nil {
 		return nil
 	}
-	if c.authorities()[c.issuers(name)] == nil {
+	if c.authorities()[c.issuerKeysFor(name)] == nil {
 		return nil
 	}
 	return c.loadRestored(ctx)
@@ -180,7 +180,7 @@ func (c *Config) evictFromOtherRoots(ca *caddypki.CA) {
 		}
 
 		for _, name := range cert.Names {
-			if c.policy(name) != nil { // otherwise loadRestored could not replace it
+			if c.automationPolicy(name) != nil { // otherwise loadRestored could not replace it
 				cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: name, IssuerKey: ca.ID}})
 			}
 		}

@@ -104,7 +104,7 @@ func (c *Config) namesOf(
 	}
 
 	if d.TLS == resource.TLSEach {
-		for name := range c.keeper.log.All() {
+		for name := range c.keeper.issuances.All() {
 			consider(name)
 		}
 		for _, issuer := range issuers {
@@ -162,14 +162,14 @@ func (c *Config) nameStatus(
 	}
 
 	// Bring this node's record up to date with what other nodes have stored.
-	record, _ := k.log.Get(name)
+	record, _ := k.issuances.Get(name)
 	if leaf != nil && !record.Failed.IsZero() {
-		k.log.Served(name, leaf) // maybe another node has succeeded
+		k.issuances.Served(name, leaf) // maybe another node has succeeded
 	} else if leaf == nil && denied == nil {
 		k.loadFailures(ctx, storage, name)
 	}
 
-	record, _ = k.log.Get(name)
+	record, _ = k.issuances.Get(name)
 	if leaf == nil {
 		leaf = record.Leaf // the issuer may use its own storage
 	}
@@ -269,8 +269,8 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 			}
 		}
 
-		k.refreshAll()
-		for name, record := range k.log.All() {
+		k.refreshIssuances()
+		for name, record := range k.issuances.All() {
 			if record.Leaf == nil || !isRenewalOverdue(record.Leaf, now) {
 				continue
 			}
