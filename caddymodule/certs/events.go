@@ -36,7 +36,8 @@ func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 			k.cancelHandshakes(name)
 			return err
 		}
-		if err := k.onObtaining(storage, name, renewal || !c.isOnDemand(name)); err != nil {
+		skipBackoff := renewal || !c.isOnDemand(name)
+		if err := k.onObtaining(storage, name, skipBackoff); err != nil {
 			k.cancelHandshakes(name)
 			return err
 		}

@@ -78,7 +78,8 @@ func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo
 	if cert != nil {
 		m.app.Certs().Granted(name)
 	} else if m.usesDGatePermission || hello.ServerName == "" {
-		cert = m.app.Certs().Default(0, name)
+		const noPort = 0
+		cert = m.app.Certs().Default(noPort, name)
 	}
 	return cert, nil
 }

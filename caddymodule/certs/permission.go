@@ -98,17 +98,11 @@ func (e *backoffError) Error() string {
 	return fmt.Sprintf("no retry before %s: %s", e.Next.UTC().Format(time.RFC3339), e.Problem)
 }
 
-// admitCertificate returns nil if a certificate for name may be obtained or loaded from storage. A certificate that is
-// not in storage counts as a new order, and is subject to backoff after a failure.
+// admitCertificate lets Caddy load or order the certificate for name, or returns the reason why it may not. A domain
+// must allow the name. If storage has no certificate yet, admitCertificate also reserves an order within the issuance
+// limits.
 func (k *Keeper) admitCertificate(ctx context.Context, storage certmagic.Storage, name string) error {
-	// Prefetching and renewals in the background have no handshake.
-	if hello, ok := ctx.Value(certmagic.ClientHelloInfoCtxKey).(*tls.ClientHelloInfo); ok {
-		if _, err := k.AllowOn(domainPortOf(hello), name); err != nil {
-			return err
-		}
-	}
-
-	domain, err := k.Allow(name)
+	domain, err := k.allowingDomain(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -117,13 +111,28 @@ func (k *Keeper) admitCertificate(ctx context.Context, storage certmagic.Storage
 		if err := k.reserveNewOrder(ctx, storage, name, domain); err != nil {
 			return err
 		}
+		// Caddy now orders the certificate, and would keep the client waiting while it retries a failure.
 		k.cancelHandshakeIfIssuanceFails(ctx, storage, name)
 	}
 
+	// Remember that a domain has provided this certificate. Caddy may keep serving it after the domain is gone, and
+	// [Keeper.Misdirected] then recognizes such requests. That applies only to domains without ports.
 	if !k.isAllowedOnlyOnPorts(name) {
 		k.Granted(name)
 	}
 	return nil
+}
+
+// allowingDomain returns the domain that allows an automatic certificate for name, or an error if there is none. During
+// a handshake, the domains of the handshake's port must allow it too.
+func (k *Keeper) allowingDomain(ctx context.Context, name string) (resource.Key, error) {
+	// Prefetching and renewals in the background have no handshake.
+	if hello, ok := ctx.Value(certmagic.ClientHelloInfoCtxKey).(*tls.ClientHelloInfo); ok {
+		if _, err := k.AllowOn(domainPortOf(hello), name); err != nil {
+			return resource.Key{}, err
+		}
+	}
+	return k.Allow(name)
 }
 
 // reserveNewOrder returns nil if a new certificate may be ordered for name now, and then counts the order against the
