@@ -24,7 +24,7 @@ func (a *App) validateResourceFiles() error {
 		return nil
 	}
 
-	implied := a.fileResources.Implied()
+	implied := a.fileResources.Implied() // namespaces that the files use, but do not list
 	changes := a.checkableChanges(slices.Concat(implied, a.fileResources))
 	warnings, err := a.planOffline(a.ctx, changes)
 	// A stored namespace may have the guard that a route lacks, so check again without deny-by-default.
@@ -76,7 +76,7 @@ func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) 
 	for i, batch := range batches {
 		changes := make([]change.Change, len(batch))
 		for n, obj := range batch {
-			changes[n] = change.Change{Object: obj, Kept: true}
+			changes[n] = change.Change{Object: obj, Kept: true} // Kept accepts redacted secrets
 		}
 
 		var batchWarnings lint.Findings
@@ -159,7 +159,7 @@ func (a *App) checkableChanges(resources manifest.Resources) []change.Change {
 
 	changes := changesTo(checked)
 	for i := range changes {
-		changes[i].Kept = true
+		changes[i].Kept = true // accept redacted secrets, whose values the node's store may have
 	}
 	return changes
 }

@@ -35,6 +35,7 @@ func (*Guard) Routes() []caddy.AdminRoute { return nil }
 // Provision implements [caddy.Provisioner].
 func (*Guard) Provision(ctx caddy.Context) error {
 	addrs, err := Addresses(ctx)
+	// Forbid blocks the addresses, and reports whether this process has a node.
 	if node.Forbid(addrs) {
 		return err
 	}

@@ -8,10 +8,13 @@
 // # Source files
 //
 //   - certs.go, config.go and options.go: the keeper, the settings of one configuration, and the certificates option
-//   - permission.go and manager.go: the two modules
-//   - ports.go, handshakes.go and eviction.go: by_port, canceling handshakes, and evicting from Caddy's cache
+//   - permission.go: whether a name may get an automatic certificate now, given its domain, the limits and the backoff
+//   - manager.go: serving the custom certificate of a domain
+//   - ports.go: separate certificates for each port (by_port)
+//   - handshakes.go: failing a handshake early when its certificate cannot be issued
+//   - eviction.go: replacing a cached automatic certificate with a custom one
 //   - events.go, failures.go and retryafter.go: the results of issuance, and the backoff after a failure
-//   - prefetch.go, watch.go and restore.go: background work
+//   - prefetch.go, watch.go and restore.go: obtaining certificates in advance, warning of expiry, and following restores
 //   - status.go and metrics.go: reports for the admin API and Prometheus
 package certs
 
@@ -95,12 +98,13 @@ type Store interface {
 // Keeper tracks and manages the certificates of domains on one node.
 type Keeper struct {
 	*domaintls.Directory
-	node              Node
-	limiter           *domaintls.Limiter
-	issuances         *domaintls.Log
-	limitWarnings     warningThrottle
-	restores          restoreState
-	waitingHandshakes sync.Map // maps the context of each to its server name; see cancelHandshakeIfIssuanceFails
+	node          Node
+	limiter       *domaintls.Limiter
+	issuances     *domaintls.Log // the certificate and the last failure of each name
+	limitWarnings warningThrottle
+	restores      restoreState
+	// waitingHandshakes maps the context of each to its server name; see cancelHandshakeIfIssuanceFails.
+	waitingHandshakes sync.Map
 
 	workers        sync.WaitGroup
 	wakeWatch      chan struct{} // wakes the watch goroutine when the configuration changes

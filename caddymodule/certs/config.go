@@ -16,7 +16,7 @@ import (
 )
 
 // Config exposes the certificate settings of one Caddy configuration. The methods tls, providesCertificate, isOnDemand,
-// policy and issuers accept a nil receiver, which means that no configuration has started.
+// automationPolicy and issuerKeysFor accept a nil receiver, which means that no configuration has started.
 type Config struct {
 	ctx     caddy.Context
 	events  *caddyevents.App

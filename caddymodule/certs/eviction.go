@@ -52,7 +52,7 @@ func (c *Config) evictIfSuperseded(name string) bool {
 }
 
 // onCached is called when Caddy has cached a managed certificate for name. If a custom certificate takes precedence,
-// the managed one is evicted. Otherwise, if it belongs to a domain, it is recorded in the keeper's log.
+// the managed one is evicted. Otherwise, if it belongs to a domain, it is recorded in Keeper.issuances.
 func (c *Config) onCached(name string) {
 	if !c.evictIfSuperseded(name) && c.keeper.allowsIssuance(name) && !c.providesCertificate(name) {
 		c.keeper.issuances.Served(name, cachedManagedCertificate(name))

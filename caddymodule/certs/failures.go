@@ -58,7 +58,7 @@ func storeFailure(ctx context.Context, storage certmagic.Storage, name string, r
 	return storage.Store(ctx, failureKey(name), data)
 }
 
-// loadFailures reads the failure records that apply to name from storage, and adds them to k.log.
+// loadFailures reads the failure records that apply to name from storage, and adds them to k.issuances.
 func (k *Keeper) loadFailures(ctx context.Context, storage certmagic.Storage, name string) {
 	if storage == nil {
 		return
@@ -87,7 +87,7 @@ func loadFailure(ctx context.Context, storage certmagic.Storage, key string) (r 
 	}, true
 }
 
-// pruneFailures deletes old records of failed issuance from k.log and from storage; see [domaintls.Record.Ended].
+// pruneFailures deletes old records of failed issuance from k.issuances and from storage; see [domaintls.Record.Ended].
 func (k *Keeper) pruneFailures(ctx context.Context, storage certmagic.Storage, now time.Time) {
 	k.issuances.Forget(now)
 	if storage == nil {
@@ -110,7 +110,7 @@ func (k *Keeper) onObtained(storage certmagic.Storage, name string) {
 	record, _ := k.issuances.Get(name)
 	k.reportResult(name, nil)
 	k.issuances.Obtained(name)
-	if record.Type == "" || storage == nil {
+	if record.Type == "" || storage == nil { // only ACME problems, which have a type, are stored
 		return
 	}
 
@@ -141,16 +141,17 @@ func (k *Keeper) reportResult(name string, err error) {
 // and the CA are not at fault in that case, so the usual, longer backoff does not apply.
 const storeRetryDelay = 10 * time.Second
 
-// onFailed records that the given issuers failed to issue or renew the certificate for name.
+// onFailed records that the given issuers failed to issue or renew the certificate for name, and starts a backoff. If
+// the CA has reported a rate limit, the backoff may cover a whole group of names.
 func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err error) {
 	domain, denied := k.Allow(name)
 	if denied != nil {
-		return
+		return // no domain has the name, so it is Caddy's own
 	}
 
 	problem, _ := problemOf(err)
-	defer k.reportResult(name, errors.New(problem)) // deferred, so that k.log has the old certificate by then
-	k.limiter.Failed(name)
+	defer k.reportResult(name, errors.New(problem)) // deferred until the old certificate is recorded
+	k.limiter.Failed(name)                          // the next order for the name counts again
 
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()
@@ -166,6 +167,7 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 
 	failure := domaintls.Failure{Issuers: issuers, Version: version}
 	failure.Problem, failure.Type = problemOf(err)
+	// The scope is the name itself, or the group of names to which the CA's rate limit applies.
 	scope := domaintls.ScopeOf(name, failure.Type, failure.Problem)
 	if scope != name {
 		// The CA's rate limit covers other domains too. Domains changed after failure.Version are exempt from the
@@ -175,6 +177,7 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 	}
 
 	record := k.issuances.Failed(scope, now, failure)
+	// A name that a domain lists exactly also gets its own copy of the group's failure.
 	if scope != name && k.Exact(name) {
 		k.issuances.Learn(name, record)
 	}
@@ -191,8 +194,8 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 	}
 }
 
-// refreshFromStorage loads the certificate for name from storage and records it in k.log. If it is newer than the
-// certificate that k.log had, another node has completed the issuance, and any failure recorded for name is cleared.
+// refreshFromStorage loads the certificate for name from storage and records it in k.issuances. If it is newer than the
+// one recorded before, another node has completed the issuance, and any failure recorded for name is cleared.
 func (k *Keeper) refreshFromStorage(ctx context.Context, storage certmagic.Storage, name string) {
 	if storage == nil {
 		return
@@ -203,8 +206,8 @@ func (k *Keeper) refreshFromStorage(ctx context.Context, storage certmagic.Stora
 }
 
 // onObtaining records the start of issuance for name. CertMagic holds the issuance lock during the call. Another node's
-// attempt may have failed while this node waited for that lock, so it checks the backoff again and returns an error to
-// abort issuance. Renewals skip this check.
+// attempt may have failed while this node waited for that lock, so it checks the backoff again, unless skipBackoff is
+// set, and returns an error to abort issuance.
 func (k *Keeper) onObtaining(storage certmagic.Storage, name string, skipBackoff bool) error {
 	domain, err := k.Allow(name)
 	if err != nil {

@@ -60,6 +60,7 @@ func (k *Keeper) cancelHandshakeIfIssuanceFails(ctx context.Context, storage cer
 			}
 		}
 
+		// Record the reason, without a backoff and for no particular version of the domain.
 		k.issuances.Refused(name, time.Now(), errNoLeader.Error(), time.Now(), 0)
 		cancel()
 	}()

@@ -64,9 +64,10 @@ func (m *Manager) Provision(ctx caddy.Context) error {
 	return err
 }
 
-// GetCertificate implements [certmagic.Manager].
+// GetCertificate implements [certmagic.Manager]. It returns the custom or default certificate for a handshake, or nil
+// to let Caddy proceed as usual.
 func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	if domainPortOf(hello) != 0 {
+	if domainPortOf(hello) != 0 { // 0 stands for the domains without ports
 		return nil, nil // [Config.certificateByPort] has chosen an automatic certificate
 	}
 	name := handshakeName(hello)
@@ -76,7 +77,7 @@ func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo
 
 	cert := m.app.Certs().Certificate(name)
 	if cert != nil {
-		m.app.Certs().Granted(name)
+		m.app.Certs().Granted(name) // so that requests are misdirected if the domain goes away
 	} else if m.usesDGatePermission || hello.ServerName == "" {
 		const noPort = 0
 		cert = m.app.Certs().Default(noPort, name)

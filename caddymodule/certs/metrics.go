@@ -59,7 +59,8 @@ func (s *certSummary) add(expiry time.Time) {
 	}
 }
 
-// Collect implements [prometheus.Collector].
+// Collect implements [prometheus.Collector]. It reports each domain's certificates and failing names, and the counts of
+// the issuance limits.
 func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 	gauge := func(desc *prometheus.Desc, value float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
@@ -89,7 +90,7 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 		gauge(expiryDesc, float64(summary.expiry.Unix()), key.Namespace, key.Name, source)
 	}
 	for d := range k.Domains() {
-		if d.Own != nil && d.Err == nil {
+		if d.Own != nil && d.Err == nil { // Own is the custom certificate
 			emitSummary(d.Key, "own", certSummary{count: 1, expiry: d.Own.NotAfter})
 		}
 	}
@@ -109,8 +110,8 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// refreshIssuances updates k.log with certificates that have been renewed. It also clears the issuance failures of
-// names for which another node has since stored a certificate.
+// refreshIssuances updates k.issuances with certificates that have been renewed. It also clears the issuance failures
+// of names for which another node has since stored a certificate.
 func (k *Keeper) refreshIssuances() {
 	config := k.node.Config()
 	if config.tls() == nil {

@@ -80,7 +80,7 @@ func (c *Certificates) limits() domaintls.Limits {
 	}
 	if c.PerRegisteredDomain != nil {
 		limits.PerRegisteredDomain = *c.PerRegisteredDomain
-		limits.Issuers = ""
+		limits.Issuers = "" // an explicit limit applies to all issuers
 	}
 	return limits
 }
@@ -94,7 +94,7 @@ func Unmarshal(d *caddyfile.Dispenser) (*Certificates, error) {
 	c := new(Certificates)
 	var seenOptions handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
-		if err := seenOptions.Check(d); err != nil {
+		if err := seenOptions.Check(d); err != nil { // rejects a repeated option
 			return nil, err
 		}
 

@@ -65,7 +65,8 @@ func (p *Permission) Provision(ctx caddy.Context) (err error) {
 	return err
 }
 
-// CertificateAllowed implements [caddytls.OnDemandPermission].
+// CertificateAllowed implements [caddytls.OnDemandPermission]. It logs a warning, at most once a minute for each limit,
+// if an issuance limit rejects the name.
 func (p *Permission) CertificateAllowed(ctx context.Context, name string) error {
 	if err := awaitDomains(ctx, p.app, name); err != nil {
 		return err
@@ -135,8 +136,8 @@ func (k *Keeper) allowingDomain(ctx context.Context, name string) (resource.Key,
 	return k.Allow(name)
 }
 
-// reserveNewOrder returns nil if a new certificate may be ordered for name now, and then counts the order against the
-// issuance limits.
+// reserveNewOrder counts an order for name against the issuance limits. It fails instead if the name is in backoff
+// after a failure, if the storage has no leader, or if a limit is reached.
 func (k *Keeper) reserveNewOrder(ctx context.Context, storage certmagic.Storage, name string, domain resource.Key) error {
 	now := time.Now()
 	// Check the backoff that this node knows of, and then again with the failures that other nodes have stored.
