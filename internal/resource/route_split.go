@@ -27,7 +27,7 @@ type Share struct {
 }
 
 // Steps implements [PolicyHolder].
-func (s *Share) Steps() []Step { return readUse(s.use) }
+func (s *Share) Steps() []Step { return stepsOf(s.use) }
 
 type splitEntry struct {
 	Service string          `json:"service"`
@@ -140,7 +140,7 @@ func (r *Route) normalizeSplit() []error {
 func (e splitEntry) check(at string) (errs []error) {
 	var steps []Step
 	if e.Use != nil {
-		steps, errs = parseUse(at+".use", e.Use)
+		steps, errs = parseSteps(at+".use", e.Use)
 	}
 	if i := slices.IndexFunc(steps, func(s Step) bool { return s.Origin }); i >= 0 {
 		errs = append(errs, errorAt(indexPath(at+".use", i)+".origin", "is only for the route's own use")...)

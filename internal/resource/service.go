@@ -101,7 +101,7 @@ func (s *Service) Validate() error {
 	errs = append(errs, s.checkAltNames()...)
 	errs = append(errs, s.checkIdentityHeaders()...)
 	errs = append(errs, s.checkInstances(), s.checkSockets())
-	return errors.Join(slices.Concat(errs, s.checkProxy(), s.normalizeRetryOn(), s.checkAuth(), s.checkDiscovery())...)
+	return errors.Join(slices.Concat(errs, s.normalizeProxy(), s.normalizeRetryOn(), s.checkAuth(), s.checkDiscovery())...)
 }
 
 // normalizeRetryOn validates `retryOn`, and sorts it if it is valid.

@@ -31,7 +31,7 @@ func (s *Service) checkAltNames() (errs []error) {
 			} `json:"tls"`
 		} `json:"transport"`
 	}
-	_ = json.Unmarshal(s.Proxy, &proxy) // checkProxy reports what is wrong with it
+	_ = json.Unmarshal(s.Proxy, &proxy) // normalizeProxy reports what is wrong with it
 
 	switch {
 	case len(s.SubjectAltNames) > maxAltNames:

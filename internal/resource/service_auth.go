@@ -173,5 +173,5 @@ func credentialHeaderProblem(name string) string {
 		"Transfer-Encoding", "Upgrade":
 		return "is a header that HTTP itself uses: choose another, such as X-Api-Key"
 	}
-	return tokenProblem(name)
+	return httpTokenProblem(name)
 }

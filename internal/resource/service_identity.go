@@ -123,8 +123,8 @@ func separatorProblem(join string) string {
 func identityHeaderProblem(name string) string {
 	canonical := textproto.CanonicalMIMEHeaderKey(name)
 	switch {
-	case tokenProblem(name) != "":
-		return tokenProblem(name)
+	case httpTokenProblem(name) != "":
+		return httpTokenProblem(name)
 	case strings.ContainsAny(name, "_."):
 		return "must use hyphens: many servers cannot tell X_User or X.User from a client's X-User"
 	case credentialHeaderProblem(name) != "",

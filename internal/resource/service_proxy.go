@@ -24,9 +24,9 @@ const maxBuffer = 64 << 20
 // minInterval is the shortest interval of active health checks.
 const minInterval = 100 * time.Millisecond
 
-// checkProxy brings the object `proxy` into canonical form, and validates it as far as that is possible without Caddy.
-// An empty object is the same as none.
-func (s *Service) checkProxy() []error {
+// normalizeProxy brings the object `proxy` into canonical form, and validates it as far as that is possible without
+// Caddy. An empty object is the same as none.
+func (s *Service) normalizeProxy() []error {
 	if errs := normalizeOptionalJSON("proxy", &s.Proxy, MaxProxySize); errs != nil || s.Proxy == nil {
 		return errs
 	}
@@ -42,11 +42,11 @@ func (s *Service) checkProxy() []error {
 		return errs
 	}
 
-	m, _ := v.(map[string]any)
-	if len(m) == 0 {
+	members, _ := v.(map[string]any)
+	if len(members) == 0 {
 		s.Proxy = nil
 	}
-	return s.checkProxyCombinations(m)
+	return s.checkProxyCombinations(members)
 }
 
 // durationMember matches the durations in a canonical object `proxy`. Headers do not match, because their values are
@@ -64,7 +64,7 @@ func respellDurations(proxy []byte) []byte {
 // checkProxyCombinations rejects members of `proxy` that would silently do nothing, given its other members and the
 // service's fields.
 func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
-	lookup := func(path ...string) (v any) {
+	memberAt := func(path ...string) (v any) {
 		v = proxy
 		for _, name := range path {
 			m, _ := v.(map[string]any)
@@ -73,14 +73,14 @@ func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
 		return v
 	}
 
-	active, hasActive := lookup("health_checks", "active").(map[string]any)
+	active, hasActive := memberAt("health_checks", "active").(map[string]any)
 	if hasActive && active["uri"] == nil && active["port"] == nil {
 		errs = append(errs, Invalid(
 			"proxy.health_checks.active", "", "must have uri or port: nothing is checked otherwise",
 		))
 	}
 
-	passive, hasPassive := lookup("health_checks", "passive").(map[string]any)
+	passive, hasPassive := memberAt("health_checks", "passive").(map[string]any)
 	if hasPassive && passive["fail_duration"] == nil && passive["unhealthy_request_count"] == nil {
 		errs = append(errs, Invalid(
 			"proxy.health_checks.passive",
@@ -89,7 +89,7 @@ func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
 		))
 	}
 
-	weights := lookup("load_balancing", "selection_policy", "weights")
+	weights := memberAt("load_balancing", "selection_policy", "weights")
 	if list, ok := weights.([]any); ok && len(list) != len(s.URLs) {
 		errs = append(errs, Invalid(
 			"proxy.load_balancing.selection_policy.weights", "", "must have as many entries as urls: %d, not %d",
@@ -107,12 +107,12 @@ func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
 	for _, option := range [...]string{
 		"health_checks.active.port", "transport.read_timeout", "transport.write_timeout",
 	} {
-		if s.hasSocket() && lookup(strings.Split(option, ".")...) != nil {
+		if s.hasSocket() && memberAt(strings.Split(option, ".")...) != nil {
 			errs = append(errs, Invalid("proxy."+option, "", "does not work with a Unix socket: remove it"))
 		}
 	}
 
-	if lookup("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, usesTLS) && s.activeCheckScheme() != "https" {
+	if memberAt("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, usesTLS) && s.activeCheckScheme() != "https" {
 		errs = append(errs, Invalid("proxy.transport.tls", "", "has no effect: none of urls begins with https or wss"))
 	}
 	return errs
@@ -154,23 +154,23 @@ var proxyShape = objectShape(map[string]shape{
 			"uri":              stringShape(requestURIProblem),
 			"port":             intRangeShape(1, math.MaxUint16),
 			"scheme":           enumShape("http", "https", "h2c"),
-			"method":           stringShape(tokenProblem),
-			"headers":          headerValues,
+			"method":           stringShape(httpTokenProblem),
+			"headers":          headerValuesShape,
 			"body":             stringShape(literalProblem),
-			"follow_redirects": boolean,
+			"follow_redirects": booleanShape,
 			"interval":         span(minInterval),
 			"timeout":          span(0),
 			"passes":           intRangeShape(0, math.MaxInt32),
 			"fails":            intRangeShape(0, math.MaxInt32),
 			"max_size":         intRangeShape(0, maxBuffer),
-			"expect_status":    statusCode,
+			"expect_status":    statusCodeShape,
 			"expect_body":      stringShape(regexpProblem),
 		}),
 		"passive": objectShape(map[string]shape{
 			"fail_duration":           span(0),
 			"max_fails":               intRangeShape(0, math.MaxInt32),
 			"unhealthy_request_count": intRangeShape(0, math.MaxInt32),
-			"unhealthy_status":        listShape(statusCode),
+			"unhealthy_status":        listShape(statusCodeShape),
 			"unhealthy_latency":       span(0),
 		}),
 	}),
@@ -179,20 +179,20 @@ var proxyShape = objectShape(map[string]shape{
 			"ca": taggedUnionShape("provider", map[string]shape{"inline": objectShape(map[string]shape{
 				"trusted_ca_certs": listShape(stringShape(literalProblem)),
 			})}),
-			"insecure_skip_verify": boolean,
+			"insecure_skip_verify": booleanShape,
 			"handshake_timeout":    span(0),
 			"server_name":          stringShape(literalProblem),
 			"renegotiation":        enumShape("never", "once", "freely"),
 			"curves":               listShape(stringShape(literalProblem)),
 		}),
 		"keep_alive": objectShape(map[string]shape{
-			"enabled":                 boolean,
+			"enabled":                 booleanShape,
 			"probe_interval":          span(math.MinInt64),
 			"max_idle_conns":          intRangeShape(0, math.MaxInt32),
 			"max_idle_conns_per_host": intRangeShape(-1, math.MaxInt32),
 			"idle_timeout":            span(0),
 		}),
-		"compression":              boolean,
+		"compression":              booleanShape,
 		"max_conns_per_host":       intRangeShape(0, math.MaxInt32),
 		"dial_timeout":             span(0),
 		"dial_fallback_delay":      span(math.MinInt64),
@@ -208,18 +208,18 @@ var proxyShape = objectShape(map[string]shape{
 	})}),
 	"headers": objectShape(map[string]shape{
 		"request": objectShape(map[string]shape{
-			"add":     headerValues,
-			"set":     headerValues,
-			"delete":  listShape(stringShape(tokenProblem)),
-			"replace": headerReplacements,
+			"add":     headerValuesShape,
+			"set":     headerValuesShape,
+			"delete":  listShape(stringShape(httpTokenProblem)),
+			"replace": headerReplacementsShape,
 		}),
 		"response": objectShape(map[string]shape{
-			"add":      headerValues,
-			"set":      headerValues,
-			"delete":   listShape(stringShape(tokenProblem)),
-			"replace":  headerReplacements,
-			"deferred": boolean,
-			"require":  objectShape(map[string]shape{"status_code": listShape(statusCode), "headers": headerValues}),
+			"add":      headerValuesShape,
+			"set":      headerValuesShape,
+			"delete":   listShape(stringShape(httpTokenProblem)),
+			"replace":  headerReplacementsShape,
+			"deferred": booleanShape,
+			"require":  objectShape(map[string]shape{"status_code": listShape(statusCodeShape), "headers": headerValuesShape}),
 		}),
 	}),
 	"flush_interval":     span(math.MinInt64),
@@ -246,20 +246,20 @@ func selectionPolicyShape() shape {
 		"random_choose":        objectShape(map[string]shape{"choose": intRangeShape(2, MaxURLs)}),
 		"weighted_round_robin": objectShape(map[string]shape{"weights": listShape(intRangeShape(0, math.MaxInt16))}),
 		"query":                objectShape(map[string]shape{"key": stringShape(literalProblem), "fallback": fallback}),
-		"header":               objectShape(map[string]shape{"field": stringShape(tokenProblem), "fallback": fallback}),
+		"header":               objectShape(map[string]shape{"field": stringShape(httpTokenProblem), "fallback": fallback}),
 		"cookie": objectShape(map[string]shape{
-			"name": stringShape(tokenProblem), "max_age": span(0), "fallback": fallback,
+			"name": stringShape(httpTokenProblem), "max_age": span(0), "fallback": fallback,
 		}),
 	})
 }
 
 //nolint:gochecknoglobals // tables
 var (
-	boolean      = shape{schema: jsonSchema{"type": "boolean"}, check: checkBoolean}
-	statusCode   = intRangeShape(1, 599) // 1 to 5 stand for whole classes
-	headerValues = mapShape(tokenProblem, listShape(stringShape(literalProblem)))
+	booleanShape      = shape{schema: jsonSchema{"type": "boolean"}, check: checkBoolean}
+	statusCodeShape   = intRangeShape(1, 599) // 1 to 5 stand for whole classes
+	headerValuesShape = mapShape(httpTokenProblem, listShape(stringShape(literalProblem)))
 
-	headerReplacements = mapShape(tokenProblem, listShape(objectShape(map[string]shape{
+	headerReplacementsShape = mapShape(httpTokenProblem, listShape(objectShape(map[string]shape{
 		"search":        stringShape(literalProblem),
 		"search_regexp": stringShape(func(s string) string { return cmp.Or(literalProblem(s), regexpProblem(s)) }),
 		"replace":       stringShape(literalProblem),
@@ -278,8 +278,8 @@ func literalProblem(s string) string {
 	return ""
 }
 
-// tokenProblem accepts an HTTP token: a method, or the name of a header, which may contain stars as wildcards.
-func tokenProblem(s string) string {
+// httpTokenProblem accepts an HTTP token: a method, or the name of a header, which may contain stars as wildcards.
+func httpTokenProblem(s string) string {
 	for i := range len(s) {
 		if c := s[i]; !isLetterOrDigit(c) && strings.IndexByte("!#$%&'*+-.^_`|~", c) < 0 {
 			return "must have only letters, digits and hyphens"

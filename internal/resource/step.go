@@ -111,8 +111,8 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 	var uses []SecretUse
 
 	// isMethod is set for an alternative in `any`, which cannot have alternatives of its own.
-	var visit func(at string, step Step, isMethod bool)
-	visit = func(at string, step Step, isMethod bool) {
+	var visit func(at string, step Step, isAlternative bool)
+	visit = func(at string, step Step, isAlternative bool) {
 		var options struct {
 			Secret string          `json:"secret"`
 			Any    json.RawMessage `json:"any"`
@@ -129,9 +129,9 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 				Secret: Key{Kind: "secret", Namespace: namespace, Name: options.Secret},
 			})
 		}
-		if !isMethod {
-			for i, method := range readUse(options.Any) {
-				visit(indexPath(field+".any", i), method, true)
+		if !isAlternative {
+			for i, alternative := range stepsOf(options.Any) {
+				visit(indexPath(field+".any", i), alternative, true)
 			}
 		}
 	}
@@ -177,23 +177,23 @@ func ServiceUses(holder PolicyHolder) (refs []Reference) {
 }
 
 // Steps implements [PolicyHolder].
-func (n *Namespace) Steps() []Step { return readUse(n.Use) }
+func (n *Namespace) Steps() []Step { return stepsOf(n.Use) }
 
 // Steps implements [PolicyHolder].
-func (s *Service) Steps() []Step { return readUse(s.Use) }
+func (s *Service) Steps() []Step { return stepsOf(s.Use) }
 
 // Steps implements [PolicyHolder]. It leaves out a step with origin: true, which runs after those of the service.
 func (r *Route) Steps() []Step {
-	return slices.DeleteFunc(readUse(r.Use), func(s Step) bool { return s.Origin })
+	return slices.DeleteFunc(stepsOf(r.Use), func(s Step) bool { return s.Origin })
 }
 
-// readUse returns the steps of a valid list `use`. The caller may modify the slice.
-func readUse(use json.RawMessage) []Step {
+// stepsOf returns the steps of a valid list `use`. The caller may modify the slice.
+func stepsOf(use json.RawMessage) []Step {
 	if use == nil {
 		return nil
 	}
 	return slices.Clone(parsedUses.Get(use, func() []Step {
-		steps, _ := parseUse("use", use)
+		steps, _ := parseSteps("use", use)
 		for i, step := range steps {
 			steps[i].derived = step.derive()
 		}
@@ -240,15 +240,15 @@ func normalizeUse(use *json.RawMessage) []error {
 	if errs := normalizeOptionalJSON("use", use, MaxUseSize); errs != nil || *use == nil {
 		return errs
 	}
-	steps, errs := parseUse("use", *use)
+	steps, errs := parseSteps("use", *use)
 	if len(steps)+len(errs) == 0 {
 		*use = nil
 	}
 	return errs
 }
 
-// parseUse parses the list of steps at a path.
-func parseUse(at string, use json.RawMessage) (steps []Step, errs []error) {
+// parseSteps parses the list of steps at a path.
+func parseSteps(at string, use json.RawMessage) (steps []Step, errs []error) {
 	var list []json.RawMessage
 	if json.Unmarshal(use, &list) != nil {
 		return nil, errorAt(at, `must be a list of policies, such as [{"cors": {"origins": ["https://example.com"]}}]`)

@@ -28,21 +28,21 @@ func (s Step) Modules() (modules []StepModule) {
 	case s.Module != "":
 		return []StepModule{{Name: s.Module, Options: s.Options}}
 	case s.Policy == policyinfo.Authenticate && !policyinfo.Replaced(s.Policy):
-		return s.authenticator("")
+		return s.authenticateModule("")
 	case s.Policy == "auth":
 		var options struct{ Any json.RawMessage }
 		_ = json.Unmarshal(s.Options, &options) // the policy reports invalid options
-		for i, method := range readUse(options.Any) {
+		for i, method := range stepsOf(options.Any) {
 			if method.Policy == policyinfo.Authenticate {
-				modules = append(modules, method.authenticator(indexPath(".auth.any", i))...)
+				modules = append(modules, method.authenticateModule(indexPath(".auth.any", i))...)
 			}
 		}
 	}
 	return modules
 }
 
-// authenticator returns the module of an authenticate step, if it names one. The policy reports invalid options.
-func (s Step) authenticator(path string) []StepModule {
+// authenticateModule returns the module of an authenticate step, if it names one. The policy reports invalid options.
+func (s Step) authenticateModule(path string) []StepModule {
 	var given struct{ Module, Options json.RawMessage }
 	_ = json.Unmarshal(s.Options, &given)
 
@@ -77,9 +77,9 @@ func ListedSteps(holder PolicyHolder) iter.Seq2[string, Step] {
 			return
 		}
 
-		more := yieldAll("use", readUse(r.Use))
+		more := yieldAll("use", stepsOf(r.Use))
 		for i, entry := range r.splitEntries() {
-			more = more && yieldAll(indexPath("split", i)+".use", readUse(entry.Use))
+			more = more && yieldAll(indexPath("split", i)+".use", stepsOf(entry.Use))
 		}
 	}
 }
@@ -104,7 +104,7 @@ func (r *Route) Last() Step {
 	if len(r.Modules) > 0 {
 		return Step{Module: r.Modules[0]}
 	}
-	if steps := readUse(r.Use); len(steps) > 0 && steps[len(steps)-1].Origin {
+	if steps := stepsOf(r.Use); len(steps) > 0 && steps[len(steps)-1].Origin {
 		return steps[len(steps)-1]
 	}
 	return Step{}
@@ -116,7 +116,7 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 		return nil
 	}
 
-	steps := readUse(use)
+	steps := stepsOf(use)
 	for i, step := range steps {
 		var problem string
 		switch {
