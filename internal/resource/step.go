@@ -137,7 +137,8 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 	}
 
 	for at, step := range ListedSteps(holder) {
-		visit(at, step, false)
+		const isAlternative = false
+		visit(at, step, isAlternative)
 	}
 	if s, ok := holder.(*Service); ok {
 		uses = append(uses, s.secretUses()...)
