@@ -64,6 +64,7 @@ func respellDurations(proxy []byte) []byte {
 // checkProxyCombinations rejects members of `proxy` that would silently do nothing, given its other members and the
 // service's fields.
 func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
+	// memberAt returns the value at a path of member names in proxy, or nil.
 	memberAt := func(path ...string) (v any) {
 		v = proxy
 		for _, name := range path {
@@ -139,7 +140,10 @@ func usesTLS(raw string) bool {
 }
 
 // proxyShape is the subset of the JSON of Caddy's reverse_proxy that services may use. The options that are left out
-// read files of the node, connect to other places than urls, or run other handlers.
+// read files of the node, connect to other places than urls, or run other handlers. span(d) stands for a duration of at
+// least d.
+//
+// In it, span(d) is a duration of at least d, and span(math.MinInt64) one that may be negative.
 //
 //nolint:gochecknoglobals // a table
 var proxyShape = objectShape(map[string]shape{
@@ -230,8 +234,9 @@ var proxyShape = objectShape(map[string]shape{
 	"stream_close_delay": span(0),
 })
 
-// selectionPolicyShape returns the shape of a load balancing policy, some of which can have a fallback policy. The
-// cookie policy has no option secret, because services are stored and returned unencrypted.
+// selectionPolicyShape returns the shape (the JSON Schema and the validator) of a load balancing policy, some of which
+// can have a fallback policy. The cookie policy has no option secret, because services are stored and returned
+// unencrypted.
 func selectionPolicyShape() shape {
 	// The shape is recursive, so that of the fallback is built only when it is checked.
 	fallback := shape{

@@ -110,7 +110,7 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 	namespace := cmp.Or(holder.Key().Namespace, holder.Key().Name) // a namespace has only a name
 	var uses []SecretUse
 
-	// isMethod is set for an alternative in `any`, which cannot have alternatives of its own.
+	// isAlternative is set for a step in the option `any`, which cannot have alternatives of its own.
 	var visit func(at string, step Step, isAlternative bool)
 	visit = func(at string, step Step, isAlternative bool) {
 		var options struct {
@@ -162,7 +162,7 @@ func ServiceUses(holder PolicyHolder) (refs []Reference) {
 
 		add := func(field, name string) {
 			if name != "" {
-				target := Key{Kind: "service", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: name}
+				target := Key{Kind: "service", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: name} // a namespace has only a name
 				refs = append(refs, Reference{Field: at + "." + step.Policy + "." + field, Target: target})
 			}
 		}
@@ -223,6 +223,7 @@ func normalizeSteps(use *json.RawMessage, route *Route) []error {
 func normalizeUseCached(use *json.RawMessage) (errs []error) {
 	given := *use
 	ranNow := false
+	// The function runs only if the list is not in the cache yet.
 	isCanonical := canonicalUses.Get(given, func() bool {
 		errs = normalizeUse(use)
 		ranNow = true
@@ -289,7 +290,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		delete(members, "guard")
 	}
 
-	// A plugin may have this name too. Then nothing else names a policy.
+	// Alone, public is the name of a plugin's policy, like guard above.
 	if public, ok := members["public"]; ok && len(members) > 1 {
 		if json.Unmarshal(public, &step.Public) != nil {
 			return step, errorAt(at+".public", "must be true or false")
@@ -341,7 +342,8 @@ func (step *Step) readGuard(at string, value json.RawMessage, isModule bool) []e
 	return nil
 }
 
-// readModule reads {"module": "audit", "options": {}}.
+// readModule reads a step such as {"module": "audit", "options": {}} into step. members are those that [parseStep] has
+// not removed, and module is the value of the member of that name.
 func (step *Step) readModule(at string, module json.RawMessage, members map[string]json.RawMessage) (errs []error) {
 	if json.Unmarshal(module, &step.Module) != nil {
 		return errorAt(at+".module", "must be the name of a module")

@@ -27,8 +27,8 @@ func (s Step) Modules() (modules []StepModule) {
 	switch {
 	case s.Module != "":
 		return []StepModule{{Name: s.Module, Options: s.Options}}
-	case s.Policy == policyinfo.Authenticate && !policyinfo.Replaced(s.Policy):
-		return s.authenticateModule("")
+	case s.Policy == policyinfo.Authenticate && !policyinfo.Replaced(s.Policy): // unless a plugin has replaced that policy
+		return s.authenticateModule("") // no path, because it is the step itself
 	case s.Policy == "auth":
 		var options struct{ Any json.RawMessage }
 		_ = json.Unmarshal(s.Options, &options) // the policy reports invalid options
@@ -110,7 +110,8 @@ func (r *Route) Last() Step {
 	return Step{}
 }
 
-// checkOrigin checks the steps with origin: true in a list use. route is nil for that of a service or a namespace.
+// checkOrigin checks the steps with origin: true in a list use. Such a step runs a Worker, a module in the style of
+// Cloudflare Workers, whose origin is the route's service. route is nil for the list of a service or a namespace.
 func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 	if !bytes.Contains(use, []byte(`"origin"`)) {
 		return nil

@@ -117,11 +117,13 @@ type JWT struct {
 // entraHost matches the issuers of Entra ID.
 var entraHost = regexp.MustCompile(`\.microsoftonline\.|//sts\.windows\.net/|\.ciamlogin\.com/`)
 
-// Findings returns the warnings about the options.
+// Findings returns the warnings about the options. Each call of addIf has a condition, a rule, the option and the
+// message.
 func (j JWT) Findings() Findings {
 	f := j.commonFindings()
 	requiresClaims := len(j.Claims)+len(j.ClaimValues) > 0
 
+	// With the option resource, the audience is not left open.
 	if j.Resource == "" {
 		f.addIf(isEmptyList(j.Audience), anyAudience, "audience",
 			"accepts any audience, because audience is an empty list: add entries, or remove it")
@@ -174,7 +176,8 @@ type OIDC struct {
 	MalformedMaxAge bool
 }
 
-// Findings returns the warnings about the options.
+// Findings returns the warnings about the options. Each call of addIf has a condition, a rule, the option and the
+// message.
 func (o OIDC) Findings() Findings {
 	f := o.commonFindings()
 	f.checkNoPlaceholders(o.Place, "client_id", o.ClientID)
@@ -273,7 +276,7 @@ func (fs *Findings) checkClaims(t Tokens) {
 			switch value := value.(type) {
 			case string:
 				fs.checkNoPlaceholders(t.Place, field, value)
-			case json.Number:
+			case json.Number: // only a number that is too large for a float64
 				fs.Add(claimValue, field,
 					"has the number %s in %s, which JSON tools such as the console round: put it in quotes", value,
 					field)
