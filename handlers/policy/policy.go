@@ -156,7 +156,7 @@ func Register(spec Spec) {
 		Traits: func(data json.RawMessage) policyinfo.Traits {
 			traits := traitsByOptions.Get(data, func() policyinfo.Traits {
 				handler, declared, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
-				traits := declared.classify(handler)
+				traits := declared.toPolicyInfo(handler)
 				if _, literal := handler.(policyinfo.LiteralHandler); !literal {
 					traits.Reads = policyinfo.ReadsOf(string(data))
 				}

@@ -38,8 +38,8 @@ type Traits struct {
 	Level int
 }
 
-// classify derives what the gateway needs to know about a step.
-func (t Traits) classify(handler Handler) policyinfo.Traits {
+// toPolicyInfo derives what the gateway needs to know about a step.
+func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 	_, caches := handler.(Cacher)
 	limiter, isLimiter := handler.(policyinfo.Limiter)
 	checksClientOnly := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage

@@ -48,12 +48,12 @@ func (e *Env) ReportUsage(r *http.Request, u Usage) {
 
 	state.Charge(ctx, ratelimit.Tokens, float64(u.Input+u.Output))
 	if rehearsal.Of(ctx) == nil && u.Input+u.Output > 0 {
-		e.billModel(r, u)
+		e.billTokens(r, u)
 	}
 }
 
-// billModel adds tokens to the total of their model.
-func (e *Env) billModel(r *http.Request, u Usage) {
+// billTokens adds tokens to the total of their model.
+func (e *Env) billTokens(r *http.Request, u Usage) {
 	state := request.StateOf(r)
 	account, plan := request.AccountOf(r)
 	if c := state.Script.Identity.Consumer; c != nil { // an application pays for its users

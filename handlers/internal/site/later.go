@@ -71,8 +71,8 @@ type collector struct {
 func (c *collector) collectRoutes(t tree, routes caddyhttp.RouteList, outer scope) (ends bool) {
 	for _, route := range routes {
 		within := outer
-		rewritten := c.rewritten
-		if len(route.MatcherSets) > 0 && !rewritten {
+		rewrittenBefore := c.rewritten
+		if len(route.MatcherSets) > 0 && !rewrittenBefore {
 			within = append(slices.Clip(outer), urlMatchers(route.MatcherSets))
 		}
 		for name, reads := range clientMatchers(route.MatcherSets) {
@@ -89,7 +89,7 @@ func (c *collector) collectRoutes(t tree, routes caddyhttp.RouteList, outer scop
 		if len(route.MatcherSets) == 0 && route.Group == "" {
 			return true
 		}
-		c.rewritten = rewritten // the requests that go on have not entered this route
+		c.rewritten = rewrittenBefore // the requests that go on have not entered this route
 	}
 	return false
 }

@@ -118,25 +118,25 @@ func (t tree) locate(routes caddyhttp.RouteList, selects func(caddyhttp.Middlewa
 				found = []position{{}}
 			}
 			for _, pos := range found {
-				all = append(all, pos.within(routes, i, j))
+				all = append(all, pos.extendedOutward(routes, i, j))
 			}
 		}
 	}
 	return all
 }
 
-// within takes a position inside the j-th handler of the i-th route, and extends it by the handlers and routes around
-// that handler.
-func (p position) within(routes caddyhttp.RouteList, i, j int) position {
-	own := routes[i]
-	outer := position{later: append(p.later, caddyhttp.Route{Handlers: own.Handlers[j+1:], Terminal: own.Terminal})}
+// extendedOutward takes a position inside the j-th handler of the i-th route, and extends it by the handlers and routes
+// around that handler.
+func (p position) extendedOutward(routes caddyhttp.RouteList, routeIndex, handlerIndex int) position {
+	own := routes[routeIndex]
+	outer := position{later: append(p.later, caddyhttp.Route{Handlers: own.Handlers[handlerIndex+1:], Terminal: own.Terminal})}
 
 	for k, other := range routes {
 		switch {
 		case own.Group != "" && other.Group == own.Group: // only one of them runs, as with handle blocks
-		case k < i && !other.Terminal:
+		case k < routeIndex && !other.Terminal:
 			outer.earlier = append(outer.earlier, other)
-		case k > i && !own.Terminal:
+		case k > routeIndex && !own.Terminal:
 			outer.later = append(outer.later, other)
 		}
 	}
@@ -147,10 +147,10 @@ func (p position) within(routes caddyhttp.RouteList, i, j int) position {
 		}
 	}
 
-	if _, proxied := own.Handlers[j].(*reverseproxy.Handler); proxied { // the position is in its handle_response
-		j++
+	if _, proxied := own.Handlers[handlerIndex].(*reverseproxy.Handler); proxied { // the position is in its handle_response
+		handlerIndex++
 	}
-	own.Handlers = append(slices.Clone(own.Handlers[:j]), &caddyhttp.Subroute{Routes: p.earlier})
+	own.Handlers = append(slices.Clone(own.Handlers[:handlerIndex]), &caddyhttp.Subroute{Routes: p.earlier})
 	outer.earlier = append(outer.earlier, own)
 	return outer
 }

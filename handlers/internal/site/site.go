@@ -31,17 +31,17 @@ type Site struct {
 // Sites returns the sites of a server.
 func Sites(server *caddyhttp.Server) []*Site {
 	var sites []*Site
-	var unwrapped caddyhttp.RouteList
+	var bareRoutes caddyhttp.RouteList
 	for _, route := range server.Routes {
 		if route.Terminal {
 			sites = append(sites, newSite(server, caddyhttp.RouteList{route}))
 		} else { // the only site of a server has no route around its directives, unless it has a host
-			unwrapped = append(unwrapped, route)
+			bareRoutes = append(bareRoutes, route)
 		}
 	}
 
-	if unwrapped != nil {
-		sites = append(sites, newSite(server, unwrapped))
+	if bareRoutes != nil {
+		sites = append(sites, newSite(server, bareRoutes))
 	}
 	return sites
 }
@@ -52,7 +52,7 @@ func newSite(server *caddyhttp.Server, routes caddyhttp.RouteList) *Site {
 
 	found := patterns{hosts: map[string]bool{}, paths: map[string]bool{"/*": true}}
 	found.addRoutes(s.tree, routes, "")
-	s.Paths = withCombinations(slices.Sorted(maps.Keys(found.paths)))
+	s.Paths = withOverlappingPaths(slices.Sorted(maps.Keys(found.paths)))
 	s.Hosts = slices.Sorted(maps.Keys(found.hosts))
 	s.StrippedPrefixes = found.prefixes
 
@@ -118,9 +118,9 @@ func (p *patterns) addMatchers(sets caddyhttp.MatcherSets, stripped string) {
 	}
 }
 
-// withCombinations adds a path such as /api/*.php for each pair of patterns such as /api/* and *.php. They overlap,
+// withOverlappingPaths adds a path such as /api/*.php for each pair of patterns such as /api/* and *.php. They overlap,
 // although neither includes the other.
-func withCombinations(paths []string) []string {
+func withOverlappingPaths(paths []string) []string {
 	var suffixes []string
 	for _, path := range paths {
 		if strings.HasPrefix(path, "*") {
