@@ -79,7 +79,7 @@ func (e *Env) Secret(r *http.Request, name string) (string, error) {
 func (e *Env) Transport() *http.Transport {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	if e.Egress != nil {
-		egress.Protect(transport, e.Egress, false)
+		egress.Protect(transport, e.Egress, false) // false: the target is not chosen by a script
 	}
 	return transport
 }
@@ -92,7 +92,7 @@ func (e *Env) Allow(r *http.Request, key string, limit int, window time.Duration
 	}
 
 	window = min(max(window, ratelimit.MinWindow), ratelimit.MaxWindow)
-	rule := ratelimit.NewRule(min(limit, ratelimit.MaxLimit), 0, window)
+	rule := ratelimit.NewRule(min(limit, ratelimit.MaxLimit), 0, window) // 0: the default burst
 	counter := ratelimit.NewKey(request.StateOf(r).Step, window.String(), key)
 	return rehearsal.Take(r.Context(), e.Limiter, counter, rule).Pass
 }

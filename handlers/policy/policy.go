@@ -3,6 +3,15 @@
 //
 // A policy rejects a request by returning [caddyhttp.Error]. The error is logged as the reason; the client gets the
 // status.
+//
+//   - policy.go registers policies, and traits.go has what they declare about themselves.
+//   - env.go provides secrets, API keys, connections, rate limits and shared values.
+//   - request.go reads and sets the user, metrics and log fields of a request, and reject.go words its rejection.
+//   - usage.go charges the tokens of LLM requests, and decides who pays for them: the consumer, or else the user.
+//   - failover.go retries a request with another service.
+//   - values.go has types for options, and site.go logs the warnings about a site's directive.
+//
+// The built-in policies are in the packages below this one.
 package policy
 
 import (
@@ -113,6 +122,7 @@ var (
 
 // Register adds a policy. Call it from an init function. It panics if the spec is invalid or its name is taken.
 func Register(spec Spec) {
+	// The reserved names are the other keys of a step.
 	other, taken := registry[spec.Name]
 	if taken && spec.yieldsToPlugin() {
 		return
@@ -148,6 +158,7 @@ func Register(spec Spec) {
 	_, decodesItself := sample.(json.Unmarshaler)
 	info.TakesString = decodesItself && len(info.Options) == 0
 
+	// The gateway asks for the traits of the same options again and again, so they are cached.
 	var traitsByOptions memoize.Table[policyinfo.Traits]
 	policyinfo.Register(policyinfo.Entry{
 		Policy:   info,
@@ -157,7 +168,7 @@ func Register(spec Spec) {
 			traits := traitsByOptions.Get(data, func() policyinfo.Traits {
 				handler, declared, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
 				traits := declared.toPolicyInfo(handler)
-				if _, literal := handler.(policyinfo.LiteralHandler); !literal {
+				if _, literal := handler.(policyinfo.LiteralHandler); !literal { // its options may contain placeholders
 					traits.Reads = policyinfo.ReadsOf(string(data))
 				}
 				return traits
@@ -197,6 +208,7 @@ func (s Spec) Decode(env *Env, data json.RawMessage) (Handler, Traits, error) {
 	if adjuster, ok := handler.(TraitsAdjuster); ok {
 		adjuster.AdjustTraits(&s.Traits)
 	}
+	// Nodes of an older version would reject the converted values, so the step needs a later feature level.
 	if notes.Converted {
 		s.Traits.Level = max(s.Traits.Level, state.LevelAccess)
 	}

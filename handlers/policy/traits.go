@@ -38,7 +38,8 @@ type Traits struct {
 	Level int
 }
 
-// toPolicyInfo derives what the gateway needs to know about a step.
+// toPolicyInfo derives what the gateway needs to know about a step, from the declared traits and the optional
+// interfaces of the handler.
 func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 	_, caches := handler.(Cacher)
 	limiter, isLimiter := handler.(policyinfo.Limiter)

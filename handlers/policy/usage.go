@@ -52,7 +52,8 @@ func (e *Env) ReportUsage(r *http.Request, u Usage) {
 	}
 }
 
-// billTokens adds tokens to the total of their model.
+// billTokens adds tokens to the usage report, under their model and the account that pays. That is the consumer whose
+// API key the request has, or else the user. Anonymous requests are not billed.
 func (e *Env) billTokens(r *http.Request, u Usage) {
 	state := request.StateOf(r)
 	account, plan := request.AccountOf(r)

@@ -35,7 +35,8 @@ func (rule Rule) Covers(r *http.Request) bool {
 	})
 }
 
-// CoversBelow reports whether some path with a prefix may reach the rule.
+// CoversBelow reports whether some path with a prefix may reach the rule. That requires each enclosing route to have a
+// matcher set whose paths do not exclude the prefix.
 func (rule Rule) CoversBelow(prefix string) bool {
 	overlapsPrefix := func(pattern string) bool {
 		literal, _, wild := strings.Cut(pattern, "*")
@@ -86,6 +87,7 @@ func (c *collector) collectRoutes(t tree, routes caddyhttp.RouteList, outer scop
 			continue
 		}
 
+		// A route that ends its requests ends all of them only if every request enters it.
 		if len(route.MatcherSets) == 0 && route.Group == "" {
 			return true
 		}
@@ -100,6 +102,7 @@ func (c *collector) collectHandler(t tree, handler caddyhttp.MiddlewareHandler, 
 	case *caddyhttp.StaticResponse:
 		return h.StatusCode != "103" // Early Hints
 	case *reverseproxy.Handler:
+		// forward_auth is a reverse proxy whose handle_response routes let the request go on.
 		continues := slices.ContainsFunc(h.HandleResponse, func(response caddyhttp.ResponseHandler) bool {
 			return len(response.Routes) > 0 && !new(collector).collectRoutes(t, response.Routes, nil)
 		})

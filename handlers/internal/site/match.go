@@ -37,7 +37,7 @@ func (w *walk) matchAny(sets caddyhttp.MatcherSets) match {
 
 	best := never
 	for _, set := range sets {
-		all := always
+		all := always // the matchers of one set must all match; never < maybe < always
 		for _, matcher := range set {
 			all = min(all, w.matchOne(matcher))
 		}
@@ -102,7 +102,7 @@ func (w *walk) assume(matcher any, result match) {
 	case !ok:
 	case result == always:
 		w.assumeRejected(not.MatcherSets)
-	case len(not.MatcherSets) == 1:
+	case len(not.MatcherSets) == 1: // the "not" has failed, so all matchers of its only set hold
 		for _, inner := range w.undecidedMatchers(not.MatcherSets[0]) {
 			w.assume(inner, always)
 		}

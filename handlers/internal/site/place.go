@@ -64,7 +64,7 @@ func Find(server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandler) bo
 		var later collector
 		later.collectRoutes(t, pos.later, nil)
 		place := Place{Hosts: pos.hosts, Later: later.rules, Unreachable: t.blocksAll(pos.earlier)}
-		place.noteEarlier(t, pos.earlier, false)
+		place.noteEarlier(t, pos.earlier, false) // false: all clients reach these routes
 		places = append(places, place)
 	}
 	return places
@@ -115,7 +115,7 @@ func (t tree) locate(routes caddyhttp.RouteList, selects func(caddyhttp.Middlewa
 			inner, nested := t.enter(handler)
 			found := inner.locate(nested, selects)
 			if selects(handler) {
-				found = []position{{}}
+				found = []position{{}} // nothing comes before or after the handler within itself
 			}
 			for _, pos := range found {
 				all = append(all, pos.extendedOutward(routes, i, j))
@@ -125,8 +125,8 @@ func (t tree) locate(routes caddyhttp.RouteList, selects func(caddyhttp.Middlewa
 	return all
 }
 
-// extendedOutward takes a position inside the j-th handler of the i-th route, and extends it by the handlers and routes
-// around that handler.
+// extendedOutward takes a position inside one handler of one of the routes, and adds the handlers and routes that come
+// before and after that handler.
 func (p position) extendedOutward(routes caddyhttp.RouteList, routeIndex, handlerIndex int) position {
 	own := routes[routeIndex]
 	outer := position{later: append(p.later, caddyhttp.Route{Handlers: own.Handlers[handlerIndex+1:], Terminal: own.Terminal})}
@@ -150,6 +150,8 @@ func (p position) extendedOutward(routes caddyhttp.RouteList, routeIndex, handle
 	if _, proxied := own.Handlers[handlerIndex].(*reverseproxy.Handler); proxied { // the position is in its handle_response
 		handlerIndex++
 	}
+	// The earlier routes end with this one, cut off before the handler. A subroute in its place holds the earlier
+	// routes of the inner level.
 	own.Handlers = append(slices.Clone(own.Handlers[:handlerIndex]), &caddyhttp.Subroute{Routes: p.earlier})
 	outer.earlier = append(outer.earlier, own)
 	return outer

@@ -75,7 +75,8 @@ func (s Stop) rejects() bool {
 	return status >= http.StatusBadRequest
 }
 
-// Name returns the directive of a stop as a user knows it, with the paths of its matcher.
+// Name returns the directive of a stop as a user writes it in a Caddyfile, followed by the paths of its matcher, if
+// any.
 func (s Stop) Name() string {
 	name := caddy.GetModuleName(s.Handler)
 	switch h := s.Handler.(type) {

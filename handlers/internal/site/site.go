@@ -60,7 +60,7 @@ func newSite(server *caddyhttp.Server, routes caddyhttp.RouteList) *Site {
 		s.Name = hosts[0]
 		return s
 	}
-	s.Name = strings.Join(server.Listen[:min(1, len(server.Listen))], "")
+	s.Name = strings.Join(server.Listen[:min(1, len(server.Listen))], "") // the first address, or ""
 	s.Hosts = append(s.Hosts, AnyHost)
 	return s
 }
@@ -89,7 +89,7 @@ func (p *patterns) addRoutes(t tree, routes caddyhttp.RouteList, stripped string
 			if h, ok := handler.(*rewrite.Rewrite); ok && h.StripPathPrefix != "" {
 				prefix := stripped + "/" + strings.Trim(h.StripPathPrefix, "/")
 				p.prefixes = append(p.prefixes, prefix)
-				if len(route.MatcherSets) == 0 {
+				if len(route.MatcherSets) == 0 { // every request loses the prefix, so later matchers see the path without it
 					stripped = prefix
 				}
 			}
