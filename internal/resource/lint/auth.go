@@ -62,7 +62,7 @@ func (k KeyAuth) Findings() (f Findings) {
 	f.checkConsumerFilter("tags", k.Tags)
 	f.addIf(strings.ContainsAny(k.KeyQuery, "?=&, ") || k.KeyQuery == "true", literalValue, "key_query",
 		"looks for a query parameter named %q: key_query takes one name, such as apikey", k.KeyQuery)
-	return append(f, droppedHeaders(DroppedHeaderOption, "key_header", k.KeyHeader...)...)
+	return append(f, droppedHeaderFindings(DroppedHeaderOption, "key_header", k.KeyHeader...)...)
 }
 
 // checkConsumerFilter checks an option that admits only the consumers with certain plans or tags.

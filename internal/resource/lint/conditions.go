@@ -57,9 +57,9 @@ func isSetBySteps(name string) bool {
 	return strings.HasPrefix(name, "http.auth.") || strings.HasPrefix(name, "http.dgate.")
 }
 
-// stepCondition returns the findings about the condition of a step. mayBeAuthenticated is true if an earlier step may
-// authenticate.
-func stepCondition(step *Step, onRoute, mayBeAuthenticated bool) (f Findings) {
+// stepConditionFindings returns the findings about the condition of a step. mayBeAuthenticated is true if an earlier
+// step may authenticate.
+func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (f Findings) {
 	c := step.Condition
 	for _, name := range c.Unset {
 		f.Add(unknownPlaceholder, "",
@@ -75,20 +75,20 @@ func stepCondition(step *Step, onRoute, mayBeAuthenticated bool) (f Findings) {
 		"has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
 
 	mayGuard := step.Traits.Guard != policyinfo.NoGuard
-	if input := c.findInput(isEncoded); input != "" && mayGuard && !c.MentionsEscapes {
+	if input := c.firstComparedInput(readsEncodedInput); input != "" && mayGuard && !c.MentionsEscapes {
 		f.Add(encodedInput, "",
 			"has a condition on %s, which clients can spell in several ways: use {path}, {query.name} or {cookie.name}",
 			input)
 	}
-	if input := c.findInput(isWholeList); input != "" {
+	if input := c.firstComparedInput(comparesWholeList); input != "" {
 		f.Add(listAsString, "", "compares all of %s as one string: to find an item, write 'item' in %[1]s", input)
 	}
 	return append(f, c.deadComparisonFindings()...)
 }
 
-// findInput returns the input of the first comparison for which selects is true, as messages show it, or "". A
+// firstComparedInput returns the input of the first comparison for which selects is true, as messages show it, or "". A
 // comparison with the empty string does not count, because it only asks whether there is a value.
-func (c Condition) findInput(selects func(policyinfo.Comparison) bool) string {
+func (c Condition) firstComparedInput(selects func(policyinfo.Comparison) bool) string {
 	for _, comparison := range c.Comparisons {
 		if comparison.Value != "" && selects(comparison) {
 			return policyinfo.Written(comparison.Input)
@@ -100,14 +100,16 @@ func (c Condition) findInput(selects func(policyinfo.Comparison) bool) string {
 // encodedInputs are the placeholders that are not percent-decoded.
 var encodedInputs = []string{"{uri}", "{query}", "{orig_uri}", "{orig_query}", "{header.Cookie}"}
 
-func isEncoded(c policyinfo.Comparison) bool {
+func readsEncodedInput(c policyinfo.Comparison) bool {
 	return slices.Contains(encodedInputs, policyinfo.Written(c.Input))
 }
 
 // listClaim matches the placeholders of the claims that are lists with most providers.
 var listClaim = regexp.MustCompile(`^http\.auth\.user\.(.*[.:/])?(groups|roles|permissions|scope|scp|tags)$`)
 
-func isWholeList(c policyinfo.Comparison) bool { return c.Whole && listClaim.MatchString(c.Input) }
+func comparesWholeList(c policyinfo.Comparison) bool {
+	return c.Whole && listClaim.MatchString(c.Input)
+}
 
 // deadComparisons lists inputs, each with a pattern for the strings that it never equals.
 var deadComparisons = []struct {
@@ -126,7 +128,7 @@ var deadComparisons = []struct {
 // deadComparisonFindings reports the parts of a condition that no ordinary request satisfies.
 func (c Condition) deadComparisonFindings() (f Findings) {
 	for _, dead := range deadComparisons {
-		input := c.findInput(func(comparison policyinfo.Comparison) bool {
+		input := c.firstComparedInput(func(comparison policyinfo.Comparison) bool {
 			// A regular expression such as (?i)get may well match a method.
 			exact := comparison.Whole || comparison.Parts != policyinfo.Method
 			return comparison.Input == dead.input && exact && dead.value.MatchString(comparison.Value)
@@ -136,5 +138,5 @@ func (c Condition) deadComparisonFindings() (f Findings) {
 
 	f.addIf(slices.Contains(c.Placeholders, policyinfo.HeaderPrefix+"Host"), deadComparison, "",
 		"reads {header.Host}, which is always empty: write {host}")
-	return append(f, droppedHeaders(droppedHeader, "", c.Headers...)...)
+	return append(f, droppedHeaderFindings(droppedHeader, "", c.Headers...)...)
 }

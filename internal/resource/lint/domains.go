@@ -36,7 +36,7 @@ var (
 // requests for a host, or returns "".
 func Domain(d *resource.Domain, takenBy func(host string) string) Findings {
 	var f Findings
-	leaf := d.Leaf()
+	storedCert := d.Leaf()
 	for i, text := range d.Patterns {
 		p, err := resource.ParseHostPattern(text)
 		if err != nil {
@@ -48,11 +48,11 @@ func Domain(d *resource.Domain, takenBy func(host string) string) Findings {
 		switch {
 		case p.Warning() != "":
 			f.Add(HostSyntax, field, "pattern %s %s", text, p.Warning())
-		case isExact && leaf != nil && leaf.VerifyHostname(p.Text) == nil:
-			other := takenBy(p.Text)
-			f.addIf(other != "", HostInOtherNamespace, field,
+		case isExact && storedCert != nil && storedCert.VerifyHostname(p.Text) == nil:
+			otherNamespace := takenBy(p.Text)
+			f.addIf(otherNamespace != "", HostInOtherNamespace, field,
 				"its certificate is not served for %s, because requests for it are routed in the namespace %s", text,
-				other)
+				otherNamespace)
 		case isExact && d.TLS != resource.TLSOff && strings.Contains(p.Text, "_"):
 			f.Add(NoCertificate, field, "no certificate is obtained for %s, because of the underscore", text)
 		case p.Form == resource.HostSuffix && d.TLS == resource.TLSEach && p.Text[0] != '.':

@@ -16,8 +16,8 @@ var droppedHeader = define("dropped-header",
 		"drops such headers, so it is empty unless a step sets it: a guard is skipped, or all clients share one limit.",
 	droppedFix)
 
-// droppedHeaders reports the headers that Caddy removes from requests before DGate sees them.
-func droppedHeaders(rule Rule, field string, names ...string) (f Findings) {
+// droppedHeaderFindings reports the headers that Caddy removes from requests before DGate sees them.
+func droppedHeaderFindings(rule Rule, field string, names ...string) (f Findings) {
 	const message = "sees no header %s unless the global option servers has: %s %[1]s"
 	for _, name := range names {
 		if strings.Contains(name, "_") {

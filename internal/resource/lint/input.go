@@ -39,12 +39,12 @@ var unknownField = define("unknown-field",
 	"A JSON body has a field that the endpoint ignores. If it is a misspelled `use`, the route has no guard.",
 	"Correct or remove the field.")
 
-// maxUnknown is how many unknown fields are reported for one object.
-const maxUnknown = 10
+// maxUnknownFields is how many unknown fields are reported for one object.
+const maxUnknownFields = 10
 
 // UnknownFields reports the fields of a resource that lenient decoding ignores.
 func UnknownFields(kind *resource.Kind, data []byte) Findings {
-	return unknownFields(kind.IgnoredFields(data), kind.FieldHint)
+	return unknownFieldFindings(kind.IgnoredFields(data), kind.FieldHint)
 }
 
 // UnknownMembers reports the members of a JSON object that have none of the names, in any letter case.
@@ -52,14 +52,15 @@ func UnknownMembers(data []byte, names []string) Findings {
 	unknown := slices.DeleteFunc(resource.MemberNames(data), func(member string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, member) })
 	})
-	return unknownFields(unknown, func(name string) string { return resource.Hint(name, "the fields are", names) })
+	return unknownFieldFindings(unknown, func(name string) string { return resource.Hint(name, "the fields are", names) })
 }
 
-// unknownFields reports the first names as unknown fields, and counts the others. hint returns the end of each message.
-func unknownFields(names []string, hint func(name string) string) (f Findings) {
-	for _, name := range names[:min(len(names), maxUnknown)] {
+// unknownFieldFindings reports the first names as unknown fields, and counts the others. hint returns the end of each
+// message.
+func unknownFieldFindings(names []string, hint func(name string) string) (f Findings) {
+	for _, name := range names[:min(len(names), maxUnknownFields)] {
 		f.Add(unknownField, name[:min(len(name), 64)], "unknown field %+.64q is ignored%s", name, hint(name))
 	}
-	f.addIf(len(names) > maxUnknown, unknownField, "", "further unknown fields: %d", len(names)-maxUnknown)
+	f.addIf(len(names) > maxUnknownFields, unknownField, "", "further unknown fields: %d", len(names)-maxUnknownFields)
 	return f
 }

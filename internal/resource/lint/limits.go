@@ -70,13 +70,13 @@ func (l RateLimit) Findings() (f Findings) {
 			constantMessage+`write "{client_ip}" to count by address, remove by to count by user, or write all`)
 	}
 
-	by := policyinfo.ReadsOf(l.By)
+	readByKey := policyinfo.ReadsOf(l.By)
 	const unsetMessage = "ignores %s in by, because no request sets it: check its spelling"
 	sharingAdvice := ", with a name to share the counters"
 	if l.Nameless {
 		sharingAdvice = ""
 	}
-	for _, name := range by.Params {
+	for _, name := range readByKey.Params {
 		f.addIf(l.Place.Site, unknownPlaceholder, "by", unsetMessage, "{path."+name+"}")
 		f.addIf(
 			!l.Place.Site && l.Place.Routed == nil,
@@ -92,15 +92,15 @@ func (l RateLimit) Findings() (f Findings) {
 		f.addIf(name == "ip" || name == "user", unknownPlaceholder, "by",
 			"ignores {%s} in by unless the site defines it: write {client_ip} or {http.auth.user.id}", name)
 	}
-	f = append(f, droppedHeaders(droppedHeader, "by", by.Headers...)...)
+	f = append(f, droppedHeaderFindings(droppedHeader, "by", readByKey.Headers...)...)
 
-	reads := func(name string) bool { return slices.Contains(by.Placeholders, name) }
-	if i := slices.IndexFunc(ephemeralPlaceholders, reads); i >= 0 {
+	keyReads := func(name string) bool { return slices.Contains(readByKey.Placeholders, name) }
+	if i := slices.IndexFunc(ephemeralPlaceholders, keyReads); i >= 0 {
 		f.Add(unstableLimitKey, "by",
 			"does not limit clients, because {%s} changes with each connection: write {client_ip}",
 			ephemeralPlaceholders[i])
 	}
-	f.addIf(l.Calendar && reads("http.auth.user.id") && reads("http.auth.user.plan"), unstableLimitKey, "by",
+	f.addIf(l.Calendar && keyReads("http.auth.user.id") && keyReads("http.auth.user.plan"), unstableLimitKey, "by",
 		"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans")
 	f.addIf(l.Calendar && !l.Named, unnamedQuota, "name",
 		"has a calendar period but no name, so an edit or a rename can restart its counts at zero: set name")

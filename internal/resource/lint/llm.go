@@ -58,13 +58,13 @@ func LLMRoute(route *resource.Route, steps []resource.Step, service func(name st
 		}
 	}
 
-	unknownPath := slices.IndexFunc(route.Paths, func(path string) bool { return !isKnownEndpoint(path) })
-	if proxiesWithLLM && unknownPath >= 0 && !isKnownEndpoint(route.Rewrite) {
+	unknownPathIndex := slices.IndexFunc(route.Paths, func(path string) bool { return !isKnownEndpoint(path) })
+	if proxiesWithLLM && unknownPathIndex >= 0 && !isKnownEndpoint(route.Rewrite) {
 		f.Add(
 			llmUnknownEndpoint,
-			itemPath("paths", unknownPath),
+			itemPath("paths", unknownPathIndex),
 			"%s lets through endpoints that llm does not know, such as files, where clients share what the provider stores: list the paths, such as /v1/chat/completions and /v1/models",
-			route.Paths[unknownPath],
+			route.Paths[unknownPathIndex],
 		)
 	}
 

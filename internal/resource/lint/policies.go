@@ -87,5 +87,5 @@ func Directives(text string, unset []string, onRoute bool) (f Findings) {
 		f.addIf(strings.HasPrefix(name, "http.request."), unknownPlaceholder, "", // directives can define others
 			"uses %s, which no request sets: check its spelling", policyinfo.Written(name))
 	}
-	return append(f, droppedHeaders(droppedHeader, "", reads.Headers...)...)
+	return append(f, droppedHeaderFindings(droppedHeader, "", reads.Headers...)...)
 }

@@ -81,7 +81,7 @@ func (v Validate) Findings() (f Findings) {
 		if s.Part != "headers" {
 			continue
 		}
-		f = append(f, droppedHeaders(DroppedHeaderOption, s.Path+".required", s.Required...)...)
+		f = append(f, droppedHeaderFindings(DroppedHeaderOption, s.Path+".required", s.Required...)...)
 		patterns, _ := s.Keywords["patternProperties"].(map[string]any)
 		for pattern := range patterns {
 			f.addIf(uppercaseLetter.MatchString(pattern), ignoredKeyword, s.Path+".patternProperties",

@@ -99,7 +99,7 @@ func Steps(steps []*Step, onRoute bool) (f Findings) {
 		step.repeated = step.Traits.Exclusive &&
 			slices.ContainsFunc(steps[:i], func(s *Step) bool { return s.Policy == step.Policy })
 		f = append(f, step.attribute(step.Policy, step.Advice)...)
-		f = append(f, step.attribute("when", stepCondition(step, onRoute, mayBeAuthenticated))...)
+		f = append(f, step.attribute("when", stepConditionFindings(step, onRoute, mayBeAuthenticated))...)
 
 		mayIdentify := step.Traits.Identifies || step.Traits.Guard == policyinfo.UnknownGuard
 		mayBeAuthenticated = mayBeAuthenticated || mayIdentify
