@@ -57,8 +57,8 @@ func isSetBySteps(name string) bool {
 	return strings.HasPrefix(name, "http.auth.") || strings.HasPrefix(name, "http.dgate.")
 }
 
-// stepConditionFindings returns the findings about the condition of a step. mayBeAuthenticated is true if an earlier
-// step may authenticate.
+// stepConditionFindings returns the findings about the condition of a step. onRoute is false for a step of a namespace
+// or service. mayBeAuthenticated is true if an earlier step may authenticate.
 func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (f Findings) {
 	c := step.Condition
 	for _, name := range c.Unset {
@@ -67,10 +67,11 @@ func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (f Find
 			policyinfo.Written(name))
 	}
 	for _, name := range c.Params {
-		f.addIf(!onRoute, missingParameter, "", // see Route for the steps of a route
+		f.addIf(!onRoute, missingParameter, "", // [Route] checks the parameters in the steps of a route
 			"has a condition on {path.%s}, which is empty on routes without the parameter {%[1]s}", name)
 	}
 
+	// Does reports whether the condition reads that part of a request, here the user.
 	f.addIf(onRoute && !mayBeAuthenticated && c.Does(policyinfo.User), conditionTooEarly, "",
 		"has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
 

@@ -73,7 +73,7 @@ func Expired(obj resource.Object, now time.Time) Findings {
 
 	name := key.Name
 	if kind.Scope == resource.InCollection {
-		_, name, _ = strings.Cut(name, "/")
+		_, name, _ = strings.Cut(name, "/") // a document's key is its collection, a slash and its ID
 	}
 	return Findings{alreadyExpired.At(key, "expiresAt", "%s %s: its expiresAt is in the past", key.Kind, name)}
 }

@@ -57,7 +57,8 @@ type Place struct {
 	Routed func(path string) bool
 }
 
-// Findings returns the warnings about the options.
+// Findings returns the warnings about the options. Most are about by, the key by which the policy counts requests. Each
+// call of addIf has a condition, a rule, the option and the message.
 func (l RateLimit) Findings() (f Findings) {
 	const constantMessage = "counts all clients together, because by is a constant: "
 	switch {
@@ -81,7 +82,7 @@ func (l RateLimit) Findings() (f Findings) {
 		f.addIf(
 			!l.Place.Site && l.Place.Routed == nil,
 			missingParameter,
-			"by", // see Route for the steps of a route
+			"by", // [Route] checks the parameters in the steps of a route
 			"ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes%s",
 			name, sharingAdvice,
 		)

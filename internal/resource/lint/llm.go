@@ -58,6 +58,7 @@ func LLMRoute(route *resource.Route, steps []resource.Step, service func(name st
 		}
 	}
 
+	// A rewrite to a known endpoint makes the route's own paths harmless.
 	unknownPathIndex := slices.IndexFunc(route.Paths, func(path string) bool { return !isKnownEndpoint(path) })
 	if proxiesWithLLM && unknownPathIndex >= 0 && !isKnownEndpoint(route.Rewrite) {
 		f.Add(
@@ -108,7 +109,7 @@ func (fs *Findings) checkFailover(route *resource.Route, step resource.Step, ser
 
 	withoutRetryOn := map[string]bool{}
 	for _, entries := range options.Models {
-		for _, entry := range entries[:max(len(entries)-1, 0)] {
+		for _, entry := range entries[:max(len(entries)-1, 0)] { // all but the last entry, which has nothing to fail over to
 			if s := service(cmp.Or(entry.Service, route.Service)); s != nil && len(s.RetryOn) == 0 {
 				withoutRetryOn[s.Name] = true
 			}

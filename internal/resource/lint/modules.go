@@ -74,12 +74,13 @@ type Hooks struct {
 
 // RouteHooks reports the hooks of a route that are missing or will not run.
 func RouteHooks(route *resource.Route, hooks Hooks) (f Findings) {
+	// Each format continues "route <name>", so it starts with a space or a colon.
 	add := func(rule Rule, field, format string, args ...any) {
 		f = append(f, rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...))
 	}
 
 	changed := hooks.RouteChanged || hooks.EntryChanged
-	replacesService := hooks.RequestHandler && !hooks.InFront
+	replacesService := hooks.RequestHandler && !hooks.InFront // InFront: a Worker that forwards to the service
 	onlyModules := !route.Proxies() && len(route.Use) == 0
 	switch {
 	case changed && !hooks.Any:
