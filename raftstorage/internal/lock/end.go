@@ -40,7 +40,7 @@ func (m *Manager) deleteSession(ctx context.Context, s *session) error {
 
 		ops = append(ops, state.Delete(s.key, state.Condition{}))
 		_, err = m.group.Change(ctx, ops...)
-		if !isOutdated(err) {
+		if !isStaleStateError(err) {
 			return err
 		}
 

@@ -21,17 +21,17 @@ func (m *Manager) Watch(stop <-chan struct{}) {
 	for {
 		select {
 		case <-tick.C:
-			m.expire(time.Now())
+			m.expireUnrenewed(time.Now())
 		case <-stop:
 			return
 		}
 	}
 }
 
-// expire deletes the sessions whose records have not changed for the TTL, by this node's clock. Every node tracks the
-// records, but only the leader deletes them. Each deletion requires the version that this node saw, so a session that
-// was renewed meanwhile survives. Failures are retried at the next tick.
-func (m *Manager) expire(now time.Time) {
+// expireUnrenewed deletes the sessions whose records have not changed for the TTL, by this node's clock. Every node
+// tracks the records, but only the leader deletes them. Each deletion requires the version that this node saw, so a
+// session that was renewed meanwhile survives. Failures are retried at the next tick.
+func (m *Manager) expireUnrenewed(now time.Time) {
 	usesKeepAlive := m.group.Calls()
 	stored := map[string]sighting{}
 	ops, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {

@@ -31,14 +31,14 @@ func (m *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool,
 	}
 
 	key := resource.Key{Kind: state.Job, Name: job}
-	claim := lastRun{Slot: slot, Server: m.server(), Claim: rand.Text()}
+	claim := lastRun{Slot: slot, Server: m.serverID(), Claim: rand.Text()}
 	data, err := json.Marshal(claim)
 	if err != nil {
 		return false, err
 	}
 
 	for {
-		last, cond, err := m.lastRun(key)
+		last, cond, err := m.readLastRun(key)
 		if err != nil {
 			return false, err
 		}
@@ -52,14 +52,14 @@ func (m *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool,
 			return true, nil
 		}
 
-		unknown := mayBeApplied(err)
-		if !unknown && resource.CodeOf(err) != resource.PreconditionFailed {
+		outcomeUnknown := mayBeApplied(err)
+		if !outcomeUnknown && resource.CodeOf(err) != resource.PreconditionFailed {
 			return false, fmt.Errorf("job %s: %w", job, err)
 		}
 
 		// Catch up, so that the next round sees whose claim was stored.
 		if catchUpErr := m.group.Current(ctx); catchUpErr != nil {
-			if unknown {
+			if outcomeUnknown {
 				return false, fmt.Errorf("job %s: %w", job, err)
 			}
 			return false, fmt.Errorf("job %s: %w", job, catchUpErr)
@@ -70,12 +70,12 @@ func (m *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool,
 // LastRun returns the latest slot (run identifier) that [Manager.Once] claimed for job, and the ID of the server that
 // claimed it.
 func (m *Manager) LastRun(job string) (slot, server string, err error) {
-	last, _, err := m.lastRun(resource.Key{Kind: state.Job, Name: job})
+	last, _, err := m.readLastRun(resource.Key{Kind: state.Job, Name: job})
 	return last.Slot, last.Server, err
 }
 
-// lastRun reads a job's record. A write that uses cond succeeds only if the record has not changed since this read.
-func (m *Manager) lastRun(key resource.Key) (last lastRun, cond state.Condition, err error) {
+// readLastRun reads a job's record. A write that uses cond succeeds only if the record has not changed since this read.
+func (m *Manager) readLastRun(key resource.Key) (last lastRun, cond state.Condition, err error) {
 	rec, found, err := m.group.Database().Get(key)
 	if found {
 		err = json.Unmarshal(rec.Data, &last)

@@ -28,11 +28,11 @@ type Lock struct {
 	// Token is a fencing token that increases with each holder; see [Lock.Fence].
 	Token uint64
 
-	manager *Manager
-	session *session
-	attempt string
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
+	manager   *Manager
+	session   *session
+	attemptID string
+	ctx       context.Context
+	cancel    context.CancelCauseFunc
 
 	ticket    *ticket
 	leaveOnce sync.Once
@@ -65,24 +65,25 @@ func (l *Lock) Unlock(ctx context.Context) error {
 
 	l.unlocked = true
 	_, err := l.manager.group.Change(ctx, state.Delete(Key(l.Name), l.Fence().If))
-	if isOutdated(err) || l.ctx.Err() != nil {
+	if isStaleStateError(err) || l.ctx.Err() != nil {
 		err = nil
 	}
 	if err != nil {
-		l.session.markUnsettled(l.attempt, l.Name)
+		l.session.markUnsettled(l.attemptID, l.Name)
 		err = fmt.Errorf("unlock %s: %w", l.Name, err)
 	}
 
-	l.session.forget(l.attempt)
+	l.session.unmarkLive(l.attemptID)
 	l.cancel(ErrUnlocked)
-	l.leave()
+	l.releaseSessionAndTurn()
 	return err
 }
 
-// leave releases l's reference to its session, and lets the next waiter on this node try to acquire the lock.
-func (l *Lock) leave() {
+// releaseSessionAndTurn releases l's reference to its session, and lets the next waiter on this node try to acquire the
+// lock.
+func (l *Lock) releaseSessionAndTurn() {
 	l.leaveOnce.Do(func() {
-		l.session.leave()
+		l.session.removeUser()
 		l.manager.dequeue(l.Name, l.ticket)
 	})
 }
@@ -129,7 +130,7 @@ func (m *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, e
 	}
 
 	if !first {
-		m.giveWay(ctx)
+		m.pauseForOtherNodes(ctx)
 	}
 	lock, err := m.contend(ctx, name, wait)
 	if lock == nil {
@@ -138,13 +139,13 @@ func (m *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, e
 	}
 
 	lock.ticket = t
-	context.AfterFunc(lock.ctx, lock.leave) // a lost lock must also wake the next waiter
+	context.AfterFunc(lock.ctx, lock.releaseSessionAndTurn) // a lost lock must also wake the next waiter
 	return lock, nil
 }
 
-// giveWay pauses after another caller on this node has released the lock. Other nodes learn of the release later than
-// this one, so without the pause, local waiters would always win the lock.
-func (m *Manager) giveWay(ctx context.Context) {
+// pauseForOtherNodes pauses after another caller on this node has released the lock. Other nodes learn of the release
+// later than this one, so without the pause, local waiters would always win the lock.
+func (m *Manager) pauseForOtherNodes(ctx context.Context) {
 	sessions := 0
 	err := m.group.Database().View(func(r *state.Reader) error {
 		sessions = r.Count(state.Session, "", "")
@@ -170,12 +171,12 @@ func (m *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, e
 			return nil, fmt.Errorf("lock %s: %w", name, err)
 		}
 
-		lock, held, err := m.claim(ctx, s, name)
+		lock, held, err := m.tryAcquireOnce(ctx, s, name)
 		if lock != nil {
 			return lock, nil
 		}
 
-		s.leave()
+		s.removeUser()
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("lock %s: %w", name, err)
@@ -192,9 +193,9 @@ func (m *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, e
 	}
 }
 
-// claim makes one attempt to acquire the lock. held is true if the lock already has a holder. If all three results are
-// zero, the caller should catch up with the leader and try again.
-func (m *Manager) claim(ctx context.Context, s *session, name string) (lock *Lock, held bool, err error) {
+// tryAcquireOnce makes one attempt to acquire the lock. held is true if the lock already has a holder. If all three
+// results are zero, the caller should catch up with the leader and try again.
+func (m *Manager) tryAcquireOnce(ctx context.Context, s *session, name string) (lock *Lock, held bool, err error) {
 	rec, found, err := m.readLock(name)
 	if err != nil {
 		return nil, false, err
@@ -208,7 +209,7 @@ func (m *Manager) claim(ctx context.Context, s *session, name string) (lock *Loc
 		// This node holds the lock, but no caller is using it: an earlier Acquire or Unlock did not complete. Release
 		// it.
 		_, err := m.group.Change(ctx, deleteOp(rec))
-		if err != nil && !isOutdated(err) {
+		if err != nil && !isStaleStateError(err) {
 			return nil, false, err
 		}
 		return nil, false, nil
@@ -221,10 +222,10 @@ func (m *Manager) claim(ctx context.Context, s *session, name string) (lock *Loc
 	}
 
 	put := state.Op{Key: Key(name), Data: data, If: state.Condition{Mode: state.Absent}, Needs: []resource.Key{s.key}}
-	outcome, err := m.put(ctx, s, h.Attempt, put)
+	outcome, err := m.proposeLockRecord(ctx, s, h.Attempt, put)
 	switch {
 	case err == nil:
-		lock = &Lock{Name: name, Token: outcome.Results[0].Version, manager: m, session: s, attempt: h.Attempt}
+		lock = &Lock{Name: name, Token: outcome.Results[0].Version, manager: m, session: s, attemptID: h.Attempt}
 		lock.ctx, lock.cancel = context.WithCancelCause(s.ctx)
 		return lock, false, nil
 	case resource.CodeOf(err) == resource.ValidationFailed: // the session record in put.Needs was deleted
@@ -237,9 +238,9 @@ func (m *Manager) claim(ctx context.Context, s *session, name string) (lock *Loc
 	return nil, false, err
 }
 
-// put proposes op, which creates a lock record. If ctx is done first, put returns while the proposal continues in the
-// background. A lock that is acquired after put has returned is released again.
-func (m *Manager) put(ctx context.Context, s *session, attempt string, op state.Op) (state.Outcome, error) {
+// proposeLockRecord proposes op, which creates a lock record. If ctx is done first, put returns while the proposal
+// continues in the background. A lock that is acquired after put has returned is released again.
+func (m *Manager) proposeLockRecord(ctx context.Context, s *session, attempt string, op state.Op) (state.Outcome, error) {
 	type result struct {
 		outcome state.Outcome
 		err     error
@@ -254,14 +255,14 @@ func (m *Manager) put(ctx context.Context, s *session, attempt string, op state.
 			if mayBeApplied(err) {
 				s.markUnsettled(attempt, op.Key.Name)
 			}
-			s.forget(attempt)
+			s.unmarkLive(attempt)
 		}
 		select {
 		case results <- result{outcome, err}:
 		case <-abandoned:
 			if err == nil {
 				s.markUnsettled(attempt, op.Key.Name)
-				s.forget(attempt)
+				s.unmarkLive(attempt)
 				m.releaseUnsettled(m.ctx, s)
 			}
 		}
@@ -271,8 +272,8 @@ func (m *Manager) put(ctx context.Context, s *session, attempt string, op state.
 	}
 
 	select {
-	case a := <-results:
-		return a.outcome, a.err
+	case res := <-results:
+		return res.outcome, res.err
 	case <-ctx.Done():
 		close(abandoned)
 		return state.Outcome{}, context.Cause(ctx)

@@ -11,7 +11,7 @@ import (
 // wait for them to expire. Call Reclaim before this node takes any lock.
 func (m *Manager) Reclaim() {
 	earlier := map[string]bool{}
-	server := m.server()
+	server := m.serverID()
 	// This call only collects the names of this server's sessions, so it selects none.
 	_, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {
 		if data.Server == server {
@@ -34,7 +34,7 @@ func (m *Manager) Reclaim() {
 			if err == nil {
 				return
 			}
-			if isOutdated(err) && m.group.Current(m.ctx) == nil {
+			if isStaleStateError(err) && m.group.Current(m.ctx) == nil {
 				continue // the local state has caught up, so try again at once
 			}
 

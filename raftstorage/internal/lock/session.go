@@ -53,7 +53,7 @@ type Group interface {
 // Manager owns this node's session and its locks.
 type Manager struct {
 	group     Group
-	server    func() string // id of this node
+	serverID  func() string // id of this node
 	timing    Timing
 	errClosed error           // returned after Close
 	ctx       context.Context // canceled by Close
@@ -75,7 +75,7 @@ type Manager struct {
 func New(group Group, server func() string, timing Timing, errClosed error) *Manager {
 	m := &Manager{
 		group:     group,
-		server:    server,
+		serverID:  server,
 		timing:    timing,
 		errClosed: errClosed,
 		queues:    map[string][]*ticket{},
@@ -122,7 +122,7 @@ var (
 	errSessionGone    = errors.New("this node's lock session has expired")
 )
 
-// useSession returns this node's session, opening one if needed. The caller must call [session.leave] when done.
+// useSession returns this node's session, opening one if needed. The caller must call [session.removeUser] when done.
 func (m *Manager) useSession(ctx context.Context) (*session, error) {
 	for {
 		m.mu.Lock()
@@ -131,7 +131,7 @@ func (m *Manager) useSession(ctx context.Context) (*session, error) {
 			return nil, m.errClosed
 		}
 		if s := m.session; s != nil && s.ctx.Err() == nil {
-			s.enter()
+			s.addUser()
 			m.mu.Unlock()
 			return s, nil
 		}
@@ -185,7 +185,7 @@ func (m *Manager) createSession() (*session, error) {
 		return nil, err
 	}
 
-	server := m.server()
+	server := m.serverID()
 	data, err := json.Marshal(sessionData{Server: server, Beat: 1})
 	if err != nil {
 		return nil, err
@@ -201,7 +201,7 @@ func (m *Manager) createSession() (*session, error) {
 
 		sent := time.Now()
 		_, err = m.group.Change(m.ctx, append(ops, put)...)
-		if len(ops) > 0 && isOutdated(err) {
+		if len(ops) > 0 && isStaleStateError(err) {
 			if err := m.group.Current(m.ctx); err != nil {
 				return nil, err
 			}
@@ -226,8 +226,8 @@ func (m *Manager) newSession(key resource.Key, proposedAt time.Time) *session {
 	return s
 }
 
-// isOutdated reports whether a command failed because it was based on stale state.
-func isOutdated(err error) bool {
+// isStaleStateError reports whether a command failed because it was based on stale state.
+func isStaleStateError(err error) bool {
 	switch resource.CodeOf(err) {
 	case resource.PreconditionFailed, resource.InUse, resource.NotFound, resource.ValidationFailed:
 		return err != nil
@@ -258,14 +258,14 @@ func (m *Manager) keepRenewing(s *session) {
 }
 
 // renew renews s by rewriting its stored record, and returns the delay until the next renewal. Only this node writes
-// that record. The leader deletes a record that stops changing; see [Manager.expire].
+// that record. The leader deletes a record that stops changing; see [Manager.expireUnrenewed].
 func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 	sent := time.Now()
 	ctx, cancel := context.WithTimeout(s.ctx, interval)
 	defer cancel()
 
 	s.beats++
-	data, err := json.Marshal(sessionData{Server: m.server(), Beat: s.beats})
+	data, err := json.Marshal(sessionData{Server: m.serverID(), Beat: s.beats})
 	if err == nil {
 		_, err = m.group.Change(ctx, state.Op{Key: s.key, Data: data, If: state.Condition{Mode: state.Present}})
 	}
@@ -295,14 +295,14 @@ func (m *Manager) startGoroutine(run func()) bool {
 	return true
 }
 
-// enter counts a lock that is held or being acquired, which keeps the session open until the matching leave.
-func (s *session) enter() {
+// addUser counts a lock that is held or being acquired, which keeps the session open until the matching leave.
+func (s *session) addUser() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.users++
 }
 
-func (s *session) leave() {
+func (s *session) removeUser() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.users--

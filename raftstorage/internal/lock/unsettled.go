@@ -23,12 +23,12 @@ func (m *Manager) releaseUnsettled(ctx context.Context, s *session) {
 			return
 		}
 		if found && holderOf(rec) == (holder{s.key.Name, attempt}) {
-			if _, err := m.group.Change(ctx, deleteOp(rec)); err != nil && !isOutdated(err) {
+			if _, err := m.group.Change(ctx, deleteOp(rec)); err != nil && !isStaleStateError(err) {
 				return
 			}
-			s.resolve(attempt)
+			s.markSettled(attempt)
 		} else if time.Since(unsettled.since) > m.timing.TTL { // until then, a delayed write may still take the lock
-			s.resolve(attempt)
+			s.markSettled(attempt)
 		}
 	}
 }
@@ -40,7 +40,7 @@ func (s *session) markLive(attempt string) {
 	s.live[attempt] = true
 }
 
-func (s *session) forget(attempt string) {
+func (s *session) unmarkLive(attempt string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.live, attempt)
@@ -59,8 +59,8 @@ func (s *session) markUnsettled(attempt, name string) {
 	s.unsettled[attempt] = unsettledLock{name: name, since: time.Now()}
 }
 
-// resolve undoes markUnsettled.
-func (s *session) resolve(attempt string) {
+// markSettled undoes markUnsettled.
+func (s *session) markSettled(attempt string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.unsettled, attempt)

@@ -79,7 +79,7 @@ func (p *pipeline) Close() error {
 func (p *pipeline) AppendEntries(
 	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) (raft.AppendFuture, error) {
-	if err := p.t.stalled(); err != nil {
+	if err := p.t.checkStalled(); err != nil {
 		return nil, err
 	}
 	// Keep using this connection until it breaks, even if the server's address has changed. Failing on an address

@@ -50,7 +50,7 @@ func TestPipelineEnds(t *testing.T) {
 			t.Parallel()
 			full := &fullPipeline{answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
 			p := newPipeline(
-				full, &Transport{stalled: func() error { return nil }, addresses: &Addresses{}}, "s", "a:1",
+				full, &Transport{checkStalled: func() error { return nil }, addresses: &Addresses{}}, "s", "a:1",
 			)
 			defer p.Close() //nolint:errcheck // it never fails
 

@@ -43,22 +43,22 @@ type checkedLayer struct {
 
 // Dial implements raft.StreamLayer.
 func (l *checkedLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	server, address := splitTarget(address)
+	serverID, address := splitTarget(address)
 	conn, err := l.StreamLayer.Dial(address, timeout)
 	if err != nil {
 		return nil, err
 	}
 
 	clusterID := l.clusterID()
-	if len(clusterID) > maxClusterID || len(server) > maxServerID {
+	if len(clusterID) > maxClusterID || len(serverID) > maxServerID {
 		return nil, errors.Join(errors.New("the id of the cluster or of a server is too long"), conn.Close())
 	}
 
 	err = conn.SetWriteDeadline(time.Now().Add(timeout))
 	if err == nil {
 		preamble := append([]byte{byte(len(clusterID))}, clusterID...)
-		preamble = append(preamble, byte(len(server)))
-		preamble = append(preamble, server...)
+		preamble = append(preamble, byte(len(serverID)))
+		preamble = append(preamble, serverID...)
 		_, err = conn.Write(preamble)
 	}
 	if err == nil {
@@ -104,7 +104,7 @@ func (c *checkedConn) checkPreamble() error {
 	if err != nil {
 		return err
 	}
-	server, err := c.readID(maxServerID)
+	serverID, err := c.readID(maxServerID)
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (c *checkedConn) checkPreamble() error {
 		c.layer.onForeign(err)
 		return err
 	}
-	if server != string(c.layer.self()) {
+	if serverID != string(c.layer.self()) {
 		// The caller wants a server that is no longer at this address. Return io.EOF, which raft does not log.
 		return io.EOF
 	}

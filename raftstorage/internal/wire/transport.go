@@ -25,14 +25,14 @@ type Transport struct {
 	addresses     *Addresses
 	self          raft.ServerID
 	starting      func()
-	stalled       func() error               // why this node must not lead, or nil
-	link          func(address string) error // simulates network partitions in tests
+	checkStalled  func() error               // why this node must not lead, or nil
+	checkLink     func(address string) error // simulates network partitions in tests
 	snapshotSlots chan struct{}
 
 	heartbeatWaiters heartbeatWaiters
 	sizeLimits       sizeLimits
 	mayLead          func(raft.ServerAddress, uint64) error
-	approved         sync.Map        // by server ID, the term for which mayLead has succeeded, or nil
+	approvedTerms    sync.Map        // by server ID, the term for which mayLead has succeeded, or nil
 	done             <-chan struct{} // closed when raft stops
 }
 
@@ -68,7 +68,7 @@ func New(o Options) *Transport {
 	})
 	return &Transport{
 		NetworkTransport: trans, addresses: o.Addresses, self: o.Self(),
-		starting: o.Starting, stalled: o.Stalled, link: o.Link, mayLead: o.MayLead,
+		starting: o.Starting, checkStalled: o.Stalled, checkLink: o.Link, mayLead: o.MayLead,
 		snapshotSlots: make(chan struct{}, maxSnapshotTransfers), done: o.Done,
 	}
 }
@@ -125,8 +125,8 @@ func (a *Addresses) Of(id raft.ServerID, fallback raft.ServerAddress) raft.Serve
 func (t *Transport) dialTarget(id raft.ServerID, target raft.ServerAddress) (raft.ServerAddress, error) {
 	_, target = splitTarget(target)
 	target = t.addresses.Of(id, target)
-	if t.link != nil {
-		if err := t.link(string(target)); err != nil {
+	if t.checkLink != nil {
+		if err := t.checkLink(string(target)); err != nil {
 			return target, err
 		}
 	}
@@ -142,16 +142,16 @@ func (t *Transport) sendAsLeader(
 		return err
 	}
 
-	if approved, _ := t.approved.Load(id); approved != term {
+	if approved, _ := t.approvedTerms.Load(id); approved != term {
 		_, address := splitTarget(target)
 		if err := t.mayLead(address, term); err != nil {
 			return err
 		}
-		t.approved.Store(id, term)
+		t.approvedTerms.Store(id, term)
 	}
 
 	if err = send(target); err != nil {
-		t.approved.Store(id, nil) // the key stays for Retain
+		t.approvedTerms.Store(id, nil) // the key stays for Retain
 	}
 	return err
 }
@@ -159,9 +159,9 @@ func (t *Transport) sendAsLeader(
 // Retain releases what the transport holds for servers that are no longer members. Raft never closes their pooled
 // connections, and can only close those of all servers, so the members are dialed again.
 func (t *Transport) Retain(isMember func(id string) bool) {
-	for key := range t.approved.Range {
+	for key := range t.approvedTerms.Range {
 		if id := key.(raft.ServerID); !isMember(string(id)) {
-			t.approved.Delete(id)
+			t.approvedTerms.Delete(id)
 			t.sizeLimits.forget(id)
 			t.heartbeatWaiters.notify(id) // no heartbeat will end the wait
 			t.CloseStreams()
@@ -197,7 +197,7 @@ func (t *Transport) AppendEntries(
 func (t *Transport) Append(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
-	if err := t.stalled(); err != nil {
+	if err := t.checkStalled(); err != nil {
 		return err
 	}
 
@@ -235,7 +235,7 @@ func (t *Transport) RequestVote(
 func (t *Transport) RequestPreVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
-	if err := t.stalled(); err != nil {
+	if err := t.checkStalled(); err != nil {
 		return err
 	}
 	target, err := t.dialTarget(id, target)
