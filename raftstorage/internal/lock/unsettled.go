@@ -22,7 +22,7 @@ func (m *Manager) releaseUnsettled(ctx context.Context, s *session) {
 		if err != nil {
 			return
 		}
-		if found && holderOf(rec) == (holder{s.key.Name, attempt}) {
+		if found && holderOf(rec) == (holder{Session: s.key.Name, Attempt: attempt}) {
 			if _, err := m.group.Change(ctx, deleteOp(rec)); err != nil && !isStaleStateError(err) {
 				return
 			}
