@@ -25,7 +25,7 @@ func (m *Manager) detachIfIdle(s *session) bool {
 	return true
 }
 
-// deleteSession deletes a session and all its locks.
+// deleteSession deletes a session and all its locks from the store, and ends it in memory even if that fails.
 func (m *Manager) deleteSession(ctx context.Context, s *session) error {
 	defer s.end(m.errClosed)
 	for {

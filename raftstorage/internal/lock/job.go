@@ -19,7 +19,8 @@ type lastRun struct {
 	Claim string `json:"claim"`
 }
 
-// Once claims a slot of a job, and reports whether this call is the first for that slot or a later one.
+// Once claims a slot (one run, usually named by its scheduled time) of a job, and reports whether this call is the
+// first for that slot or a later one.
 func (m *Manager) Once(ctx context.Context, job, slot string) (bool, error) {
 	return m.OnceUpTo(ctx, job, slot, "")
 }
@@ -44,7 +45,7 @@ func (m *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool,
 		}
 		disregarded := latest != "" && last.Slot > latest
 		if last.Slot >= slot && !disregarded {
-			return last.Claim == claim.Claim, nil
+			return last.Claim == claim.Claim, nil // true if an earlier round of this call has stored it after all
 		}
 
 		_, err = m.group.Change(ctx, state.Op{Key: key, Data: data, If: cond})

@@ -66,10 +66,10 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	l.unlocked = true
 	_, err := l.manager.group.Change(ctx, state.Delete(Key(l.Name), l.Fence().If))
 	if isStaleStateError(err) || l.ctx.Err() != nil {
-		err = nil
+		err = nil // the lock is gone already
 	}
 	if err != nil {
-		l.session.markUnsettled(l.attemptID, l.Name)
+		l.session.markUnsettled(l.attemptID, l.Name) // so that the next renewal of the session releases it
 		err = fmt.Errorf("unlock %s: %w", l.Name, err)
 	}
 
@@ -203,6 +203,7 @@ func (m *Manager) tryAcquireOnce(ctx context.Context, s *session, name string) (
 
 	if found {
 		h := holderOf(rec)
+		// The holder is another node, or a caller on this node that is still using the lock.
 		if h.Session != s.key.Name || s.isLive(h.Attempt) {
 			return nil, true, nil
 		}
@@ -231,7 +232,7 @@ func (m *Manager) tryAcquireOnce(ctx context.Context, s *session, name string) (
 	case resource.CodeOf(err) == resource.ValidationFailed: // the session record in put.Needs was deleted
 		s.end(errSessionGone)
 		return nil, false, nil
-	case resource.CodeOf(err) == resource.PreconditionFailed:
+	case resource.CodeOf(err) == resource.PreconditionFailed: // another node was faster
 		_, found, err := m.readLock(name)
 		return nil, found, err
 	}
@@ -259,7 +260,7 @@ func (m *Manager) proposeLockRecord(ctx context.Context, s *session, attempt str
 		}
 		select {
 		case results <- result{outcome, err}:
-		case <-abandoned:
+		case <-abandoned: // nobody will use the lock
 			if err == nil {
 				s.markUnsettled(attempt, op.Key.Name)
 				s.unmarkLive(attempt)
@@ -312,7 +313,7 @@ func (m *Manager) waitForRelease(ctx context.Context, name string) error {
 			return context.Cause(ctx)
 		case m.ctx.Err() != nil:
 			return m.errClosed
-		case pollCtx.Err() != nil || resync:
+		case pollCtx.Err() != nil || resync: // resync means that changes were missed, so look again
 			return nil
 		case err != nil:
 			return err

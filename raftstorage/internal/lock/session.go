@@ -45,7 +45,8 @@ type Group interface {
 	// Leads reports whether this node is the leader, which alone expires sessions.
 	Leads() bool
 	// Calls reports whether sessions must be renewed with KeepAlive in addition to rewriting their records. Members at
-	// feature level 1 require that. KeepAlive fails with the code not_found if the session has ended.
+	// feature level 1 (the oldest protocol version) require that. KeepAlive fails with the code not_found if the
+	// session has ended.
 	Calls() bool
 	KeepAlive(ctx context.Context, session string) error
 }
@@ -136,6 +137,7 @@ func (m *Manager) useSession(ctx context.Context) (*session, error) {
 			return s, nil
 		}
 
+		// Concurrent callers share one attempt to open a session.
 		if m.opening == nil {
 			m.opening = make(chan struct{})
 			m.openErr = nil
@@ -201,6 +203,7 @@ func (m *Manager) createSession() (*session, error) {
 
 		sent := time.Now()
 		_, err = m.group.Change(m.ctx, append(ops, put)...)
+		// The old sessions have changed since they were read, so catch up with the leader and list them again.
 		if len(ops) > 0 && isStaleStateError(err) {
 			if err := m.group.Current(m.ctx); err != nil {
 				return nil, err
@@ -278,7 +281,7 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 		s.overdue.Reset(time.Until(sent.Add(m.timing.TTL - m.timing.Margin)))
 		m.releaseUnsettled(ctx, s)
 		return interval
-	case resource.CodeOf(err) == resource.PreconditionFailed, resource.CodeOf(err) == resource.NotFound:
+	case resource.CodeOf(err) == resource.PreconditionFailed, resource.CodeOf(err) == resource.NotFound: // the record is gone
 		s.end(errSessionGone)
 	}
 	return interval / 6 // retry soon after a failure
@@ -295,7 +298,7 @@ func (m *Manager) startGoroutine(run func()) bool {
 	return true
 }
 
-// addUser counts a lock that is held or being acquired, which keeps the session open until the matching leave.
+// addUser counts a lock that is held or being acquired, which keeps the session open until the matching removeUser.
 func (s *session) addUser() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

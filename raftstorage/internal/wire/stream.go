@@ -41,7 +41,8 @@ type checkedLayer struct {
 	onForeign func(error)
 }
 
-// Dial implements raft.StreamLayer.
+// Dial implements raft.StreamLayer. address is of the form "id@address". Dial sends the two IDs that begin a
+// connection.
 func (l *checkedLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	serverID, address := splitTarget(address)
 	conn, err := l.StreamLayer.Dial(address, timeout)

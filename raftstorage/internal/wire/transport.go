@@ -133,7 +133,8 @@ func (t *Transport) dialTarget(id raft.ServerID, target raft.ServerAddress) (raf
 	return joinTarget(id, target), nil
 }
 
-// sendAsLeader calls send with a server's dial target, if [Options.MayLead] allows it.
+// sendAsLeader calls send with a server's dial target, if [Options.MayLead] allows it. The approval lasts until the
+// term changes or a request fails.
 func (t *Transport) sendAsLeader(
 	id raft.ServerID, target raft.ServerAddress, term uint64, send func(raft.ServerAddress) error,
 ) error {
