@@ -25,8 +25,8 @@ type Config struct {
 	apps    atomic.Pointer[startedApps]
 
 	// See SeparatePorts. Only provisioning changes these.
-	byPort  []*caddyhttp.Server
-	pending map[*caddytls.ConnectionPolicy]*caddyhttp.Server // not intercepted yet
+	byPortServers   []*caddyhttp.Server
+	pendingPolicies map[*caddytls.ConnectionPolicy]*caddyhttp.Server // not intercepted yet
 }
 
 // Begin must be called when the configuration starts. It caches the TLS and PKI apps, because looking them up through

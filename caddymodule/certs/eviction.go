@@ -35,8 +35,8 @@ func (c *Config) evictIfSuperseded(name string) bool {
 	if c.keeper.Certificate(name) == nil || c.providesCertificate(name) {
 		return false
 	}
-	if len(c.byPort) > 0 && c.keeper.isAllowedOnlyOnPorts(name) {
-		return false // a port needs it, and [Config.certificateBesidePorts] hides it from the others
+	if len(c.byPortServers) > 0 && c.keeper.isAllowedOnlyOnPorts(name) {
+		return false // a port needs it, and [Config.certificateWithoutByPort] hides it from the others
 	}
 
 	isOurs := func(m certmagic.Manager) bool {

@@ -34,16 +34,16 @@ func (c *Config) SeparatePorts(ctx caddy.Context) {
 		return
 	}
 
-	c.byPort = append(c.byPort, handlerServer)
-	if c.pending != nil {
+	c.byPortServers = append(c.byPortServers, handlerServer)
+	if c.pendingPolicies != nil {
 		return // an earlier call has set up all servers
 	}
 
-	c.pending = map[*caddytls.ConnectionPolicy]*caddyhttp.Server{}
+	c.pendingPolicies = map[*caddytls.ConnectionPolicy]*caddyhttp.Server{}
 	httpApp, _ := ctx.App("http") // it is provisioning the handler, so it is loaded
 	for _, server := range httpApp.(*caddyhttp.App).Servers {
 		for _, policy := range server.TLSConnPolicies {
-			c.pending[policy] = server
+			c.pendingPolicies[policy] = server
 		}
 		// Caddy provisions policies after handlers, and has no hook before it listens. The matcher of one more policy
 		// serves as that hook. A handshake that gets this far would have failed anyway.
@@ -57,14 +57,14 @@ func (c *Config) SeparatePorts(ctx caddy.Context) {
 
 // interceptPortPolicies wraps the certificate lookup of the pending policies that Caddy has provisioned.
 func (c *Config) interceptPortPolicies(app App) {
-	for policy, server := range c.pending {
+	for policy, server := range c.pendingPolicies {
 		if policy.TLSConfig == nil {
 			continue
 		}
-		delete(c.pending, policy)
+		delete(c.pendingPolicies, policy)
 
 		next := policy.TLSConfig.GetCertificate
-		byPort := slices.Contains(c.byPort, server)
+		byPort := slices.Contains(c.byPortServers, server)
 		policy.TLSConfig.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 			switch {
 			case hello.ServerName != "" && slices.Equal(hello.SupportedProtos, []string{"acme-tls/1"}):
@@ -72,7 +72,7 @@ func (c *Config) interceptPortPolicies(app App) {
 			case byPort:
 				return c.certificateByPort(app, hello, next)
 			}
-			return c.certificateBesidePorts(hello, next)
+			return c.certificateWithoutByPort(hello, next)
 		}
 	}
 }
@@ -113,9 +113,9 @@ func acceptingPort(conn net.Conn) int {
 	return -1
 }
 
-// certificateBesidePorts returns the certificate for a handshake on any other server. For a name that is automatic only
-// on some port, it does what CertMagic would do without that port's certificate.
-func (c *Config) certificateBesidePorts(hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
+// certificateWithoutByPort returns the certificate for a handshake on any other server. For a name that is automatic
+// only on some port, it does what CertMagic would do without that port's certificate.
+func (c *Config) certificateWithoutByPort(hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
 	name := handshakeName(hello)
 	if !c.keeper.isAllowedOnlyOnPorts(name) || !c.isOnDemand(name) || c.providesCertificate(name) {
 		return next(hello)

@@ -44,7 +44,7 @@ func (k *Keeper) prefetch(ctx context.Context) {
 			continue // wait for the next configuration
 		}
 
-		due, next := k.dueNames(ctx, config, attempts, time.Now())
+		due, next := k.claimDueNames(ctx, config, attempts, time.Now())
 		if len(due) > 0 {
 			next = k.obtainAll(ctx, config, due, attempts)
 		}
@@ -60,11 +60,11 @@ type prefetchAttempt struct {
 	retryAt time.Time // when to retry; zero if no retry is needed
 }
 
-// dueNames returns the names to prefetch now, and the time until the next one is due.
-func (k *Keeper) dueNames(
+// claimDueNames returns the names to prefetch now, and the time until the next one is due.
+func (k *Keeper) claimDueNames(
 	ctx context.Context, config *Config, attempts map[string]prefetchAttempt, now time.Time,
-) (due []string, next time.Duration) {
-	next = time.Hour
+) (due []string, untilNext time.Duration) {
+	untilNext = time.Hour
 	names := k.prefetchNames()
 	maps.DeleteFunc(attempts, func(name string, _ prefetchAttempt) bool { return !names[name] })
 
@@ -80,7 +80,7 @@ func (k *Keeper) dueNames(
 		retryDue := !last.retryAt.IsZero() && !now.Before(last.retryAt)
 		if unchanged && !retryDue {
 			if !last.retryAt.IsZero() {
-				next = min(next, last.retryAt.Sub(now))
+				untilNext = min(untilNext, last.retryAt.Sub(now))
 			}
 			continue
 		}
@@ -94,14 +94,14 @@ func (k *Keeper) dueNames(
 		}
 
 		if record, inBackoff := k.backoffOf(name, domain, now); inBackoff {
-			next = min(next, record.Next.Sub(now))
+			untilNext = min(untilNext, record.Next.Sub(now))
 			continue
 		}
 
 		attempts[name] = prefetchAttempt{config: config, version: version, retryAt: now.Add(prefetchPause)}
 		due = append(due, name)
 	}
-	return due, next
+	return due, untilNext
 }
 
 // prefetchNames returns the names to prefetch certificates for.
@@ -140,7 +140,7 @@ func (k *Keeper) obtainAll(
 
 	stopWatchingLock := context.AfterFunc(lock.Context(), cancel) // stop working if the lock is lost
 	defer stopWatchingLock()
-	defer k.unlock(ctx, lock)
+	defer k.releasePrefetchLock(ctx, lock)
 
 	slots := make(chan struct{}, prefetchConcurrency)
 	succeeded := make([]bool, len(due))
@@ -168,7 +168,7 @@ func (k *Keeper) obtainAll(
 	return 0
 }
 
-func (k *Keeper) unlock(ctx context.Context, lock interface{ Unlock(context.Context) error }) {
+func (k *Keeper) releasePrefetchLock(ctx context.Context, lock interface{ Unlock(context.Context) error }) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), waitTimeout)
 	defer cancel()
 	if err := lock.Unlock(ctx); err != nil {

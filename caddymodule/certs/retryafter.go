@@ -56,28 +56,28 @@ func (t retryAfterTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 		return resp, err
 	}
 
-	retryAt := readRetryAfter(resp.Header.Get("Retry-After"), time.Now())
+	retryAt := parseRetryAfter(resp.Header.Get("Retry-After"), time.Now())
 	if retryAt.IsZero() {
 		return resp, nil
 	}
 
-	rest := resp.Body
-	data, err := io.ReadAll(io.LimitReader(rest, maxProblemBytes))
+	unreadBody := resp.Body
+	data, err := io.ReadAll(io.LimitReader(unreadBody, maxProblemBytes))
 	if err != nil {
-		rest.Close() //nolint:errcheck // it has failed already
+		unreadBody.Close() //nolint:errcheck // it has failed already
 		return nil, err
 	}
 
 	resp.Body = struct {
 		io.Reader
 		io.Closer
-	}{io.MultiReader(bytes.NewReader(withRetryTime(data, retryAt)), rest), rest}
+	}{io.MultiReader(bytes.NewReader(withRetryTime(data, retryAt)), unreadBody), unreadBody}
 	resp.ContentLength = -1
 	return resp, nil
 }
 
-// readRetryAfter parses a Retry-After value, in seconds or as a date. It returns zero for an invalid value.
-func readRetryAfter(text string, now time.Time) time.Time {
+// parseRetryAfter parses a Retry-After value, in seconds or as a date. It returns zero for an invalid value.
+func parseRetryAfter(text string, now time.Time) time.Time {
 	if seconds, err := strconv.ParseUint(text, 10, 31); err == nil {
 		return now.Add(time.Duration(seconds) * time.Second) //nolint:gosec // seconds fits in 31 bits
 	}

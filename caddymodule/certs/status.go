@@ -68,7 +68,7 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 
 	storage := c.ctx.Storage()
 	issuers := issuersIn(ctx, storage)
-	names := c.namesOf(ctx, d, storage, issuers)
+	names := c.statusNamesOf(ctx, d, storage, issuers)
 	if len(names) > maxStatusNames {
 		status.More = len(names) - maxStatusNames
 		names = names[:maxStatusNames]
@@ -90,14 +90,14 @@ func describeCertificate(cert *x509.Certificate) *adminext.CertificateStatus {
 	}
 }
 
-// namesOf returns the hostnames to show in the status of domain d. Its exact names come first. They are followed by
-// names that match its wildcards and have an issuance record on this node or a certificate in storage.
-func (c *Config) namesOf(
+// statusNamesOf returns the hostnames to show in the status of domain d. Its exact names come first. They are followed
+// by names that match its wildcards and have an issuance record on this node or a certificate in storage.
+func (c *Config) statusNamesOf(
 	ctx context.Context, d domaintls.Domain, storage certmagic.Storage, issuers []string,
 ) []string {
 	exact := slices.Clone(d.Exact)
 	var others []string
-	consider := func(name string) {
+	addIfUnderWildcard := func(name string) {
 		if owner, err := c.keeper.AllowOn(d.Port, name); err == nil && owner == d.Key && !slices.Contains(exact, name) {
 			others = append(others, name)
 		}
@@ -105,7 +105,7 @@ func (c *Config) namesOf(
 
 	if d.TLS == resource.TLSEach {
 		for name := range c.keeper.issuances.All() {
-			consider(name)
+			addIfUnderWildcard(name)
 		}
 		for _, issuer := range issuers {
 			sites, err := storage.List(ctx, certmagic.StorageKeys.CertsPrefix(issuer), false)
@@ -113,7 +113,7 @@ func (c *Config) namesOf(
 				continue
 			}
 			for _, site := range sites {
-				consider(path.Base(site))
+				addIfUnderWildcard(path.Base(site))
 			}
 		}
 	}
@@ -137,14 +137,14 @@ func (c *Config) nameStatus(
 		s.NotAfter = &notAfter
 	}
 
-	if own, ownDomain := k.CertificateOn(d.Port, name); own != nil {
+	if customCert, customDomain := k.CertificateOn(d.Port, name); customCert != nil {
 		s.Source = "own"
-		s.Domain = ownDomain.Namespace + "/" + ownDomain.Name
-		setCertificate(own.Leaf)
+		s.Domain = customDomain.Namespace + "/" + customDomain.Name
+		setCertificate(customCert.Leaf)
 		return s
 	}
 
-	owner, denied := k.AllowOn(d.Port, name)
+	allowingDomain, denied := k.AllowOn(d.Port, name)
 	switch {
 	case denied != nil:
 		s.Reason = denied.Error()
@@ -152,8 +152,8 @@ func (c *Config) nameStatus(
 		s.Reason = "Caddy's own configuration has a certificate for it"
 	case !c.isOnDemand(name):
 		s.Reason = "on-demand TLS is not enabled: a site for it needs tls { on_demand }"
-	case owner != d.Key:
-		s.Reason = "domain " + owner.Namespace + "/" + owner.Name + " takes precedence for this name"
+	case allowingDomain != d.Key:
+		s.Reason = "domain " + allowingDomain.Namespace + "/" + allowingDomain.Name + " takes precedence for this name"
 	}
 
 	leaf, issuer := loadCertificate(ctx, storage, issuers, name)
@@ -175,7 +175,7 @@ func (c *Config) nameStatus(
 	}
 	if leaf == nil && denied == nil {
 		// The backoff may be for a wider scope than this name.
-		if backoff, inBackoff := k.backoffOf(name, owner, time.Now()); inBackoff {
+		if backoff, inBackoff := k.backoffOf(name, allowingDomain, time.Now()); inBackoff {
 			record = backoff
 		}
 	}

@@ -24,10 +24,10 @@ type Opener interface {
 // Directory indexes the stored domains. It is safe for concurrent use, and the methods that handshakes and requests
 // call never block. A port selects the domains that list it, and 0 those without ports.
 type Directory struct {
-	keys    Opener
-	table   atomic.Pointer[tables]
-	seen    seenPatterns
-	changed chan struct{} // see News; capacity 1
+	keys           Opener
+	table          atomic.Pointer[tables]
+	servedPatterns seenPatterns
+	changed        chan struct{} // see News; capacity 1
 
 	mu      sync.Mutex // held while building a table
 	entries map[resource.Key]*entry
@@ -101,12 +101,12 @@ func (d *Directory) newEntry(res *resource.Domain, previous *entry) *entry {
 	if res.Cert == "" {
 		return e
 	}
-	parsedBefore := previous != nil && previous.err == nil && previous.own != nil
+	parsedBefore := previous != nil && previous.err == nil && previous.customCert != nil
 	if parsedBefore && previous.res.Cert == res.Cert && previous.res.PrivateKey == res.PrivateKey {
-		e.own = previous.own
+		e.customCert = previous.customCert
 		return e
 	}
-	e.own, e.err = d.parseCertificate(res)
+	e.customCert, e.err = d.parseCertificate(res)
 	return e
 }
 
@@ -174,19 +174,19 @@ func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 		return resource.Key{}, fmt.Errorf("%w: %s", ErrOwn, e.res.Key())
 	}
 
-	switch r, ok := t.decisionFor(name); {
+	switch decision, ok := t.decisionFor(name); {
 	case !ok:
 		return resource.Key{}, ErrNoDomain
-	case r.allows && strings.IndexByte(name, '_') >= 0:
+	case decision.allows && strings.IndexByte(name, '_') >= 0:
 		return resource.Key{}, ErrUnderscore
-	case r.allows:
-		return r.res.Key(), nil
-	case r.res.TLS == resource.TLSOff:
-		return resource.Key{}, fmt.Errorf("%w: %s", ErrOff, r.res.Key())
-	case r.res.TLS == resource.TLSEach:
-		return resource.Key{}, fmt.Errorf("%w of %s that has no dot after its *", ErrNotEach, r.res.Key())
+	case decision.allows:
+		return decision.res.Key(), nil
+	case decision.res.TLS == resource.TLSOff:
+		return resource.Key{}, fmt.Errorf("%w: %s", ErrOff, decision.res.Key())
+	case decision.res.TLS == resource.TLSEach:
+		return resource.Key{}, fmt.Errorf("%w of %s that has no dot after its *", ErrNotEach, decision.res.Key())
 	default:
-		return resource.Key{}, fmt.Errorf("%w of %s, whose tls is %s, not each", ErrNotEach, r.res.Key(), r.res.TLS)
+		return resource.Key{}, fmt.Errorf("%w of %s, whose tls is %s, not each", ErrNotEach, decision.res.Key(), decision.res.TLS)
 	}
 }
 
@@ -204,7 +204,7 @@ func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, domain re
 // CertificateOn is [Directory.CertificateOf] for the domains of a port.
 func (d *Directory) CertificateOn(port int, name string) (cert *tls.Certificate, domain resource.Key) {
 	if e := d.table.Load().forPort(port).customCertDomain(canonicalName(name), time.Now()); e != nil && e.err == nil {
-		return e.own, e.res.Key()
+		return e.customCert, e.res.Key()
 	}
 	return nil, resource.Key{}
 }
@@ -234,8 +234,8 @@ func (d *Directory) ElsewhereOn(port int, key resource.Key, names []string) map[
 	t := d.table.Load().forPort(port)
 	elsewhere := map[string]string{}
 	for _, name := range names {
-		if owner := t.owner(canonicalName(name)); owner != nil && owner.Namespace != key.Namespace {
-			elsewhere[name] = owner.Namespace
+		if routingDomain := t.owner(canonicalName(name)); routingDomain != nil && routingDomain.Namespace != key.Namespace {
+			elsewhere[name] = routingDomain.Namespace
 		}
 	}
 	return elsewhere
@@ -245,18 +245,18 @@ func (d *Directory) ElsewhereOn(port int, key resource.Key, names []string) map[
 // matched a wildcard, the record covers all names under that wildcard. Granted is idempotent.
 func (d *Directory) Granted(name string) {
 	name = canonicalName(name)
-	if d.seen.has(name) {
+	if d.servedPatterns.has(name) {
 		return
 	}
 	if pattern, ok := d.table.Load().pattern(name, time.Now()); ok {
-		d.seen.add(pattern)
+		d.servedPatterns.add(pattern)
 	}
 }
 
 // Misdirected reports whether a domain once provided a certificate for host, but none does now. host is a request's
 // host, as returned by [resource.CanonicalHost].
 func (d *Directory) Misdirected(host string) bool {
-	if !d.seen.has(host) || d.table.Load().defaultCert != nil {
+	if !d.servedPatterns.has(host) || d.table.Load().defaultCert != nil {
 		return false
 	}
 	_, err := d.AllowOn(0, host)
@@ -332,8 +332,8 @@ func (e *entry) describe() Domain {
 		}
 	}
 
-	if e.own != nil {
-		d.Own = e.own.Leaf
+	if e.customCert != nil {
+		d.Own = e.customCert.Leaf
 	}
 	return d
 }

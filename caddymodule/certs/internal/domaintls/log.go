@@ -59,7 +59,7 @@ func (l *Log) All() map[string]Record {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	all := maps.Clone(l.records)
-	maps.DeleteFunc(all, func(name string, _ Record) bool { return isScope(name) })
+	maps.DeleteFunc(all, func(name string, _ Record) bool { return isGroupScope(name) })
 	return all
 }
 

@@ -25,8 +25,8 @@ func Scopes(name string) []string {
 	return []string{name, allNamesScope}
 }
 
-// isScope reports whether text denotes a group of names ("*" or "*.example.com") rather than a single name.
-func isScope(text string) bool { return strings.HasPrefix(text, "*") }
+// isGroupScope reports whether text denotes a group of names ("*" or "*.example.com") rather than a single name.
+func isGroupScope(text string) bool { return strings.HasPrefix(text, "*") }
 
 // registeredDomain returns the eTLD+1 of name: example.co.uk for a.b.example.co.uk. It returns "" if there is none,
 // as for IP addresses.

@@ -15,10 +15,10 @@ import (
 
 // entry is a parsed domain.
 type entry struct {
-	res      *resource.Domain
-	patterns []resource.HostPattern
-	own      *tls.Certificate // the custom certificate, with Leaf set; nil if absent or unreadable
-	err      error            // why the custom certificate is unusable, or nil
+	res        *resource.Domain
+	patterns   []resource.HostPattern
+	customCert *tls.Certificate // the custom certificate, with Leaf set; nil if absent or unreadable
+	err        error            // why the custom certificate is unusable, or nil
 }
 
 // matches reports whether one of the patterns matches name.
@@ -162,14 +162,14 @@ func recordDecision(decisions map[string]decision, text string, e *entry, allows
 // indexCertificate adds domain e to t.certsByName and t.certsBySuffix under the names in its custom certificate, if it
 // has one.
 func (t *table) indexCertificate(e *entry) {
-	if e.own == nil {
+	if e.customCert == nil {
 		return
 	}
 	if e.res.DefaultCert && e.err == nil && t.defaultCert == nil {
-		t.defaultCert = e.own
+		t.defaultCert = e.customCert
 	}
 
-	for _, name := range namesOf(e.own) {
+	for _, name := range namesOf(e.customCert) {
 		if rest, ok := strings.CutPrefix(name, "*"); ok {
 			t.certsBySuffix[rest] = append(t.certsBySuffix[rest], e)
 		} else if e.matches(name) {
@@ -226,7 +226,7 @@ func (t *table) pattern(name string, now time.Time) (pattern string, ok bool) {
 		}
 	}
 
-	if dot := strings.IndexByte(name, '.'); r.own != nil && dot > 0 { // a wildcard certificate covers one label
+	if dot := strings.IndexByte(name, '.'); r.customCert != nil && dot > 0 { // a wildcard certificate covers one label
 		return name[dot:], true
 	}
 	return name, true
@@ -259,7 +259,7 @@ func (t *table) pick(candidates []*entry, name string, now time.Time) (best *ent
 			continue
 		}
 
-		if leaf := e.own.Leaf; e.err == nil && !now.Before(leaf.NotBefore) && !now.After(leaf.NotAfter) {
+		if leaf := e.customCert.Leaf; e.err == nil && !now.Before(leaf.NotBefore) && !now.After(leaf.NotAfter) {
 			return e, true
 		}
 		if best == nil || (best.err != nil && e.err == nil) {
