@@ -14,9 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/localaddr"
 )
 
-// [Manager] cannot keep ports apart: CertMagic looks in its cache first, and gives concurrent handshakes for one name
-// the result of the first. So in configurations that use by_port, this file selects a certificate before CertMagic
-// does.
+// With the option by_port, each port has its own domains, and so its own certificates. [Manager] cannot keep ports
+// apart: CertMagic looks in its cache first, and gives concurrent handshakes for one name the result of the first. So
+// in configurations that use by_port, this file selects a certificate before CertMagic does.
 
 type getCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 
@@ -49,7 +49,7 @@ func (c *Config) SeparatePorts(ctx caddy.Context) {
 		// serves as that hook. A handshake that gets this far would have failed anyway.
 		if len(server.TLSConnPolicies) > 0 && server.TLSConnPolicies[0].TLSConfig == nil {
 			server.TLSConnPolicies = append(server.TLSConnPolicies, &caddytls.ConnectionPolicy{
-				MatchersRaw: caddy.ModuleMap{"dgate": []byte("{}")}, Drop: true,
+				MatchersRaw: caddy.ModuleMap{"dgate": []byte("{}")}, Drop: true, // provisions anyHandshake
 			})
 		}
 	}
@@ -59,7 +59,7 @@ func (c *Config) SeparatePorts(ctx caddy.Context) {
 func (c *Config) interceptPortPolicies(app App) {
 	for policy, server := range c.pendingPolicies {
 		if policy.TLSConfig == nil {
-			continue
+			continue // not provisioned yet
 		}
 		delete(c.pendingPolicies, policy)
 
@@ -77,7 +77,8 @@ func (c *Config) interceptPortPolicies(app App) {
 	}
 }
 
-// certificateByPort returns the certificate for a handshake on a server with by_port.
+// certificateByPort returns the certificate for a handshake on a server with by_port. In order of preference, that is a
+// custom certificate of the port's domains, the one that CertMagic has or obtains, and the port's default certificate.
 func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
 	name := handshakeName(hello)
 	port := acceptingPort(hello.Conn)

@@ -33,7 +33,7 @@ func (k *Keeper) prefetch(ctx context.Context) {
 	for {
 		select {
 		case <-timer.C:
-		case <-k.News():
+		case <-k.News(): // the domains have changed
 		case <-k.wakePrefetch:
 		case <-ctx.Done():
 			return
@@ -60,7 +60,8 @@ type prefetchAttempt struct {
 	retryAt time.Time // when to retry; zero if no retry is needed
 }
 
-// claimDueNames returns the names to prefetch now, and the time until the next one is due.
+// claimDueNames returns the names to prefetch now, and the time until the next one is due. It updates attempts, so that
+// the returned names are not due again before prefetchPause has passed.
 func (k *Keeper) claimDueNames(
 	ctx context.Context, config *Config, attempts map[string]prefetchAttempt, now time.Time,
 ) (due []string, untilNext time.Duration) {
@@ -162,10 +163,10 @@ func (k *Keeper) obtainAll(
 
 	for i, name := range due {
 		if succeeded[i] {
-			attempts[name] = prefetchAttempt{config: config, version: attempts[name].version}
+			attempts[name] = prefetchAttempt{config: config, version: attempts[name].version} // no retryAt: done
 		}
 	}
-	return 0
+	return 0 // look again at once
 }
 
 func (k *Keeper) releasePrefetchLock(ctx context.Context, lock interface{ Unlock(context.Context) error }) {
@@ -189,7 +190,7 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 
 	record, ok := k.issuances.Get(name)
 	if !ok || !time.Now().Before(record.Next) { // the event handler has not recorded this failure
-		k.onFailed(config.ctx.Storage(), name, "", err)
+		k.onFailed(config.ctx.Storage(), name, "", err) // "" means that the issuers are unknown
 		record, _ = k.issuances.Get(name)
 	}
 	k.node.Logger().Warn(

@@ -42,7 +42,7 @@ func (k *Keeper) followRestores(ctx context.Context) {
 		// Wait until the state has been replaced.
 		for replaced := false; !replaced; {
 			var err error
-			if _, replaced, err = changes.Next(ctx); err != nil {
+			if _, replaced, err = changes.Next(ctx); err != nil { // a subscription misses changes when that happens
 				return
 			}
 		}
@@ -76,6 +76,7 @@ func (k *Keeper) loadRestoredWithRetries(ctx context.Context) {
 // loadRestored makes Caddy use the CAs and certificates of the last restore, unless it already does.
 func (c *Config) loadRestored(ctx context.Context) error {
 	k := c.keeper
+	// A restore changes nothing for Caddy unless its certificates are in DGate's store.
 	if c.tls() == nil || c.ctx.Storage() != k.node.Storage {
 		return nil
 	}
@@ -94,6 +95,7 @@ func (c *Config) loadRestored(ctx context.Context) error {
 		c.evictFromOtherRoots(ca)
 	}
 
+	// Sites need their certificates again. On-demand names get theirs at the next handshake.
 	for _, name := range private.Managing(c.tls()) {
 		if c.automationPolicy(name) == nil || c.isOnDemand(name) {
 			continue
@@ -136,6 +138,7 @@ func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error)
 	key := path.Join("pki/authorities", certmagic.StorageKeys.Safe(ca.ID), "root.crt")
 	stored, _ := storage.Load(ctx, key) // Provision creates a missing root, and reports other errors
 	root, _ := pem.Decode(stored)
+	// Nothing has to change if the configuration supplies the root (ca.Root), or if the stored root is in use already.
 	if ca.Root != nil || (root != nil && slices.Equal(root.Bytes, ca.RootCertificate().Raw)) {
 		return nil
 	}

@@ -49,7 +49,7 @@ type retryAfterTransport struct{ http.RoundTripper }
 // maxProblemBytes is how many bytes of a problem document are read.
 const maxProblemBytes = 64 << 10
 
-// RoundTrip implements [http.RoundTripper].
+// RoundTrip implements [http.RoundTripper]. It rewrites the body of an error response that has a valid Retry-After.
 func (t retryAfterTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.RoundTripper.RoundTrip(r)
 	if err != nil || resp.StatusCode < 400 {
@@ -72,7 +72,7 @@ func (t retryAfterTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 		io.Reader
 		io.Closer
 	}{io.MultiReader(bytes.NewReader(withRetryTime(data, retryAt)), unreadBody), unreadBody}
-	resp.ContentLength = -1
+	resp.ContentLength = -1 // the length has changed, and is unknown
 	return resp, nil
 }
 

@@ -26,7 +26,8 @@ import (
 // maxStatusNames bounds the names in the status of one domain.
 const maxStatusNames = 1000
 
-// Status returns the certificate status of a domain.
+// Status returns the certificate status of a domain: its custom certificate (d.Own), warnings, and the state of each of
+// its names.
 func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainStatus, error) {
 	k := c.keeper
 	now := time.Now()
@@ -45,6 +46,7 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 		findings.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", d.Err)
 	}
 
+	// Warn about each name whose requests go to a domain of another namespace.
 	for name, namespace := range k.ElsewhereOn(d.Port, key, d.Exact) {
 		if d.HasOwn {
 			findings.Add(
@@ -103,7 +105,7 @@ func (c *Config) statusNamesOf(
 		}
 	}
 
-	if d.TLS == resource.TLSEach {
+	if d.TLS == resource.TLSEach { // only then do names under a wildcard get certificates
 		for name := range c.keeper.issuances.All() {
 			addIfUnderWildcard(name)
 		}
@@ -190,7 +192,7 @@ func (c *Config) nameStatus(
 	s.ErrorTime = optionalTime(record.Failed)
 	s.Obtaining = optionalTime(record.Obtaining)
 	s.NextTry = optionalTime(record.Next)
-	s.Lock = c.lockHolder("issue_cert_" + name)
+	s.Lock = c.lockHolder("issue_cert_" + name) // CertMagic's name for the issuance lock
 	return s
 }
 
@@ -264,7 +266,7 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 		}
 
 		for d := range k.Domains() {
-			if d.Own != nil && resource.EndsSoon(d.Own, now) && !report(d.Key, "own", d.Own) {
+			if d.Own != nil && resource.EndsSoon(d.Own, now) && !report(d.Key, "own", d.Own) { // Own is the custom certificate
 				return
 			}
 		}

@@ -44,7 +44,7 @@ func (k *Keeper) watch(ctx context.Context) {
 		select {
 		case <-timer.C:
 		case <-k.wakeWatch:
-		case <-k.domainsChanged:
+		case <-k.domainsChanged: // check after a delay, to cover a burst of changes
 			timer.Reset(recheckDelay)
 			select {
 			case <-timer.C:
@@ -57,7 +57,7 @@ func (k *Keeper) watch(ctx context.Context) {
 	}
 }
 
-// warnOfExpiry logs a warning for each expiring certificate, at most once a day.
+// warnOfExpiry logs a warning for each domain whose custom certificate (d.Own) expires soon, at most once a day.
 func (k *Keeper) warnOfExpiry(
 	ctx context.Context, config *Config, now time.Time, lastWarned map[resource.Key]time.Time,
 ) {

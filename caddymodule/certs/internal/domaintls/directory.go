@@ -75,7 +75,7 @@ func (d *Directory) Retry() {
 	for key, e := range d.entries {
 		if e.err != nil {
 			changed = true
-			d.entries[key] = d.newEntry(e.res, nil)
+			d.entries[key] = d.newEntry(e.res, nil) // nil: reuse nothing
 		}
 	}
 	if changed {
@@ -190,7 +190,8 @@ func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 	}
 }
 
-// Certificate returns the custom certificate for name on port 0, or nil. The caller must not modify it.
+// Certificate returns the custom certificate for name among the domains without ports, or nil. The caller must not
+// modify it.
 func (d *Directory) Certificate(name string) *tls.Certificate {
 	cert, _ := d.CertificateOf(name)
 	return cert
@@ -319,7 +320,7 @@ func (e *entry) describe() Domain {
 	d := Domain{
 		Key:      e.res.Key(),
 		Version:  e.res.Version,
-		Port:     e.res.Scopes()[0],
+		Port:     e.res.Scopes()[0], // the ports, or 0 if it has none
 		TLS:      e.res.TLS,
 		Prefetch: e.res.Prefetch,
 		HasOwn:   e.res.Cert != "",
