@@ -17,20 +17,20 @@ func Global() js.Global {
 		return vm.Lazy([]js.Export{
 			native.Function("now", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
 				if vm.Replaying() {
-					return vm.Runtime().ToValue(milliseconds(vm.Now().Sub(origin()).Abs()))
+					return vm.Runtime().ToValue(inMilliseconds(vm.Now().Sub(timeOrigin()).Abs()))
 				}
-				return vm.Runtime().ToValue(milliseconds(time.Since(origin())))
+				return vm.Runtime().ToValue(inMilliseconds(time.Since(timeOrigin())))
 			}),
 			{Name: "timeOrigin", New: func(vm *js.VM) goja.Value {
-				return vm.Runtime().ToValue(milliseconds(time.Duration(origin().UnixNano())))
+				return vm.Runtime().ToValue(inMilliseconds(time.Duration(timeOrigin().UnixNano())))
 			}},
 		})
 	}}
 }
 
-// origin returns performance.timeOrigin: the time at which any script in this process first used performance.now or
+// timeOrigin returns performance.timeOrigin: the time at which any script in this process first used performance.now or
 // performance.timeOrigin.
-var origin = sync.OnceValue(time.Now)
+var timeOrigin = sync.OnceValue(time.Now)
 
-// milliseconds converts d to milliseconds, with microsecond precision.
-func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+// inMilliseconds converts d to milliseconds, with microsecond precision.
+func inMilliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

@@ -15,10 +15,10 @@ const maxNameBytes = 4 << 10
 // readRecord records the secrets that a VM has read. A module may keep a secret, or a key made from it, in a variable,
 // so the VM must not be reused once one of them has changed.
 type readRecord struct {
-	src        Source
-	generation uint64 // no value in seen was read before this generation
-	seen       map[secretID]fingerprint
-	nameBytes  int // total length of the names that were read
+	src              Source
+	secretGeneration uint64 // no value in seen was read before this generation
+	seen             map[secretID]fingerprint
+	nameBytes        int // total length of the names that were read
 }
 
 type secretID struct{ namespace, name string }
@@ -45,10 +45,10 @@ func readRecordOf(vm *js.VM, src Source) *readRecord {
 	}).(*readRecord)
 }
 
-// read returns a secret and records it.
-func (r *readRecord) read(ctx context.Context, id secretID) (value string, found bool, err error) {
+// readAndRecord returns a secret and records it.
+func (r *readRecord) readAndRecord(ctx context.Context, id secretID) (value string, found bool, err error) {
 	if r.nameBytes == 0 {
-		r.generation, _ = r.src.SecretGeneration(ctx) // after an error it is 0, so isUpToDate compares the values
+		r.secretGeneration, _ = r.src.SecretGeneration(ctx) // after an error it is 0, so isUpToDate compares the values
 	}
 
 	value, found, err = r.src.Secret(ctx, id.namespace, id.name)
@@ -73,7 +73,7 @@ func (r *readRecord) isUpToDate(ctx context.Context) bool {
 	switch {
 	case err != nil:
 		return false
-	case generation == r.generation:
+	case generation == r.secretGeneration:
 		return true
 	case r.nameBytes > maxNameBytes:
 		return false
@@ -86,6 +86,6 @@ func (r *readRecord) isUpToDate(ctx context.Context) bool {
 		}
 	}
 
-	r.generation = generation
+	r.secretGeneration = generation
 	return true
 }

@@ -65,7 +65,7 @@ func getSecret(vm *js.VM, src Source, observe Observer, name goja.Value) goja.Va
 	var err error
 	record := readRecordOf(vm, src)
 	id := secretID{namespace, name.String()}
-	vm.Blocking(func() { value, ok, err = record.read(ctx, id) })
+	vm.Blocking(func() { value, ok, err = record.readAndRecord(ctx, id) })
 	if observe != nil {
 		observe(vm, namespace, id.name, ok)
 	}

@@ -53,11 +53,11 @@ func (a *arguments) object(i int, expected string) properties {
 }
 
 // options returns argument i, an optional object. name is the only option that it is expected to have.
-func (a *arguments) options(i int, name string) properties {
+func (a *arguments) options(i int, knownOption string) properties {
 	if native.Missing(a.call.Argument(i)) {
 		return properties{a, nil}
 	}
-	return a.object(i, "{ option: value }").warnUnlessOnly(name)
+	return a.object(i, "{ option: value }").warnOfUnknownProperties(knownOption)
 }
 
 // properties reads the properties of an object argument. If obj is nil, every property is treated as missing.
@@ -66,13 +66,13 @@ type properties struct {
 	obj *goja.Object
 }
 
-// warnUnlessOnly logs a warning if the object has a property other than the given ones. Metadata is allowed too, so
-// that a script can write back what it has read.
-func (p properties) warnUnlessOnly(names ...string) properties {
+// warnOfUnknownProperties logs a warning if the object has a property other than the given ones. Metadata is allowed
+// too, so that a script can write back what it has read.
+func (p properties) warnOfUnknownProperties(names ...string) properties {
 	for _, key := range p.obj.Keys() {
-		metadata := (key == "createdAt" || key == "updatedAt" || key == "version") &&
+		isMetadata := (key == "createdAt" || key == "updatedAt" || key == "version") &&
 			(p.get("createdAt") != nil || p.get("id") != nil)
-		if !metadata && !slices.Contains(names, key) {
+		if !isMetadata && !slices.Contains(names, key) {
 			// The message omits the key, because WarnOnce keeps every distinct message in memory.
 			js.WarnOnce(p.vm, p.what+": an unknown property is ignored: expected only "+strings.Join(names, ", "))
 			break

@@ -20,10 +20,10 @@ const maxChanges = 1000
 // stored document.
 func (m module) addDocument(a *arguments) goja.Value {
 	fields := a.object(0, "{ id, collection, data }")
-	c := fields.warnUnlessOnly("id", "collection", "namespace", "data", "expiresAt", "increment").parseWrite()
+	c := fields.warnOfUnknownProperties("id", "collection", "namespace", "data", "expiresAt", "increment").parseWrite()
 	c.If = a.options(1, "ifVersion").condition()
 
-	return write(a, func(ctx context.Context) (*resource.Document, error) {
+	return startWrite(a, func(ctx context.Context) (*resource.Document, error) {
 		docs, err := m.store.ChangeDocuments(ctx, []Change{c})
 		if err != nil {
 			return nil, err
@@ -53,7 +53,7 @@ func (m module) changeDocuments(a *arguments) goja.Value {
 		return a.vm.Runtime().NewArray()
 	}
 
-	return write(a, func(ctx context.Context) ([]*resource.Document, error) {
+	return startWrite(a, func(ctx context.Context) ([]*resource.Document, error) {
 		return m.store.ChangeDocuments(ctx, changes)
 	}, func(vm *js.VM, docs []*resource.Document) goja.Value {
 		values := make([]any, len(docs))
@@ -76,7 +76,7 @@ func (a *arguments) parseChange(item goja.Value) (c Change) {
 		)
 	}
 
-	p := properties{a, obj}.warnUnlessOnly(
+	p := properties{a, obj}.warnOfUnknownProperties(
 		"id", "collection", "namespace", "data", "expiresAt", "increment", "delete", "ifVersion",
 	)
 	if p.get("delete") != nil && p.get("delete").ToBoolean() {

@@ -52,7 +52,7 @@ func (m module) getDocument(a *arguments) goja.Value {
 
 	var doc *resource.Document
 	var ok bool
-	a.read(func(ctx context.Context) (err error) {
+	a.readFromStore(func(ctx context.Context) (err error) {
 		doc, ok, err = m.store.Document(ctx, a.namespace, key)
 		return err
 	})
@@ -65,7 +65,7 @@ func (m module) getDocument(a *arguments) goja.Value {
 
 // getDocuments implements getDocuments({collection, limit, offset, namespace}), which resolves to an array.
 func (m module) getDocuments(a *arguments) goja.Value {
-	q := a.object(0, "{ collection, limit, offset }").warnUnlessOnly("collection", "namespace", "limit", "offset")
+	q := a.object(0, "{ collection, limit, offset }").warnOfUnknownProperties("collection", "namespace", "limit", "offset")
 	page := Page{
 		Collection: q.required("collection"),
 		Namespace:  q.text("namespace", a.namespace),
@@ -75,7 +75,7 @@ func (m module) getDocuments(a *arguments) goja.Value {
 	}
 
 	var docs []*resource.Document
-	a.read(func(ctx context.Context) (err error) {
+	a.readFromStore(func(ctx context.Context) (err error) {
 		docs, err = m.store.Documents(ctx, a.namespace, page)
 		return err
 	})
@@ -89,10 +89,10 @@ func (m module) getDocuments(a *arguments) goja.Value {
 
 // deleteDocument implements deleteDocument({id, collection}, {ifVersion}), which resolves to its first argument.
 func (m module) deleteDocument(a *arguments) goja.Value {
-	o := a.object(0, "{ id, collection }").warnUnlessOnly("id", "collection", "namespace", "data", "expiresAt")
+	o := a.object(0, "{ id, collection }").warnOfUnknownProperties("id", "collection", "namespace", "data", "expiresAt")
 	key := o.key(a.namespace)
 	cond := a.options(1, "ifVersion").condition()
-	return write(a, func(ctx context.Context) (struct{}, error) {
+	return startWrite(a, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.store.DeleteDocument(ctx, key, cond)
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })
 }
@@ -102,7 +102,7 @@ func (m module) getCollection(a *arguments) goja.Value {
 	name := a.stringArg(0, "name of a collection")
 	namespace := a.options(1, "namespace").text("namespace", a.namespace)
 	var c *resource.Collection
-	a.read(func(ctx context.Context) (err error) {
+	a.readFromStore(func(ctx context.Context) (err error) {
 		c, err = m.store.Collection(ctx, a.namespace, namespace, name)
 		return err
 	})
@@ -113,13 +113,13 @@ func (m module) getCollection(a *arguments) goja.Value {
 // collection.
 func (m module) addCollection(a *arguments) goja.Value {
 	o := a.object(0, "{ name, schema, visibility }").
-		warnUnlessOnly("name", "namespace", "schema", "type", "visibility", "tags")
+		warnOfUnknownProperties("name", "namespace", "schema", "type", "visibility", "tags")
 	o.checkNamespace(a.namespace)
 	c := &resource.Collection{
 		Namespace: a.namespace, Name: o.required("name"), Schema: o.json("schema"),
 		Type: o.text("type", ""), Visibility: o.text("visibility", ""), Tags: o.texts("tags"),
 	}
-	return write(a, func(ctx context.Context) (*resource.Collection, error) {
+	return startWrite(a, func(ctx context.Context) (*resource.Collection, error) {
 		return m.store.PutCollection(ctx, c)
 	}, collectionObject)
 }
@@ -129,13 +129,13 @@ func (m module) deleteCollection(a *arguments) goja.Value {
 	o := a.object(0, "{ name }")
 	o.checkNamespace(a.namespace)
 	name := o.required("name")
-	return write(a, func(ctx context.Context) (struct{}, error) {
+	return startWrite(a, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.store.DeleteCollection(ctx, a.namespace, name)
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })
 }
 
-// read reads from the store on this goroutine, without charging the time to the CPU limit.
-func (a *arguments) read(fn func(context.Context) error) {
+// readFromStore reads from the store on this goroutine, without charging the time to the CPU limit.
+func (a *arguments) readFromStore(fn func(context.Context) error) {
 	ctx := a.vm.Context()
 	var err error
 	a.vm.Blocking(func() { err = fn(ctx) })
@@ -144,8 +144,8 @@ func (a *arguments) read(fn func(context.Context) error) {
 	}
 }
 
-// write runs work on a new goroutine, and returns a promise of the result.
-func write[T any](a *arguments, work func(context.Context) (T, error), convert func(*js.VM, T) goja.Value) goja.Value {
+// startWrite runs work on a new goroutine, and returns a promise of the result.
+func startWrite[T any](a *arguments, work func(context.Context) (T, error), convert func(*js.VM, T) goja.Value) goja.Value {
 	return js.Async(a.vm, func(ctx context.Context) (T, error) {
 		v, err := work(ctx)
 		if err != nil {

@@ -39,7 +39,7 @@ func (c Caller) With(ctx context.Context) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
-func (c Caller) noteSharing(namespace string) {
+func (c Caller) noteSharedUse(namespace string) {
 	if c.Shares != nil {
 		c.Shares(namespace)
 	}
@@ -54,7 +54,7 @@ type access struct {
 	module module
 	shared bool // the script has passed the option shared
 
-	provided bool // the call writes a provided value, or may read one
+	providedValue bool // the call writes a provided value, or may read one
 }
 
 // TableScope is the scope of a hook, which knows the routing table of its request. Package hook implements it. In other
@@ -78,18 +78,18 @@ func (c *Cache) accessOf(vm *js.VM, shared bool) *access {
 	}
 }
 
-// resolve returns k in the caller's generation. Unless that is the live one, it also returns the change that separates
-// the two. a.mu must be held.
-func (a *access) resolve(k key) (key, Change) {
+// keyInOwnGeneration returns k in the caller's generation. Unless that is the live one, it also returns the change that
+// separates the two. a.mu must be held.
+func (a *access) keyInOwnGeneration(k key) (key, Change) {
 	if a.shared {
 		return k.live(), nil
 	}
 
 	// A request that began before an undo of its module keeps to a generation of its own.
 	if table := a.caller.Table; table != 0 && table < a.lastUndo {
-		undone := func(key resource.Key) bool { return a.undone[key] > table }
-		if a.affectsModule(undone, k.namespace, a.module) {
-			return k.in(generation{undone: table, canary: a.caller.Canary}), undone
+		undoneSinceStart := func(key resource.Key) bool { return a.undone[key] > table }
+		if a.affectsModule(undoneSinceStart, k.namespace, a.module) {
+			return k.in(generation{undoneTable: table, canary: a.caller.Canary}), undoneSinceStart
 		}
 	}
 
@@ -99,16 +99,16 @@ func (a *access) resolve(k key) (key, Change) {
 	return k.live(), nil
 }
 
-func (a *access) locate(k key) key {
+func (a *access) currentKey(k key) key {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	k, _ = a.resolve(k)
+	k, _ = a.keyInOwnGeneration(k)
 	return k
 }
 
-// writesForAll reports whether the caller's writes also invalidate a canary's copy of k. They do if no other version
-// of the caller's module maintains that copy.
-func (a *access) writesForAll(k key) bool {
+// invalidatesCanaryCopy reports whether the caller's writes also invalidate a canary's copy of k. They do if no other
+// version of the caller's module maintains that copy.
+func (a *access) invalidatesCanaryCopy(k key) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.derivesFromCanary(k) {
@@ -123,7 +123,7 @@ func (a *access) get(k key) []byte {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	k, changes := a.resolve(k)
+	k, changes := a.keyInOwnGeneration(k)
 	if e, ok := a.lookup(k); ok {
 		return e.value
 	}
@@ -134,8 +134,8 @@ func (a *access) get(k key) []byte {
 
 	// A canary runs no scheduled jobs, so it could not compute their values itself.
 	e, ok := a.lookup(k.live())
-	inherited := e.scheduled || (e.provided && a.provided)
-	if ok && (inherited || !a.ownsEntry(changes, k, e)) {
+	inherited := e.scheduled || (e.provided && a.providedValue)
+	if ok && (inherited || !a.isOwnedByChange(changes, k, e)) {
 		return e.value
 	}
 	return nil
@@ -174,7 +174,7 @@ func (a *access) derivesFromCanary(k key) bool {
 		return false
 	}
 	_, exists := a.lookup(k.live())
-	return !exists && !a.shared && !a.provided
+	return !exists && !a.shared && !a.providedValue
 }
 
 // set stores a value in the caller's generation. The entry also lists the other modules that have written the key.
@@ -185,12 +185,12 @@ func (a *access) set(k key, value []byte, expires time.Time) {
 		writers:   []module{a.module},
 		shared:    a.shared,
 		scheduled: a.caller.Scheduled,
-		provided:  a.provided,
+		provided:  a.providedValue,
 	}
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	k, _ = a.resolve(k)
+	k, _ = a.keyInOwnGeneration(k)
 	if k == k.live() && a.derivesFromCanary(k) {
 		k = k.in(generation{canary: a.caller.Canary})
 	}

@@ -23,10 +23,10 @@ const (
 // Cache is an LRU cache of JSON values, limited to 64 MiB across all namespaces. It has no goroutine: an expired entry
 // uses space until it is looked up or evicted.
 type Cache struct {
-	mu      sync.Mutex
-	entries *simplelru.LRU[key, entry]
-	size    int
-	live    *Cache // if set, this Cache has no entries of its own and only reads from live; see Replayed
+	mu       sync.Mutex
+	entries  *simplelru.LRU[key, entry]
+	size     int
+	replayOf *Cache // if set, this Cache has no entries of its own and only reads from live; see Replayed
 
 	secrets map[resource.Key]map[string]bool // by module, the names of the secrets that it has read
 
@@ -61,8 +61,8 @@ type entry struct {
 	provided  bool      // see provided.go
 }
 
-// valid reports whether the entry has not expired.
-func (e entry) valid() bool { return e.expires.IsZero() || clock.Now().Before(e.expires) }
+// unexpired reports whether the entry has not expired.
+func (e entry) unexpired() bool { return e.expires.IsZero() || clock.Now().Before(e.expires) }
 
 func (k key) size(e entry) int { return len(k.namespace) + len(k.id) + len(e.value) + overhead }
 
@@ -78,7 +78,7 @@ func New() *Cache {
 func (c *Cache) peek(k key) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e, ok := c.entries.Peek(k); ok && e.valid() {
+	if e, ok := c.entries.Peek(k); ok && e.unexpired() {
 		return e.value
 	}
 	return nil
@@ -87,7 +87,7 @@ func (c *Cache) peek(k key) []byte {
 // lookup returns the entry for k, unless it is missing or expired. c.mu must be held.
 func (c *Cache) lookup(k key) (entry, bool) {
 	e, ok := c.entries.Get(k)
-	if ok && !e.valid() {
+	if ok && !e.unexpired() {
 		c.entries.Remove(k)
 		return entry{}, false
 	}
@@ -112,5 +112,5 @@ func (c *Cache) remove(k key) bool {
 	defer c.mu.Unlock()
 	e, ok := c.entries.Peek(k)
 	c.entries.Remove(k)
-	return ok && e.valid()
+	return ok && e.unexpired()
 }

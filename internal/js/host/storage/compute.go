@@ -46,13 +46,13 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	result := vm.Runtime().CreateObject(nil)
 	switch {
 	case isLeader:
-		l := &leader{vm: vm, call: vm.Context(), caller: caller, store: s, flight: f, ttl: ttl}
-		l.unwatch = context.AfterFunc(l.call, func() { s.flights().end(f, outcome{}, nil) })
+		l := &leader{vm: vm, callCtx: vm.Context(), caller: caller, store: s, flight: f, ttl: ttl}
+		l.unwatch = context.AfterFunc(l.callCtx, func() { s.flights().end(f, outcome{}, nil) })
 		native.Set(vm, result, "finish", vm.Runtime().ToValue(l.finish))
 		native.Set(vm, result, "fail", vm.Runtime().ToValue(l.fail))
 	case f != nil:
 		wait := func(ctx context.Context) (outcome, error) {
-			defer caller.noteSharing(k.namespace)
+			defer caller.noteSharedUse(k.namespace)
 			return f.wait(ctx)
 		}
 		native.Set(vm, result, "value", js.Async(vm, wait, func(vm *js.VM, o outcome) goja.Value {
@@ -75,7 +75,7 @@ func parseOutcome(vm *js.VM, value []byte) goja.Value {
 // leader is the caller that computes the value of a flight. It abandons the flight if its call ends first.
 type leader struct {
 	vm      *js.VM
-	call    context.Context
+	callCtx context.Context
 	unwatch func() bool
 	caller  Caller
 	store   store
@@ -87,7 +87,7 @@ type leader struct {
 func (l *leader) finish(call goja.FunctionCall) goja.Value {
 	vm := l.vm
 	ttl := l.ttl
-	data := encode(vm, getOrSet, call.Argument(0))
+	data := encodeValue(vm, getOrSet, call.Argument(0))
 	if fn, ok := goja.AssertFunction(ttl); ok {
 		ttl = native.Invoke(fn, goja.Undefined(), call.Argument(0))
 		if native.Missing(ttl) {
@@ -114,8 +114,8 @@ func (l *leader) fail(call goja.FunctionCall) goja.Value {
 // end ends the flight with o, or abandons it if the leader's call has been canceled.
 func (l *leader) end(o outcome, save func()) {
 	l.unwatch()
-	l.caller.noteSharing(l.flight.key.namespace)
-	if l.call.Err() != nil { // the outcome may be a consequence of the cancellation
+	l.caller.noteSharedUse(l.flight.key.namespace)
+	if l.callCtx.Err() != nil { // the outcome may be a consequence of the cancellation
 		o = outcome{}
 	}
 	l.store.flights().end(l.flight, o, save)

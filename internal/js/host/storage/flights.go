@@ -21,9 +21,9 @@ type flight struct {
 	outcome outcome
 }
 
-// leaderMoved reports whether the leader has left the generation of f, whose other callers then must not get its
-// outcome.
-func (f *flight) leaderMoved() bool { return f.leader.locate(f.key) != f.key }
+// leaderChangedGeneration reports whether the leader has left the generation of f, whose other callers then must not
+// get its outcome.
+func (f *flight) leaderChangedGeneration() bool { return f.leader.currentKey(f.key) != f.key }
 
 // outcome is how a flight has ended. It is zero if the flight was abandoned.
 type outcome struct {
@@ -43,7 +43,7 @@ func (fs *flights) join(s store, k key) (value []byte, f *flight, isLeader bool)
 	}
 
 	f = fs.running[k]
-	if f != nil && !f.leaderMoved() {
+	if f != nil && !f.leaderChangedGeneration() {
 		return nil, f, false
 	}
 
@@ -68,7 +68,7 @@ func (fs *flights) end(f *flight, o outcome, save func()) {
 			}
 		}
 
-		if !f.leaderMoved() {
+		if !f.leaderChangedGeneration() {
 			f.outcome = o
 		}
 		close(f.done)

@@ -14,8 +14,8 @@ import (
 // zero value is the live generation. Nothing reads any other once its last request has ended, so its values are
 // evicted in time.
 type generation struct {
-	undone uint64 // the table of a request that still runs an undone version, or 0
-	canary string // the ID of the canary, or ""
+	undoneTable uint64 // the table of a request that still runs an undone version, or 0
+	canary      string // the ID of the canary, or ""
 }
 
 // Change reports whether a canary or an undo changes a resource.
@@ -37,7 +37,7 @@ const maxSecrets = 256
 // NoteSecret records that the running module has read a secret. Later versions of the module inherit that record, as
 // they inherit its cached values. c may be nil.
 func (c *Cache) NoteSecret(vm *js.VM, namespace, name string, exists bool) {
-	if c == nil || c.live != nil {
+	if c == nil || c.replayOf != nil {
 		return
 	}
 
@@ -75,16 +75,16 @@ func (c *Cache) affectsModule(changes Change, namespace string, m module) bool {
 	return changes(moduleKey(namespace, m.name))
 }
 
-// ownsEntry reports whether a change owns a value: the value is not shared, and the change affects all modules that
-// wrote it. c.mu must be held.
-func (c *Cache) ownsEntry(changes Change, k key, e entry) bool {
+// isOwnedByChange reports whether a change owns a value: the value is not shared, and the change affects all modules
+// that wrote it. c.mu must be held.
+func (c *Cache) isOwnedByChange(changes Change, k key, e entry) bool {
 	isUnaffected := func(m module) bool { return !c.affectsModule(changes, k.namespace, m) }
 	return !e.shared && !slices.ContainsFunc(e.writers, isUnaffected)
 }
 
 // invalidateCopies removes the id of k from the other generations that are in use, and reports whether one had it.
 func (c *Cache) invalidateCopies(k key) (existed bool) {
-	if c.live != nil { // a replay has no effect
+	if c.replayOf != nil { // a replay has no effect
 		return false
 	}
 
@@ -127,7 +127,7 @@ func (c *Cache) PlanUndo(changed map[resource.Key]bool) map[string]int {
 	defer c.mu.Unlock()
 	counts := map[string]int{}
 	for k, e := range c.ownedBy(changed) {
-		if k == k.live() && e.valid() {
+		if k == k.live() && e.unexpired() {
 			counts[k.namespace+"/"+e.writers[0].name]++
 		}
 	}
@@ -139,7 +139,7 @@ func (c *Cache) ownedBy(changed map[resource.Key]bool) iter.Seq2[key, entry] {
 	changes := func(key resource.Key) bool { return changed[key] }
 	return func(yield func(key, entry) bool) {
 		for _, k := range c.entries.Keys() {
-			if e, _ := c.entries.Peek(k); c.ownsEntry(changes, k, e) && !yield(k, e) {
+			if e, _ := c.entries.Peek(k); c.isOwnedByChange(changes, k, e) && !yield(k, e) {
 				return
 			}
 		}
@@ -166,7 +166,7 @@ func (c *Cache) Promote(canary string, changed map[resource.Key]bool) {
 
 		e, _ := c.entries.Peek(k)
 		c.entries.Remove(k)
-		if old, ok := c.lookup(k.live()); !ok || c.ownsEntry(changes, k, old) {
+		if old, ok := c.lookup(k.live()); !ok || c.isOwnedByChange(changes, k, old) {
 			c.add(k.live(), e)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 // store is the interface through which scripts use the cache. [access] implements it for live requests, and [replay]
 // implements it for replayed requests.
 type store interface {
-	// locate returns k in the generation that the caller uses now.
-	locate(k key) key
+	// currentKey returns k in the generation that the caller uses now.
+	currentKey(k key) key
 	// get returns nil for a missing value. The caller must not modify the result.
 	get(k key) []byte
 	// set takes the zero time for a value that does not expire.
@@ -24,12 +24,12 @@ type store interface {
 
 // Replayed returns a view of c for rehearsals, which replay recorded requests to test a change. A replayed request sees
 // the values that the original request saw, and its writes never reach c.
-func (c *Cache) Replayed() *Cache { return &Cache{live: c} }
+func (c *Cache) Replayed() *Cache { return &Cache{replayOf: c} }
 
 // storeFor returns the store through which the running call must access k. If the request is being recorded for a
 // rehearsal, storeFor also saves the current value of k, so that replays of the request read the same value.
 func (a *access) storeFor(vm *js.VM, k key) store {
-	if a.live == nil {
+	if a.replayOf == nil {
 		if start, ok := vm.ContextValue(rehearsal.StartKey{}).(*rehearsal.Start); ok {
 			start.Saw(k, a.peek(k))
 		}
@@ -40,7 +40,7 @@ func (a *access) storeFor(vm *js.VM, k key) store {
 	if run == nil { // top-level module code runs outside any replay
 		run = rehearsal.NewRun(nil, new(rehearsal.Start))
 	}
-	return replay{live: a.live, run: run, written: &rehearsal.Local[replayWrites](run).Map}
+	return replay{live: a.replayOf, run: run, written: &rehearsal.Local[replayWrites](run).Map}
 }
 
 // replayWrites holds the cache writes of one replayed request. A nil value marks a removed key.
@@ -55,7 +55,7 @@ type replay struct {
 
 func (r replay) flights() *flights { return rehearsal.Local[flights](r.run) }
 
-func (r replay) locate(k key) key { return k }
+func (r replay) currentKey(k key) key { return k }
 
 func (r replay) get(k key) []byte {
 	if value, ok := r.written.Load(k); ok {

@@ -41,8 +41,8 @@ func (a *access) keyOf(vm *js.VM, what string, id goja.Value) key {
 	}
 
 	namespace := native.Namespace(vm, what)
-	a.caller.noteSharing(namespace)
-	return a.locate(key{namespace: namespace, id: name})
+	a.caller.noteSharedUse(namespace)
+	return a.currentKey(key{namespace: namespace, id: name})
 }
 
 // setCache implements setCache(id, value, {ttl, shared}), which stores a copy of the value as JSON.
@@ -50,22 +50,22 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	ttl, shared := readOptions(vm, "setCache", call.Argument(2))
 	a := c.accessOf(vm, shared)
 	k := a.keyOf(vm, "setCache", call.Argument(0))
-	a.provided = isProvided(vm, k, call.Argument(2))
+	a.providedValue = isProvided(vm, k, call.Argument(2))
 	duration := parseTTL(vm, "setCache", ttl)
-	data := encode(vm, "setCache", call.Argument(1))
+	data := encodeValue(vm, "setCache", call.Argument(1))
 
 	s := a.storeFor(vm, k)
 	s.flights().forget(k)
 	save(vm, s, k, data, duration)
 
-	if duration == 0 || a.writesForAll(k) {
+	if duration == 0 || a.invalidatesCanaryCopy(k) {
 		c.invalidateCopies(k)
 	}
 	return goja.Undefined()
 }
 
-// encode returns the JSON of v, and throws if that cannot be cached.
-func encode(vm *js.VM, what string, v goja.Value) []byte {
+// encodeValue returns the JSON of v, and throws if that cannot be cached.
+func encodeValue(vm *js.VM, what string, v goja.Value) []byte {
 	data := native.Rethrow(vm.Stringify(v))
 	if data == nil {
 		vm.ThrowType("%s: %s cannot be kept: it is not JSON", what, native.TypeName(v))
@@ -140,7 +140,7 @@ func describe(v goja.Value) string {
 func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a := c.accessOf(vm, false)
 	k := a.keyOf(vm, "getCache", call.Argument(0))
-	a.provided = true
+	a.providedValue = true
 	noteLookup(vm, k)
 	data := a.storeFor(vm, k).get(k)
 	if data == nil {
