@@ -47,7 +47,7 @@ func readRecordOf(vm *js.VM, src Source) *readRecord {
 
 // readAndRecord returns a secret and records it.
 func (r *readRecord) readAndRecord(ctx context.Context, id secretID) (value string, found bool, err error) {
-	if r.nameBytes == 0 {
+	if r.nameBytes == 0 { // the first read
 		r.secretGeneration, _ = r.src.SecretGeneration(ctx) // after an error it is 0, so isUpToDate compares the values
 	}
 
@@ -75,7 +75,7 @@ func (r *readRecord) isUpToDate(ctx context.Context) bool {
 		return false
 	case generation == r.secretGeneration:
 		return true
-	case r.nameBytes > maxNameBytes:
+	case r.nameBytes > maxNameBytes: // not every read was recorded
 		return false
 	}
 

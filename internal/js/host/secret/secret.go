@@ -1,5 +1,8 @@
 // Package secret implements the module "dgate/secret", which lets modules read the secrets of their namespace. It
 // neither writes nor caches secrets.
+//
+// secret.go has getSecret. reads.go has the pool discard a VM after a secret that it has read changes, so that no
+// module variable keeps the old value.
 package secret
 
 import (

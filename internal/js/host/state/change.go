@@ -119,7 +119,7 @@ func (p properties) increment() map[string]int64 {
 	var parsed map[string]*int64
 	invalid := json.Unmarshal(p.json("increment"), &parsed) != nil || len(parsed) == 0
 	increments := make(map[string]int64, len(parsed))
-	for name, n := range parsed {
+	for name, n := range parsed { // null is no integer
 		invalid = invalid || n == nil
 		if !invalid {
 			increments[name] = *n

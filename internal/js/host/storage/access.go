@@ -45,8 +45,11 @@ func (c Caller) noteSharedUse(namespace string) {
 	}
 }
 
-// access is the [store] for one call by a live request or job. It chooses the generation again when it reads or writes,
-// because an undo or the reading of a secret can come between the start of a computation and its result.
+// access is the [store] for one call by a live request or job.
+//
+// The cache keeps values in generations: the live one, one per canary, and one for requests that began before an undo
+// of their module. An access chooses the generation again when it reads or writes, because an undo or the reading of a
+// secret can come between the start of a computation and its result.
 type access struct {
 	*Cache
 	scope  any // the scope of the running script
@@ -54,7 +57,9 @@ type access struct {
 	module module
 	shared bool // the script has passed the option shared
 
-	providedValue bool // the call writes a provided value, or may read one
+	// providedValue is set if the call writes, or may read, a value that was stored without a lookup before it, such as
+	// a ban. See provided.go.
+	providedValue bool
 }
 
 // TableScope is the scope of a hook, which knows the routing table of its request. Package hook implements it. In other
@@ -99,6 +104,7 @@ func (a *access) keyInOwnGeneration(k key) (key, Change) {
 	return k.live(), nil
 }
 
+// currentKey returns k in the generation that the caller uses now.
 func (a *access) currentKey(k key) key {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -128,11 +134,12 @@ func (a *access) get(k key) []byte {
 		return e.value
 	}
 
-	if changes == nil {
+	if changes == nil { // k is in the live generation
 		return a.getFromCanary(k)
 	}
 
-	// A canary runs no scheduled jobs, so it could not compute their values itself.
+	// The caller's generation has no value. A canary runs no scheduled jobs, and a miss would not bring back a provided
+	// value, so both kinds are taken from the live generation.
 	e, ok := a.lookup(k.live())
 	inherited := e.scheduled || (e.provided && a.providedValue)
 	if ok && (inherited || !a.isOwnedByChange(changes, k, e)) {

@@ -58,7 +58,7 @@ type entry struct {
 	writers   []module  // the module that wrote this value, then those that wrote the values it replaced
 	shared    bool      // written with the option shared
 	scheduled bool      // whether a scheduled job has written it
-	provided  bool      // see provided.go
+	provided  bool      // stored without a lookup before it; see provided.go
 }
 
 // unexpired reports whether the entry has not expired.

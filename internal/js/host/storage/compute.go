@@ -47,6 +47,7 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	switch {
 	case isLeader:
 		l := &leader{vm: vm, callCtx: vm.Context(), caller: caller, store: s, flight: f, ttl: ttl}
+		// A flight is one computation, which other callers wait for. Abandon it if this call ends without a result.
 		l.unwatch = context.AfterFunc(l.callCtx, func() { s.flights().end(f, outcome{}, nil) })
 		native.Set(vm, result, "finish", vm.Runtime().ToValue(l.finish))
 		native.Set(vm, result, "fail", vm.Runtime().ToValue(l.fail))

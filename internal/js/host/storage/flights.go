@@ -21,8 +21,8 @@ type flight struct {
 	outcome outcome
 }
 
-// leaderChangedGeneration reports whether the leader has left the generation of f, whose other callers then must not
-// get its outcome.
+// leaderChangedGeneration reports whether the leader, the caller that computes the value, has left the generation of f,
+// as after an undo. The other callers then must not get its outcome.
 func (f *flight) leaderChangedGeneration() bool { return f.leader.currentKey(f.key) != f.key }
 
 // outcome is how a flight has ended. It is zero if the flight was abandoned.

@@ -92,6 +92,7 @@ func (c *Cache) invalidateCopies(k key) (existed bool) {
 	running := cmp.Or(c.canaries[k.namespace], c.canaries[""])
 	c.mu.Unlock()
 
+	// "" stands for the live generation.
 	for _, canary := range [...]string{"", running} {
 		if other := k.in(generation{canary: canary}); other != k {
 			c.computing.forget(other)

@@ -1,6 +1,14 @@
 // Package storage implements the module "dgate/storage": a cache for values that scripts compute or fetch. There is one
 // cache per process, shared by all VMs and partitioned by namespace. It is not replicated or persisted, and may evict
 // any entry at any time. Durable data belongs in "dgate/state".
+//
+// # Source files
+//
+//   - storage.go has getCache, setCache and deleteCache; cache.go has the size limits and eviction.
+//   - compute.go and flights.go have getOrSetCache, which computes a value once for concurrent requests.
+//   - access.go and provided.go keep a canary's values apart from the live ones.
+//   - generation.go drops values after an undo, and promotes those of a canary.
+//   - rehearsal.go keeps replayed requests from changing the cache.
 package storage
 
 import (
@@ -58,6 +66,7 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	s.flights().forget(k)
 	save(vm, s, k, data, duration)
 
+	// A ttl of zero removes the value, and so its copies in other generations too.
 	if duration == 0 || a.invalidatesCanaryCopy(k) {
 		c.invalidateCopies(k)
 	}
@@ -138,9 +147,9 @@ func describe(v goja.Value) string {
 
 // getCache implements getCache(id), which returns a copy of the value or null.
 func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
-	a := c.accessOf(vm, false)
+	a := c.accessOf(vm, false) // getCache has no option shared
 	k := a.keyOf(vm, "getCache", call.Argument(0))
-	a.providedValue = true
+	a.providedValue = true // a canary may read live values that it could not recompute
 	noteLookup(vm, k)
 	data := a.storeFor(vm, k).get(k)
 	if data == nil {
