@@ -17,12 +17,12 @@ func (l *Limiter) Backup(add func(record []byte) error) error {
 
 // Restore merges a record of [Limiter.Backup] into the counts of all nodes. Later counts and resets stay in effect.
 func (l *Limiter) Restore(record []byte) error {
-	defer l.publish()
+	defer l.saveAndResendAll()
 	return l.load(record)
 }
 
-// publish schedules all counts to be saved and sent to the other nodes.
-func (l *Limiter) publish() {
+// saveAndResendAll schedules all counts to be saved and sent to the other nodes.
+func (l *Limiter) saveAndResendAll() {
 	l.saveSoon()
 	l.resendAll()
 }

@@ -47,7 +47,7 @@ func (b *bundler) finish(err error) error {
 // unbundle calls handle with each message of a bundle.
 func unbundle(data []byte, handle func(message []byte) error) error {
 	for m := (reader{rest: data[headerSize:]}); len(m.rest) > 0; {
-		message := m.bytes(int(m.number(uint64(len(data)))))
+		message := m.bytes(int(m.numberAtMost(uint64(len(data)))))
 		if len(message) < headerSize || kind(message[0]) == kindBundle {
 			return errMessage
 		}

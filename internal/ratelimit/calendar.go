@@ -101,9 +101,9 @@ func (c *Calendar) dateAfter(now int64) int64 {
 	return time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Unix()
 }
 
-// locate returns the key of the current counter of a claim. For a calendar period it also returns the time left, and
-// when the period will have ended in every zone.
-func (r *Rule) locate(key Key, now int64) (_ Key, left time.Duration, expires int64) {
+// currentKey returns the key of the current counter of a claim. For a calendar period it also returns the time left,
+// and when the period will have ended in every zone.
+func (r *Rule) currentKey(key Key, now int64) (_ Key, left time.Duration, expires int64) {
 	if r.calendar == nil {
 		return key, 0, 0
 	}
@@ -111,15 +111,15 @@ func (r *Rule) locate(key Key, now int64) (_ Key, left time.Duration, expires in
 	wall := clock.Now()
 	p := r.calendar.periodAt(wall.Unix())
 	left = time.Unix(p.end, 0).Sub(wall)
-	expires = now + int64(time.Unix(p.date, 0).Sub(wall)+lastZone)
-	return key.dated(p.date), left, expires
+	expires = now + int64(time.Unix(p.date, 0).Sub(wall)+lastZoneDelay)
+	return key.withDate(p.date), left, expires
 }
 
-// lastZone is how long after midnight UTC a date has begun in every zone.
-const lastZone = 13 * time.Hour
+// lastZoneDelay is how long after midnight UTC a date has begun in every zone.
+const lastZoneDelay = 13 * time.Hour
 
-// dated returns the key of the counter for the period that ends at a date.
-func (k Key) dated(date int64) Key {
+// withDate returns the key of the counter for the period that ends at a date.
+func (k Key) withDate(date int64) Key {
 	binary.LittleEndian.PutUint64(k[8:], binary.LittleEndian.Uint64(k[8:])^uint64(date)) //nolint:gosec // any bits
 	return k
 }

@@ -16,7 +16,7 @@ func keepsTotals(node uint64) bool { return node>>randomIDBits == totalsMark }
 func (l *Limiter) CarryIfDue(carry func()) {
 	l.totals.carrying.Lock()
 	defer l.totals.carrying.Unlock()
-	if l.totals.uncarried.Swap(false) {
+	if l.totals.carryDue.Swap(false) {
 		carry()
 	}
 }
@@ -37,7 +37,7 @@ func (l *Limiter) CarryModel(e Entry, month Period) {
 // carry copies the counts of older nodes from the counter of key to the total of e. amounts says what a count stands
 // for.
 func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Amounts) {
-	key = key.dated(p.date)
+	key = key.withDate(p.date)
 	s := l.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()

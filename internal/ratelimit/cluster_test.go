@@ -237,7 +237,7 @@ func FuzzHear(f *testing.F) {
 	f.Fuzz(func(t *testing.T, message []byte) {
 		l := New()
 		_ = l.Hear("a", message)
-		if d := l.Take(key, rule); d.Left < 0 || d.More > (maxDebt+1)*time.Hour {
+		if d := l.Take(key, rule); d.Left < 0 || d.More > (maxDebtWindows+1)*time.Hour {
 			t.Errorf("%+v", d)
 		}
 		_ = l.everything(func(message []byte) error { return New().Hear("a", message) })

@@ -12,21 +12,21 @@ type counter struct {
 	key          Key
 	older, newer *counter // its neighbors in the LRU list of its pool
 
-	partLength  int64 // the length of one part of the window
-	currentPart int64 // the number of the newest part
-	expires     int64 // when a calendar period expires; 0 for a sliding window
-	pace        int64 // how long it takes to refill the bucket by one
-	fullAt      int64 // when the bucket will be full again
-	resetAt     int64 // when it was last reset, or 0
-	own         tally
-	others      []otherTally
+	partLength     int64 // the length of one part of the window
+	currentPart    int64 // the number of the newest part
+	expires        int64 // when a calendar period expires; 0 for a sliding window
+	refillInterval int64 // how long it takes to refill the bucket by one
+	fullAt         int64 // when the bucket will be full again
+	resetAt        int64 // when it was last reset, or 0
+	own            tally
+	others         []otherTally
 
-	unsent   int64 // what this node has counted, less refunds, since its last update
-	queued   bool  // whether it is in [shard.unsentKeys]
-	exposed  bool  // whether a snapshot has included some of unsent
-	refunded bool  // whether other nodes may know of a count that was refunded
-	pool     Pool
-	excess   uint32 // the sum of [Claim.Excess] that is not deducted yet; neither saved nor shared
+	unsent           int64 // what this node has counted, less refunds, since its last update
+	queued           bool  // whether it is in [shard.unsentKeys]
+	unsentInSnapshot bool  // whether a snapshot has included some of unsent
+	refunded         bool  // whether other nodes may know of a count that was refunded
+	pool             Pool
+	roundingExcess   uint32 // the sum of [Claim.Excess] that is not deducted yet; neither saved nor shared
 }
 
 // otherTally is the [tally] of another process. A calendar period has one for each start of a node, and needs only
@@ -55,8 +55,8 @@ func (o *otherTally) expand() tally {
 	return t
 }
 
-// maxDebt is how many windows it can take to refill the bucket.
-const maxDebt = 16
+// maxDebtWindows is how many windows it can take to refill the bucket.
+const maxDebtWindows = 16
 
 func (c *counter) window() int64 { return c.partLength * windowParts }
 
@@ -121,17 +121,17 @@ func (c *counter) timeUntilAtMost(n uint64, also *tally, now int64) int64 {
 // never takes longer than the given number of windows to refill.
 func (c *counter) takeFromBucket(n, windows, now int64) {
 	maxDelay := windows * c.window()
-	n = min(max(n, -maxDelay/c.pace), maxDelay/c.pace)
-	c.fullAt = min(max(c.fullAt, now)+n*c.pace, max(c.fullAt, now+maxDelay))
+	n = min(max(n, -maxDelay/c.refillInterval), maxDelay/c.refillInterval)
+	c.fullAt = min(max(c.fullAt, now)+n*c.refillInterval, max(c.fullAt, now+maxDelay))
 }
 
-// setPace changes how quickly the bucket is refilled. A slower pace does not delay the time at which it is full,
-// because the requests that a higher limit has admitted are not a debt.
-func (c *counter) setPace(pace, now int64) {
-	if pace < c.pace && c.fullAt > now {
-		c.fullAt = now + int64(float64(c.fullAt-now)/float64(c.pace)*float64(pace))
+// setRefillInterval changes how quickly the bucket is refilled. A slower pace does not delay the time at which it is
+// full, because the requests that a higher limit has admitted are not a debt.
+func (c *counter) setRefillInterval(pace, now int64) {
+	if pace < c.refillInterval && c.fullAt > now {
+		c.fullAt = now + int64(float64(c.fullAt-now)/float64(c.refillInterval)*float64(pace))
 	}
-	c.pace = pace
+	c.refillInterval = pace
 }
 
 // isIdle reports whether the counter can be dropped without losing anything.
@@ -155,9 +155,9 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 
 	if claim.Mode == Charge {
 		// A cost is rounded up, so deduct one whenever the excess adds up to a whole unit.
-		c.excess += claim.Excess
-		if c.excess >= Million {
-			c.excess -= Million
+		c.roundingExcess += claim.Excess
+		if c.roundingExcess >= Million {
+			c.roundingExcess -= Million
 			cost--
 		}
 		return c.charge(cost, rule.pace)
@@ -167,8 +167,8 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 		cost = 0
 	} else if claim.Mode == Below {
 		cost = 1
-	} else if rule.pace < c.pace { // only an admission slows the pace, so that earlier requests keep theirs
-		c.setPace(rule.pace, now)
+	} else if rule.pace < c.refillInterval { // only an admission slows the pace, so that earlier requests keep theirs
+		c.setRefillInterval(rule.pace, now)
 	}
 
 	used := c.used() + also.sum
@@ -180,8 +180,8 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 		used += cost
 		d.Receipt = Receipt{key: c.key, part: c.currentPart, reset: c.resetAt, cost: uint32(cost)}
 		if usesBucket {
-			c.setPace(rule.pace, now)
-			c.takeFromBucket(int64(cost), maxDebt, now)
+			c.setRefillInterval(rule.pace, now)
+			c.takeFromBucket(int64(cost), maxDebtWindows, now)
 		}
 	}
 
@@ -220,7 +220,7 @@ func (c *counter) charge(cost uint64, pace int64) Decision {
 
 	c.own.total += cost
 	c.own.add(part, cost)
-	c.pace = pace
+	c.refillInterval = pace
 	//nolint:gosec // at most MaxLimit
 	return Decision{Pass: true, Receipt: Receipt{key: c.key, part: part, reset: c.resetAt, cost: uint32(cost)}}
 }
@@ -235,10 +235,10 @@ func (c *counter) refund(r Receipt, now int64) bool {
 
 	*c.own.slot(r.part) -= r.cost
 	c.own.sum -= uint64(r.cost)
-	c.takeFromBucket(-int64(r.cost), maxDebt, now)
+	c.takeFromBucket(-int64(r.cost), maxDebtWindows, now)
 
 	// Other nodes accept only a higher total, so it may shrink only if none has seen the count.
-	if c.unsent >= int64(r.cost) && !c.exposed {
+	if c.unsent >= int64(r.cost) && !c.unsentInSnapshot {
 		c.own.total -= uint64(r.cost) // format 2 takes any growth of the total for new requests
 	} else {
 		c.own.total++
@@ -260,7 +260,7 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now i
 		// Drop the empty tallies first, which may be of nodes that are gone.
 		c.others = slices.DeleteFunc(c.others, func(t otherTally) bool { return t.sum == 0 })
 		i = len(c.others)
-		c.others = append(withRoom(c.others), otherTally{node: from.node})
+		c.others = append(withRoomForOne(c.others), otherTally{node: from.node})
 		if c.expires == 0 {
 			c.others[i].inPart = new([keptParts]uint32)
 		}
@@ -289,8 +289,8 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now i
 		*known.inPart = received.inPart
 	}
 
-	if entry.pace < c.pace || c.unsent <= 0 {
-		c.setPace(entry.pace, now)
+	if entry.pace < c.refillInterval || c.unsent <= 0 {
+		c.setRefillInterval(entry.pace, now)
 	}
 
 	// Only recent requests are taken from the bucket. It may have been refilled since older ones, or they may have been
@@ -298,7 +298,7 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now i
 	switch {
 	case c.expires != 0:
 	case from.kind == kindUpdate:
-		c.takeFromBucket(entry.unsent, maxDebt, now)
+		c.takeFromBucket(entry.unsent, maxDebtWindows, now)
 	case from.kind == kindLegacy && !isFirst && at == now:
 		c.takeFromBucket(int64(min(growth, known.sum)), 1, now) //nolint:gosec // at most keptParts<<32
 	}

@@ -10,8 +10,8 @@ func (l *Limiter) SaveOften(done <-chan struct{}) {
 
 	var saved uint64
 	for {
-		if version := l.version(); version != saved {
-			saved = version
+		if countsVersion := l.version(); countsVersion != saved {
+			saved = countsVersion
 			l.saveSoon()
 		}
 		select {

@@ -221,7 +221,7 @@ func (l *Limiter) load(saved []byte) error {
 
 	savedAt := max(int64(binary.LittleEndian.Uint64(head)), 0) //nolint:gosec // any time will do
 	for len(m.rest) > 0 {
-		message := m.bytes(int(m.number(1 << 30))) //nolint:gosec // bounded
+		message := m.bytes(int(m.numberAtMost(1 << 30))) //nolint:gosec // bounded
 		if m.failed {
 			return errFile
 		}

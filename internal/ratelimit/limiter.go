@@ -90,11 +90,11 @@ func (l *Limiter) Decide(claim *Claim) Decision {
 	now := l.now()
 	var also tally
 	for _, key := range claim.Also {
-		key, _, _ = claim.Rule.locate(key, now)
+		key, _, _ = claim.Rule.currentKey(key, now)
 		l.addCounts(&also, key, now)
 	}
 
-	key, periodLeft, expires := claim.Rule.locate(claim.Key, now)
+	key, periodLeft, expires := claim.Rule.currentKey(claim.Key, now)
 	s := l.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,6 +172,6 @@ func (l *Limiter) mergeRemote(from *header, entry *counterEntry, at, skew int64)
 
 	c.mergeRemote(from, entry, min(at, now), skew, now)
 	if entry.expires != 0 && !keepsTotals(from.node) {
-		l.totals.uncarried.Store(true)
+		l.totals.carryDue.Store(true)
 	}
 }

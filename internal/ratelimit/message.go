@@ -56,7 +56,7 @@ func (c *counter) fitsLegacy() bool { return c.expires == 0 && c.resetAt == 0 }
 func (c *counter) appendTally(message []byte, t *tally) []byte {
 	message = append(message, c.key[:]...)
 	message = binary.AppendUvarint(message, uint64(c.partLength))
-	message = binary.AppendUvarint(message, uint64(c.pace))
+	message = binary.AppendUvarint(message, uint64(c.refillInterval))
 	message = binary.AppendUvarint(message, t.total)
 
 	// The oldest parts are left out if they are empty.
@@ -138,11 +138,11 @@ const maxTime = 1 << 62
 //nolint:gosec // all numbers are bounded
 func readCounterEntry(m *reader, k kind) (t counterEntry) {
 	copy(t.key[:], m.bytes(len(t.key)))
-	t.partLength = int64(m.number(uint64(MaxWindow)/windowParts + 1))
-	t.pace = int64(m.number(uint64(t.partLength) * windowParts))
-	t.total = m.number(1 << 63)
-	for age := range m.number(keptParts) {
-		t.countByAge[age] = uint32(m.number(1<<32 - 1))
+	t.partLength = int64(m.numberAtMost(uint64(MaxWindow)/windowParts + 1))
+	t.pace = int64(m.numberAtMost(uint64(t.partLength) * windowParts))
+	t.total = m.numberAtMost(1 << 63)
+	for age := range m.numberAtMost(keptParts) {
+		t.countByAge[age] = uint32(m.numberAtMost(1<<32 - 1))
 	}
 
 	m.failed = m.failed || t.partLength < int64(MinWindow)/windowParts || t.pace == 0
@@ -151,10 +151,10 @@ func readCounterEntry(m *reader, k kind) (t counterEntry) {
 		return t
 	}
 
-	t.pool = Pool(m.number(uint64(Short)))
-	t.expires = int64(m.number(maxTime))
-	t.resetAt = int64(m.number(maxTime))
-	zigzag := m.number(maxTime) // the encoding of binary.AppendVarint
+	t.pool = Pool(m.numberAtMost(uint64(Short)))
+	t.expires = int64(m.numberAtMost(maxTime))
+	t.resetAt = int64(m.numberAtMost(maxTime))
+	zigzag := m.numberAtMost(maxTime) // the encoding of binary.AppendVarint
 	t.unsent = int64(zigzag>>1) ^ -int64(zigzag&1)
 	return t
 }
@@ -169,9 +169,9 @@ func (p position) append(message []byte, limit Key) []byte {
 //nolint:gosec // all numbers are bounded
 func readPosition(m *reader) (limit Key, p position) {
 	copy(limit[:], m.bytes(len(limit)))
-	p.window = int64(m.number(uint64(MaxWindow)))
-	p.expires = int64(m.number(maxTime))
-	p.step = string(m.bytes(int(m.number(maxMessage))))
+	p.window = int64(m.numberAtMost(uint64(MaxWindow)))
+	p.expires = int64(m.numberAtMost(maxTime))
+	p.step = string(m.bytes(int(m.numberAtMost(maxMessage))))
 	return limit, p
 }
 
@@ -191,8 +191,8 @@ func (m *reader) bytes(n int) []byte {
 	return read
 }
 
-// number reads an unsigned varint, and fails if it is above limit.
-func (m *reader) number(limit uint64) uint64 {
+// numberAtMost reads an unsigned varint, and fails if it is above limit.
+func (m *reader) numberAtMost(limit uint64) uint64 {
 	n, size := binary.Uvarint(m.rest)
 	if m.failed || size <= 0 || n > limit {
 		m.failed = true

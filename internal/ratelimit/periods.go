@@ -26,7 +26,7 @@ func (c *Calendar) Period(at time.Time, previous bool) Period {
 
 // Used returns the count of all nodes for a key in the current or the previous period.
 func (l *Limiter) Used(key Key, p Period) int64 {
-	key = key.dated(p.date)
+	key = key.withDate(p.date)
 	s := l.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -40,7 +40,7 @@ func (l *Limiter) Used(key Key, p Period) int64 {
 // has ended. Files and messages do not have the unit, so it assumes the longest one that can begin on that date.
 func (c *counter) retention(now int64) time.Duration {
 	const day = 24 * time.Hour
-	switch date := clock.Now().Add(time.Duration(c.expires-now) - lastZone).Round(day).UTC(); {
+	switch date := clock.Now().Add(time.Duration(c.expires-now) - lastZoneDelay).Round(day).UTC(); {
 	case c.pool != Users:
 		return 0
 	case date.Day() == 1:

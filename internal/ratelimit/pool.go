@@ -141,7 +141,7 @@ func (s *shard) counter(key Key, length, expires int64, pool Pool, now int64) *c
 }
 
 func newCounter(key Key, length, expires, now int64) *counter {
-	c := &counter{key: key, partLength: length, expires: expires, pace: 1}
+	c := &counter{key: key, partLength: length, expires: expires, refillInterval: 1}
 	c.currentPart = c.partAt(now)
 	return c
 }

@@ -9,7 +9,7 @@ import "time"
 func (l *Limiter) Reset(claim *Claim) {
 	now := l.now()
 	for _, key := range append([]Key{claim.Key}, claim.Also...) {
-		key, _, expires := claim.Rule.locate(key, now)
+		key, _, expires := claim.Rule.currentKey(key, now)
 		s := l.shard(key)
 		s.mu.Lock()
 		c := s.counter(key, claim.Rule.partLength, expires, claim.Pool, now)

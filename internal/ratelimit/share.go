@@ -184,7 +184,7 @@ func (l *Limiter) encodeChanges(emit func(message []byte)) {
 					message = c.appendTally(message, &c.own)
 				}
 				c.queued = false
-				c.exposed = false
+				c.unsentInSnapshot = false
 				c.unsent = 0
 			}
 		}

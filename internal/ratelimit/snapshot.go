@@ -57,7 +57,7 @@ func (l *Limiter) snapshot(k kind, source uint64, selected func(*counter) bool, 
 			}
 			counted := c.own.sum > 0 || c.refunded
 			if (counted && wanted(l.id)) || c.resetAt != 0 { // any process may have made the reset
-				c.exposed = c.queued
+				c.unsentInSnapshot = c.queued
 				add(l.id, c, c.own)
 			}
 			for j := range c.others {

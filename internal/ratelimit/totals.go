@@ -96,8 +96,8 @@ type totals struct {
 	sealAt  atomic.Int64 // when to seal next, in Unix seconds
 
 	// See [Limiter.CarryIfDue].
-	uncarried atomic.Bool
-	carrying  sync.Mutex
+	carryDue atomic.Bool
+	carrying sync.Mutex
 }
 
 // totalShard has the totals of some accounts.
@@ -183,7 +183,7 @@ func (p *totalPart) prefers(incoming *totalPart) bool {
 func (t *total) part(id uint64) *totalPart {
 	i, found := slices.BinarySearchFunc(t.parts, id, func(p totalPart, id uint64) int { return cmp.Compare(p.id, id) })
 	if !found {
-		t.parts = slices.Insert(withRoom(t.parts), i, totalPart{id: id})
+		t.parts = slices.Insert(withRoomForOne(t.parts), i, totalPart{id: id})
 	}
 	return &t.parts[i]
 }
@@ -206,9 +206,9 @@ func (t *total) setTerms(part *totalPart, at int64, a allowance) bool {
 	return true
 }
 
-// withRoom makes room for one more element in a list that grows with the starts of nodes. Those lists can be most of
-// the heap, and append would leave up to half of each unused.
-func withRoom[T any](list []T) []T {
+// withRoomForOne makes room for one more element in a list that grows with the starts of nodes. Those lists can be most
+// of the heap, and append would leave up to half of each unused.
+func withRoomForOne[T any](list []T) []T {
 	if len(list) < cap(list) {
 		return list
 	}
@@ -224,7 +224,7 @@ func (k *totalKey) isExpired(now time.Time) bool {
 }
 
 func monthExpired(date int64, now time.Time) bool {
-	return now.Sub(time.Unix(date, 0).UTC().AddDate(0, keptMonths, 0)) >= lastZone
+	return now.Sub(time.Unix(date, 0).UTC().AddDate(0, keptMonths, 0)) >= lastZoneDelay
 }
 
 // isOld reports whether the period after that of the total has ended in every time zone.
@@ -236,7 +236,7 @@ func (k *totalKey) isOld(now time.Time) bool {
 	case "month":
 		next = MaxWindow
 	}
-	return now.Sub(time.Unix(k.date, 0)) >= next+lastZone
+	return now.Sub(time.Unix(k.date, 0)) >= next+lastZoneDelay
 }
 
 func (t *totals) shard(a Account) *totalShard {

@@ -96,14 +96,14 @@ func readPart(m *reader) (key totalKey, part totalPart) {
 	var zone string
 	part.allowance = new(allowance)
 	for _, text := range key.texts(&part.plan, &zone) {
-		*text = string(m.bytes(int(m.number(maxMessage))))
+		*text = string(m.bytes(int(m.numberAtMost(maxMessage))))
 	}
 
-	key.date = int64(m.number(maxTime))
-	part.at = int64(m.number(maxTime))
-	part.limit = int(m.number(MaxBudget))
+	key.date = int64(m.numberAtMost(maxTime))
+	part.at = int64(m.numberAtMost(maxTime))
+	part.limit = int(m.numberAtMost(MaxBudget))
 	for _, n := range part.fields() {
-		*n = int64(m.number(1 << 62))
+		*n = int64(m.numberAtMost(1 << 62))
 	}
 	m.failed = m.failed || !IsPeriod(key.Window)
 	if m.failed {

@@ -48,7 +48,7 @@ func (l *Limiter) SetMixed(mixed bool) {
 	u.mixed.Store(mixed)
 	u.mu.Unlock()
 
-	l.publish() // the legacy format leaves some things out
+	l.saveAndResendAll() // the legacy format leaves some things out
 }
 
 // LoadedLegacy reports whether [Limiter.Keep] has loaded counts that were saved by position.

@@ -148,7 +148,7 @@ func (t *translator) selectingValues(alternative any, property string) (values [
 
 	ref, ok := objectOf(alternative)["$ref"].(string)
 	name, _ := url.PathUnescape(ref)
-	name = pointerEscapes.Replace(name)
+	name = pointerUnescaper.Replace(name)
 	name = name[strings.LastIndexByte(name, '/')+1:]
 	if ok && (values == nil || slices.Contains(values, name)) {
 		return []string{name}

@@ -51,11 +51,11 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 	for key, texts := range fields {
 		normalized := request.BracketName(key)
 		name, _, _ := strings.Cut(normalized, "[")
-		member := key != name && s.properties[name] == nil && s.isMember(name) && !s.isMember(key)
+		extendsMember := key != name && s.properties[name] == nil && s.isExplodedMember(name) && !s.isExplodedMember(key)
 		if declaredAsSent := s.properties[key] != nil; declaredAsSent {
 			continue
 		}
-		unknown := s.properties[name] == nil && !member
+		unknown := s.properties[name] == nil && !extendsMember
 		alreadyChecked := key == normalized && s.styles[name].Style == "deepObject"
 		if unknown || alreadyChecked {
 			continue
@@ -65,7 +65,7 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 			regrouped = maps.Clone(fields)
 			styles = maps.Clone(s.styles)
 		}
-		if member {
+		if extendsMember {
 			normalized = name
 		} else {
 			styles[name] = serialization{Style: "deepObject", Explode: new(bool)}
@@ -79,13 +79,13 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 	if regrouped == nil {
 		return nil
 	}
-	deep := *s
-	deep.styles = styles
-	return deep.checkFields(regrouped)
+	withDeepObjects := *s
+	withDeepObjects.styles = styles
+	return withDeepObjects.checkFields(regrouped)
 }
 
-// isMember reports whether a field is a scalar or a list in an exploded object.
-func (s *partSchema) isMember(field string) bool {
+// isExplodedMember reports whether a field is a scalar or a list in an exploded object.
+func (s *partSchema) isExplodedMember(field string) bool {
 	for name, style := range s.styles {
 		if p := s.properties[name]; style.spreadsMembers(s.part) && slices.Contains(p.propertyNames(), field) {
 			return !p.property(field).isObject()

@@ -80,8 +80,8 @@ func cookiesOf(r *http.Request) map[string][]string {
 	return cookies
 }
 
-// pathOf returns the path parameters that the schema names.
-func (s *partSchema) pathOf(r *http.Request) map[string][]string {
+// pathParamsOf returns the path parameters that the schema names.
+func (s *partSchema) pathParamsOf(r *http.Request) map[string][]string {
 	params := map[string][]string{}
 	for _, names := range s.spellings {
 		for _, name := range names {

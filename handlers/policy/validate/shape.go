@@ -171,13 +171,13 @@ func resolveRef(root any, ref string) any {
 		if i, err := strconv.Atoi(token); err == nil && i >= 0 && i < len(listOf(root)) {
 			root = listOf(root)[i]
 		} else {
-			root = objectOf(root)[pointerEscapes.Replace(token)]
+			root = objectOf(root)[pointerUnescaper.Replace(token)]
 		}
 	}
 	return root
 }
 
-var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
+var pointerUnescaper = strings.NewReplacer("~1", "/", "~0", "~")
 
 func objectOf(value any) object {
 	members, _ := value.(object)

@@ -63,31 +63,31 @@ func (v *Validate) provisionStyles() error {
 		}
 
 		part, name, _ := strings.Cut(field, ".")
-		known := stylesByPart[part]
-		if known == nil {
+		allowedStyles := stylesByPart[part]
+		if allowedStyles == nil {
 			errs = append(
 				errs, errors.New(option+" must begin with query, headers, cookies, path or body, as in query.ids"),
 			)
 			continue
 		}
 
-		style.Style = cmp.Or(style.Style, known[0])
-		if !slices.Contains(known, style.Style) {
+		style.Style = cmp.Or(style.Style, allowedStyles[0])
+		if !slices.Contains(allowedStyles, style.Style) {
 			errs = append(
 				errs,
 				errors.New(
-					option+".style is not a style of the "+part+resource.Hint(style.Style, "the styles are", known),
+					option+".style is not a style of the "+part+resource.Hint(style.Style, "the styles are", allowedStyles),
 				),
 			)
 			continue
 		}
 
 		style.Explode = cmp.Or(style.Explode, new(style.Style == "form"))
-		used := false
+		isDeclared := false
 		for _, s := range parts[part] {
-			used = (s != nil && s.setStyle(name, style)) || used
+			isDeclared = (s != nil && s.setStyle(name, style)) || isDeclared
 		}
-		if !used {
+		if !isDeclared {
 			errs = append(
 				errs, errors.New(option+" names no property of "+strings.Replace(part, "body", "a form in content", 1)),
 			)

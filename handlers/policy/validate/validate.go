@@ -71,7 +71,7 @@ type Validate struct {
 	env                                 *policy.Env
 	body, query, headers, cookies, path *partSchema
 	content                             map[string]*partSchema // by lowercase media range; nil accepts a body unread
-	level                               int                    // the feature level that the options need
+	minFeatureLevel                     int                    // the feature level that the options need
 }
 
 // UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
@@ -85,13 +85,13 @@ func (v *Validate) UnmarshalJSON(data []byte) error {
 	var present struct{ Content, Cookies, Path, Styles, OpenAPI json.RawMessage }
 	_ = json.Unmarshal(data, &present) // it is an object
 	if len(present.Content)+len(present.Cookies)+len(present.Path)+len(present.Styles)+len(present.OpenAPI) > 0 {
-		v.level = state.LevelRoutes
+		v.minFeatureLevel = state.LevelRoutes
 	}
 
 	for _, style := range v.Styles {
 		var members map[string]json.RawMessage
 		if json.Unmarshal(style, &members) == nil && members["allow_reserved"] != nil {
-			v.level = state.LevelDeny
+			v.minFeatureLevel = state.LevelDeny
 		}
 	}
 	return nil
@@ -155,7 +155,7 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 	var violations []violation
 	status := http.StatusBadRequest
 	if v.path != nil {
-		violations = v.path.checkFields(v.path.pathOf(r))
+		violations = v.path.checkFields(v.path.pathParamsOf(r))
 	}
 	if v.query != nil {
 		violations = append(violations, v.query.checkEncoded(r.URL.RawQuery, "query")...)
@@ -204,7 +204,7 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (v *Validate) AdjustTraits(t *policy.Traits) {
 	t.CacheSafe = v.Headers == nil && v.Cookies == nil
-	t.Level = max(t.Level, v.level)
+	t.Level = max(t.Level, v.minFeatureLevel)
 }
 
 // UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:
@@ -231,7 +231,7 @@ func (v *Validate) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"optional_body": options.Flag(&v.OptionalBody),
 		"cookies":       options.JSON(d, &v.Cookies),
 		"openapi":       options.Flag(&v.OpenAPI),
-		"content":       func() error { return v.contentOption(d) },
+		"content":       func() error { return v.readContentOption(d) },
 		"styles": func() error {
 			var data json.RawMessage
 			if err := options.JSON(d, &data)(); err != nil {
@@ -245,8 +245,8 @@ func (v *Validate) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	}, "content")
 }
 
-// contentOption reads one line of the option content. Without a schema, the body passes unread.
-func (v *Validate) contentOption(d *caddyfile.Dispenser) error {
+// readContentOption reads one line of the option content. Without a schema, the body passes unread.
+func (v *Validate) readContentOption(d *caddyfile.Dispenser) error {
 	if !d.NextArg() {
 		return d.ArgErr()
 	}
