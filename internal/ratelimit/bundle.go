@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// bundler packs messages into bundles, where all nodes can read those. Without bundles, each process that has ever
-// counted would cost a round trip.
+// bundler packs several messages for another node into one, a bundle, if all nodes can read those. Without bundles,
+// each process that has ever counted would cost a round trip.
 type bundler struct {
-	level   int    // the cluster's feature level
+	level   int    // the cluster's feature level: what all its nodes support
 	size    int    // the size at which a bundle is sent
 	pending []byte // the bundle that is being filled
 	send    func(message []byte) error
@@ -22,7 +22,7 @@ func (l *Limiter) newBundler(cluster Cluster, send func(message []byte) error) *
 // add appends a message to the pending bundle, and sends that if it is full. A message that some nodes could not read
 // in a bundle is sent by itself.
 func (b *bundler) add(message []byte) error {
-	canBundle := b.level >= levelSums || (b.level >= levelBundles && kind(message[0]) == kindTotalParts)
+	canBundle := b.level >= levelSums || (b.level >= levelBundles && kind(message[0]) == kindTotalParts) // a message begins with its kind
 	if !canBundle {
 		return b.send(message)
 	}

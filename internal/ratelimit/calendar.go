@@ -101,8 +101,8 @@ func (c *Calendar) dateAfter(now int64) int64 {
 	return time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Unix()
 }
 
-// currentKey returns the key of the current counter of a claim. For a calendar period it also returns the time left,
-// and when the period will have ended in every zone.
+// currentKey returns the key of the counter in which a claim counts now. For a calendar period it also returns the time
+// left, and when the period will have ended in every zone.
 func (r *Rule) currentKey(key Key, now int64) (_ Key, left time.Duration, expires int64) {
 	if r.calendar == nil {
 		return key, 0, 0

@@ -47,7 +47,7 @@ func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Am
 	}
 
 	dst := totalKey{e.Namespace, e.Account, e.Item, p.date}
-	partTerms := terms{0, &allowance{e.Plan, e.Limit, e.Calendar}}
+	partTerms := terms{0, &allowance{e.Plan, e.Limit, e.Calendar}} // the plan and limit, without a time
 	for _, other := range c.others {
 		if !keepsTotals(other.node) && other.sum > 0 {
 			// After a reset, the node counts from zero again, so it needs another part.

@@ -15,18 +15,18 @@ type counter struct {
 	partLength     int64 // the length of one part of the window
 	currentPart    int64 // the number of the newest part
 	expires        int64 // when a calendar period expires; 0 for a sliding window
-	refillInterval int64 // how long it takes to refill the bucket by one
+	refillInterval int64 // how long it takes to refill the bucket by one token
 	fullAt         int64 // when the bucket will be full again
 	resetAt        int64 // when it was last reset, or 0
 	own            tally
 	others         []otherTally
 
-	unsent           int64 // what this node has counted, less refunds, since its last update
+	unsent           int64 // what this node has counted, less refunds, since its last update to the others
 	queued           bool  // whether it is in [shard.unsentKeys]
 	unsentInSnapshot bool  // whether a snapshot has included some of unsent
 	refunded         bool  // whether other nodes may know of a count that was refunded
 	pool             Pool
-	roundingExcess   uint32 // the sum of [Claim.Excess] that is not deducted yet; neither saved nor shared
+	roundingExcess   uint32 // by how many millionths charges were rounded up; neither saved nor shared
 }
 
 // otherTally is the [tally] of another process. A calendar period has one for each start of a node, and needs only
@@ -36,8 +36,8 @@ type otherTally struct {
 	inPart           *[keptParts]uint32
 }
 
-// countIn returns the count of a part. The sum of a calendar period fills one part after another, as in
-// [counter.charge].
+// countIn returns the count of a part of the window. A calendar period has only a sum, which is spread over the parts
+// by filling one after another, as in [counter.charge].
 func (o *otherTally) countIn(part int64) uint64 {
 	if o.inPart != nil {
 		return uint64(o.inPart[part%keptParts])
@@ -125,8 +125,8 @@ func (c *counter) takeFromBucket(n, windows, now int64) {
 	c.fullAt = min(max(c.fullAt, now)+n*c.refillInterval, max(c.fullAt, now+maxDelay))
 }
 
-// setRefillInterval changes how quickly the bucket is refilled. A slower pace does not delay the time at which it is
-// full, because the requests that a higher limit has admitted are not a debt.
+// setRefillInterval changes how quickly the bucket is refilled: pace is the time for one token. A slower pace does not
+// delay the time at which it is full, because the requests that a higher limit has admitted are not a debt.
 func (c *counter) setRefillInterval(pace, now int64) {
 	if pace < c.refillInterval && c.fullAt > now {
 		c.fullAt = now + int64(float64(c.fullAt-now)/float64(c.refillInterval)*float64(pace))
@@ -136,7 +136,7 @@ func (c *counter) setRefillInterval(pace, now int64) {
 
 // isIdle reports whether the counter can be dropped without losing anything.
 func (c *counter) isIdle(now int64) bool {
-	if c.expires != 0 {
+	if c.expires != 0 { // a calendar period
 		return now >= c.expires && now >= c.expires+int64(c.retention(now))
 	}
 	c.advance(now)
@@ -150,11 +150,11 @@ func (c *counter) isIdle(now int64) bool {
 func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, now int64) (d Decision) {
 	rule := &claim.Rule
 	cost := uint64(claim.Cost)
-	usesBucket := c.expires == 0 && (claim.Mode == Count || claim.Mode == Peek)
+	usesBucket := c.expires == 0 && (claim.Mode == Count || claim.Mode == Peek) // only sliding windows have a token bucket
 	c.advance(now)
 
 	if claim.Mode == Charge {
-		// A cost is rounded up, so deduct one whenever the excess adds up to a whole unit.
+		// A cost is rounded up, so deduct one whenever the rounding adds up to a whole unit.
 		c.roundingExcess += claim.Excess
 		if c.roundingExcess >= Million {
 			c.roundingExcess -= Million
@@ -164,9 +164,9 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 	}
 
 	if claim.Mode == Counted {
-		cost = 0
+		cost = 0 // an earlier step has counted the request
 	} else if claim.Mode == Below {
-		cost = 1
+		cost = 1 // it passes while anything is left
 	} else if rule.pace < c.refillInterval { // only an admission slows the pace, so that earlier requests keep theirs
 		c.setRefillInterval(rule.pace, now)
 	}
@@ -198,9 +198,9 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 		want = cost
 	}
 	switch {
-	case !d.Pass && cost > rule.burst:
+	case !d.Pass && cost > rule.burst: // more than the bucket can ever hold
 		d.More = Never
-	case c.expires != 0:
+	case c.expires != 0: // a calendar period
 		d.More = periodLeft
 	case want <= rule.limit:
 		d.More = time.Duration(c.timeUntilAtMost(rule.limit-want, also, now))
@@ -237,9 +237,10 @@ func (c *counter) refund(r Receipt, now int64) bool {
 	c.own.sum -= uint64(r.cost)
 	c.takeFromBucket(-int64(r.cost), maxDebtWindows, now)
 
-	// Other nodes accept only a higher total, so it may shrink only if none has seen the count.
+	// Other nodes accept only a higher total, so it may shrink only if none has seen the count. Otherwise it grows, so
+	// that they accept the lower counts of the parts.
 	if c.unsent >= int64(r.cost) && !c.unsentInSnapshot {
-		c.own.total -= uint64(r.cost) // format 2 takes any growth of the total for new requests
+		c.own.total -= uint64(r.cost) // older nodes take any growth of the total for new requests
 	} else {
 		c.own.total++
 		c.refunded = true
@@ -252,7 +253,7 @@ func (c *counter) refund(r Receipt, now int64) bool {
 func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now int64) {
 	c.advance(now)
 	if !c.mergeReset(entry.resetAt, now) {
-		return
+		return // the entry is from before the last reset
 	}
 
 	i := slices.IndexFunc(c.others, func(t otherTally) bool { return t.node == from.node })
@@ -277,6 +278,7 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now i
 	if c.expires != 0 {
 		skew = 0 // the parts of a calendar period do not stand for times
 	}
+	// Convert the ages of the counts to our own parts, and drop those that have left the window.
 	for age, n := range entry.countByAge {
 		if partsAgo := c.currentPart - c.partAt(at) + max(int64(age)-skew, 0); partsAgo <= windowParts {
 			received.add(c.currentPart-partsAgo, uint64(n))
@@ -296,10 +298,10 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now i
 	// Only recent requests are taken from the bucket. It may have been refilled since older ones, or they may have been
 	// admitted under a higher limit.
 	switch {
-	case c.expires != 0:
+	case c.expires != 0: // a calendar period has no bucket
 	case from.kind == kindUpdate:
 		c.takeFromBucket(entry.unsent, maxDebtWindows, now)
-	case from.kind == kindLegacy && !isFirst && at == now:
+	case from.kind == kindLegacy && !isFirst && at == now: // an older node sends only its total
 		c.takeFromBucket(int64(min(growth, known.sum)), 1, now) //nolint:gosec // at most keptParts<<32
 	}
 }

@@ -15,10 +15,15 @@
 //
 // The files are:
 //
-//   - limiter.go, rule.go, counter.go, pool.go and calendar.go: counting and deciding on one node
-//   - reserve.go, reset.go, owners.go and cost.go: reservations, resets, the owners of IDs, and costs
+//   - limiter.go, rule.go, counter.go and calendar.go: counting and deciding on one node
+//   - pool.go: which counters are evicted when there are too many
+//   - reserve.go and cost.go: reserving a budget for requests in progress, and costs
+//   - reset.go: resetting a consumer's quota
+//   - owners.go: which user owns an ID that a language model's provider has stored
 //   - share.go, sender.go, snapshot.go, message.go, bundle.go and handover.go: sending counts to other nodes
-//   - file.go, backup.go and drain.go: saving counts
+//   - file.go, backup.go and drain.go: keeping counts across restarts, in backups, and during a shutdown
 //   - totals*.go, usage.go, periods.go and unbilled.go: the usage totals and their reports
 //   - upgrade.go, carry.go and formernames.go: compatibility with older releases
+//
+// The policy rate-limit, with its options, keys and headers, is in handlers/policy/ratelimit.
 package ratelimit

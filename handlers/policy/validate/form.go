@@ -51,6 +51,7 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 	for key, texts := range fields {
 		normalized := request.BracketName(key)
 		name, _, _ := strings.Cut(normalized, "[")
+		// Such as b[] for the member b of an exploded object.
 		extendsMember := key != name && s.properties[name] == nil && s.isExplodedMember(name) && !s.isExplodedMember(key)
 		if declaredAsSent := s.properties[key] != nil; declaredAsSent {
 			continue
@@ -68,6 +69,7 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 		if extendsMember {
 			normalized = name
 		} else {
+			// Read a[b] as a part of the declared field a.
 			styles[name] = serialization{Style: "deepObject", Explode: new(bool)}
 		}
 		if key != normalized {
@@ -172,7 +174,7 @@ func (s *partSchema) isFile(name string) bool {
 		prop = s.properties[keys[0]]
 		for _, key := range keys[1:] {
 			if prop.allowsType("array") {
-				prop = prop.items()(0)
+				prop = prop.items()(0) // the shape of the first item
 			} else {
 				prop = prop.property(strings.TrimSuffix(key, "]"))
 			}
@@ -180,7 +182,7 @@ func (s *partSchema) isFile(name string) bool {
 	}
 
 	if prop.allowsType("array") {
-		prop = prop.items()(0)
+		prop = prop.items()(0) // the shape of the first item
 	}
 	return prop.isBinary || !slices.ContainsFunc(prop.nodes, func(node object) bool { return len(node) > 0 })
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 )
 
-// spellingsOf returns the property names of a schema, by their lowercase form.
+// spellingsOf returns the names that a schema gives to properties, in any keyword and subschema, by their lowercase
+// form.
 func spellingsOf(schema json.RawMessage) map[string][]string {
 	spellings := map[string][]string{}
 	add := func(names ...any) {

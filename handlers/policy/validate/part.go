@@ -15,13 +15,14 @@ import (
 type partSchema struct {
 	part       string // path, query, headers, cookies or body
 	schema     *resource.RequestSchema
-	shape      *shape
+	shape      *shape                   // the types to which fields are converted
 	properties map[string]*shape        // those that the schema declares
 	styles     map[string]serialization // by property, with their defaults filled in
 	spellings  map[string][]string      // the spellings of property names, by their lowercase form
 }
 
-// newPartSchema compiles the schema of an option. It returns nil if there is no schema.
+// newPartSchema compiles the schema of an option, which applies to the given part of a request. With openAPI, it first
+// translates it to plain JSON Schema. It returns nil if there is no schema.
 func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*partSchema, error) {
 	if len(schema) == 0 {
 		return nil, nil
@@ -115,7 +116,7 @@ func (s *partSchema) check(data []byte) []violation {
 // checkFields checks values that arrive as strings. Where alternatives allow both, a value such as 5 is a number first,
 // and a string if the number does not match.
 func (s *partSchema) checkFields(fields map[string][]string) []violation {
-	first := s.decode(fields, nil)
+	first := s.decode(fields, nil) // no field is preferred as a string
 	if first.violations != nil {
 		return first.violations
 	}

@@ -22,7 +22,8 @@ type shape struct {
 	isBinary      bool // the value is binary
 }
 
-// newShape returns the shape of a value to which some subschemas of root can apply.
+// newShape returns the shape of a value to which some subschemas of root can apply. It collects them with all that they
+// refer to or combine, and then the types that those allow.
 func newShape(root any, schemas ...any) *shape {
 	s := &shape{root: root}
 	seen := map[string]bool{}
@@ -57,6 +58,7 @@ func newShape(root any, schemas ...any) *shape {
 		if !s.hasFixedTypes {
 			s.types = append(s.types, typesOf(node)...)
 		}
+		// The type of a single starting schema is binding, whatever its subschemas allow.
 		onlyRoot := i == 0 && len(schemas) == 1
 		s.hasFixedTypes = s.hasFixedTypes || (onlyRoot && node["type"] != nil)
 	}
@@ -112,7 +114,8 @@ func (s *shape) requires(name string) bool {
 	})
 }
 
-// property returns the shape of a member of an object.
+// property returns the shape of a member of an object: by its declarations, or else by the schemas for undeclared
+// members.
 func (s *shape) property(name string) *shape {
 	var declared, others []any
 	for _, node := range s.nodes {

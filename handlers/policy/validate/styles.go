@@ -36,7 +36,8 @@ var stylesByPart = map[string][]string{
 
 var delimiters = map[string]string{"spaceDelimited": " ", "pipeDelimited": "|", "tabDelimited": "\t"}
 
-// provisionStyles hands the option styles to the schemas of its fields.
+// provisionStyles validates the option styles, fills in its defaults, and gives each style to the schemas that declare
+// its field. It reports all errors together.
 func (v *Validate) provisionStyles() error {
 	parts := map[string][]*partSchema{
 		"path": {v.path}, "headers": {v.headers}, "cookies": {v.cookies}, "query": {v.query},
@@ -71,7 +72,7 @@ func (v *Validate) provisionStyles() error {
 			continue
 		}
 
-		style.Style = cmp.Or(style.Style, allowedStyles[0])
+		style.Style = cmp.Or(style.Style, allowedStyles[0]) // the first is the default
 		if !slices.Contains(allowedStyles, style.Style) {
 			errs = append(
 				errs,
@@ -132,7 +133,7 @@ func (st serialization) stripStylePrefix(part, name, text string, isObject bool)
 	case st.Style == "matrix" && *st.Explode && isObject:
 		prefix = ";"
 		delimiter = ";"
-	case st.Style == "matrix" && text == ";"+name:
+	case st.Style == "matrix" && text == ";"+name: // an empty value has no equals sign
 		prefix = text
 	case st.Style == "matrix":
 		prefix = ";" + name + "="
@@ -140,7 +141,7 @@ func (st serialization) stripStylePrefix(part, name, text string, isObject bool)
 			delimiter = prefix
 		}
 	case st.spreadsMembers(part):
-		delimiter = ""
+		delimiter = "" // each item is a field of its own
 	}
 
 	rest, ok := strings.CutPrefix(text, prefix)

@@ -71,10 +71,11 @@ type Validate struct {
 	env                                 *policy.Env
 	body, query, headers, cookies, path *partSchema
 	content                             map[string]*partSchema // by lowercase media range; nil accepts a body unread
-	minFeatureLevel                     int                    // the feature level that the options need
+	minFeatureLevel                     int                    // what a node must support to load these options
 }
 
-// UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
+// UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields, and records the feature level that the
+// options need: what a node's version must support.
 func (v *Validate) UnmarshalJSON(data []byte) error {
 	type fields Validate
 	if err := resource.StrictJSON(data, (*fields)(v)); err != nil {
@@ -116,7 +117,7 @@ func (*Validate) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_validate", New: func() caddy.Module { return new(Validate) }}
 }
 
-// Provision implements [caddy.Provisioner].
+// Provision implements [caddy.Provisioner]. It compiles the schemas, and reports all their errors together.
 func (v *Validate) Provision(ctx caddy.Context) error {
 	v.env.LogWarnings(ctx, v)
 
@@ -139,7 +140,7 @@ func (v *Validate) Provision(ctx caddy.Context) error {
 	v.headers, errs[2] = newPartSchema("headers", "headers", v.Headers, v.OpenAPI)
 	v.cookies, errs[3] = newPartSchema("cookies", "cookies", v.Cookies, v.OpenAPI)
 	v.path, errs[4] = newPartSchema("path", "path", v.Path, v.OpenAPI)
-	if errs[0] == nil {
+	if errs[0] == nil { // content may refer to the schema of body
 		errs[5] = v.provisionContent()
 	}
 
@@ -150,7 +151,8 @@ func (v *Validate) Provision(ctx caddy.Context) error {
 	return v.provisionStyles()
 }
 
-// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+// ServeHTTP implements [caddyhttp.MiddlewareHandler]. It checks each part of the request that has a schema, and
+// responds with all violations if there are any.
 func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	var violations []violation
 	status := http.StatusBadRequest
@@ -161,7 +163,7 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 		violations = append(violations, v.query.checkEncoded(r.URL.RawQuery, "query")...)
 	}
 	if v.headers != nil {
-		request.StateOf(r).MarkPersonal()
+		request.StateOf(r).MarkPersonal() // the outcome depends on more than the URL, so caches must not share it
 		violations = append(violations, v.headers.checkFields(v.headers.headersOf(r))...)
 	}
 	if v.cookies != nil {
@@ -184,7 +186,7 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 
 	reqState := request.StateOf(r)
 	reqState.Reason = violations[0].Field + " " + violations[0].Problem
-	if reqState.Chain.FormatsErrors(r) {
+	if reqState.Chain.FormatsErrors(r) { // another step, such as llm, has its own format for errors
 		return policy.Reject(status, "%s", reqState.Reason)
 	}
 
