@@ -119,8 +119,8 @@ func (s *tokenStore) add(key cacheKey, token *verifiedToken) {
 // size estimates the memory of a cached token, rounding up. The length of its text is no measure: decoded JSON can be
 // fifty times as large.
 func (t *verifiedToken) size() int {
-	const entry = 512 // the struct, its dates, and the store's list element and map slot
-	return entry + sizeOf(t.keyID) + 32*len(t.registered.Audience) + sizeOf(t.claims)
+	const entryOverhead = 512 // the struct, its dates, and the store's list element and map slot
+	return entryOverhead + sizeOf(t.keyID) + 32*len(t.registered.Audience) + sizeOf(t.claims)
 }
 
 // sizeOf estimates the memory of a decoded JSON value.

@@ -104,7 +104,7 @@ func (s *Remote) find(ctx context.Context, id, algorithm string, accept func(key
 	}
 	defer s.fetching.Unlock()
 
-	s.refresh(ctx, found != nil)
+	s.refreshIfDue(ctx, found != nil)
 
 	s.mu.Lock()
 	renewed := !s.fetchedAt.Equal(fetchedAt)
@@ -169,9 +169,9 @@ func (s *Remote) signsForTenant(token *verifiedToken) bool {
 	})
 }
 
-// refresh fetches the keys, unless that was attempted recently, or the caller has found its key and another request has
-// renewed the set since. The caller holds s.fetching.
-func (s *Remote) refresh(ctx context.Context, hasKey bool) {
+// refreshIfDue fetches the keys, unless that was attempted recently, or the caller has found its key and another
+// request has renewed the set since. The caller holds s.fetching.
+func (s *Remote) refreshIfDue(ctx context.Context, hasKey bool) {
 	s.mu.Lock()
 	if time.Since(s.attemptedAt) < RetryInterval || (hasKey && time.Since(s.fetchedAt) < keysTTL) {
 		s.mu.Unlock()

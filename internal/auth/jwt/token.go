@@ -67,7 +67,7 @@ func (r *Rules) Verify(ctx context.Context, text string) (map[string]any, error)
 		}
 	}
 
-	if err := r.validate(token); err != nil {
+	if err := r.validateClaims(token); err != nil {
 		return nil, err
 	}
 	if !cached {
@@ -112,15 +112,15 @@ func (r *Rules) verifySignature(ctx context.Context, text string) (*verifiedToke
 		return nil, ErrSignature
 	}
 
-	if token.registered, err = registeredClaims(token.claims); err != nil {
+	if token.registered, err = parseRegisteredClaims(token.claims); err != nil {
 		return nil, err
 	}
 	NormalizeNumbers(token.claims)
 	return token, nil
 }
 
-// validate checks the claims of a token whose signature is verified.
-func (r *Rules) validate(token *verifiedToken) error {
+// validateClaims checks the claims of a token whose signature is verified.
+func (r *Rules) validateClaims(token *verifiedToken) error {
 	if err := CheckIssuer(token.claims, r.Issuer, r.Tenants); err != nil {
 		return err
 	}
