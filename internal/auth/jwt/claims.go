@@ -36,10 +36,11 @@ func NormalizeNumbers(value any) any {
 		switch {
 		case writtenAsInteger && magnitude > maxSafeInteger:
 			return string(v)
-		case writtenAsInteger, magnitude >= 1e21, magnitude > 0 && magnitude < 1e-6: // stays as it is
+		case writtenAsInteger, magnitude >= 1e21, magnitude > 0 && magnitude < 1e-6:
+		// An integer is normal already, and very large or very small numbers keep their exponent.
 		case magnitude <= maxSafeInteger:
 			return json.Number(strconv.FormatFloat(f, 'f', -1, 64))
-		default:
+		default: // too large for JavaScript, and written with a point or an exponent
 			if exact, ok := new(big.Rat).SetString(string(v)); ok && exact.IsInt() {
 				return exact.Num().String()
 			}
