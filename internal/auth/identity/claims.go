@@ -47,7 +47,8 @@ func (c Claims) Text(name string) string {
 	return ""
 }
 
-// Format formats a claim as a header value. Lists are joined with spaces, like scopes.
+// Format formats a claim as a header value. Lists are joined with spaces, like scopes. ok is false for an object, for
+// null, and for text with control characters.
 func Format(value any) (text string, ok bool) {
 	switch v := value.(type) {
 	case string:
@@ -90,7 +91,8 @@ func (c Claims) List(name string) []string {
 	})
 }
 
-// Members returns the items of a list claim, the keys of an object, or scopes, for the operator in of conditions.
+// Members returns a claim as a list, for the operator `in` of conditions: the items of a list, the keys of an object,
+// the words of a scope, or else its one value.
 func (c Claims) Members(name string) (items []string) {
 	claim := c.Lookup(name)
 	if text, ok := claim.(string); ok && (name == "scope" || name == "scp") {

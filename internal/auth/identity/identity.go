@@ -1,4 +1,5 @@
-// Package identity describes who has sent a request.
+// Package identity describes who has sent a request. identity.go has the user or consumer, claims.go reads the claims
+// of a token, and key.go has the key by which rate limits and usage tell clients apart.
 package identity
 
 import (
@@ -42,8 +43,9 @@ func OfUser(claims Claims) Identity {
 // OfConsumer returns the identity of the owner of a verified API key.
 func OfConsumer(c *Consumer) Identity { return Identity{Subject: c.Name, Consumer: c} }
 
-// Field returns the value for an entry of a service's identityHeaders, or "" if there is none. No claim can stand in
-// for the name of a consumer or of a key.
+// Field returns the value for an entry of a service's identityHeaders, or "" if there is none. Some names stand for the
+// subject or for fields of the consumer, and the others are claims. A claim never supplies "consumer" or "key", so that
+// a token cannot pose as an API key.
 func (who Identity) Field(name string) string {
 	var consumer Consumer
 	if who.Consumer != nil {

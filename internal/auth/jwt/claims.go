@@ -61,7 +61,7 @@ func decodeClaims(payload []byte) (claims map[string]any, _ error) {
 }
 
 // parseRegisteredClaims checks the types of the claims of RFC 7519, 4.1, and returns the audience and the times. Many
-// issuers send sub and jti as numbers; they are changed to strings.
+// issuers send sub and jti as numbers; it changes those to strings in claims.
 func parseRegisteredClaims(claims map[string]any) (registered jwt.Claims, _ error) {
 	for _, name := range [...]string{"iss", "sub", "jti"} {
 		switch v := NormalizeNumbers(claims[name]).(type) {

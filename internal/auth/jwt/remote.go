@@ -82,7 +82,8 @@ func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, err
 }
 
-// find implements [Keys]. Stale keys are used until a refresh succeeds.
+// find implements [Keys]. It fetches the keys if none matches or they are older than keysTTL. Old keys are used until a
+// refresh succeeds.
 func (s *Remote) find(ctx context.Context, id, algorithm string, accept func(key any) bool) (any, error) {
 	found, fetchedAt := s.findCached(id, algorithm, accept)
 	if run := rehearsal.Of(ctx); run != nil { // a rehearsal sends no requests
@@ -99,7 +100,7 @@ func (s *Remote) find(ctx context.Context, id, algorithm string, accept func(key
 		if !s.fetching.TryLock() {
 			return found, nil
 		}
-	default:
+	default: // no key matches, so wait for a fetch
 		s.fetching.Lock()
 	}
 	defer s.fetching.Unlock()

@@ -1,4 +1,7 @@
 // Package jwt verifies and signs JSON Web Tokens, for the policy jwt and for scripts.
+//
+// token.go verifies and signs, claims.go decodes the claims, and issuer.go checks issuers and Entra ID tenants. The
+// keys come from static.go (a secret or PEM) or remote.go (JWKS and discovery). cache.go remembers accepted tokens.
 package jwt
 
 import (
@@ -91,6 +94,7 @@ func (r *Rules) verifySignature(ctx context.Context, text string) (*verifiedToke
 		return nil, invalid("it is not a token signed with %s", Names(algorithms))
 	}
 
+	// A compact token has exactly one signature.
 	token := &verifiedToken{keyID: jws.Signatures[0].Header.KeyID, algorithm: jws.Signatures[0].Header.Algorithm}
 	if token.claims, err = decodeClaims(jws.UnsafePayloadWithoutVerification()); err != nil {
 		return nil, err
@@ -119,7 +123,7 @@ func (r *Rules) verifySignature(ctx context.Context, text string) (*verifiedToke
 	return token, nil
 }
 
-// validateClaims checks the claims of a token whose signature is verified.
+// validateClaims checks the issuer, tenant, times and audience of a token whose signature is verified.
 func (r *Rules) validateClaims(token *verifiedToken) error {
 	if err := CheckIssuer(token.claims, r.Issuer, r.Tenants); err != nil {
 		return err
