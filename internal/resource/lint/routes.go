@@ -35,7 +35,7 @@ var (
 )
 
 // Route returns the findings about a route by itself. reads returns what a condition reads.
-func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Findings {
+func Route(r *resource.Route, readsOf func(condition string) policyinfo.Reads) Findings {
 	var f Findings
 	f.addIf(!r.Proxies() && len(r.Modules) == 0 && r.Use == nil, noTarget, "service",
 		"it has neither a service nor modules, so its requests get 501")
@@ -50,20 +50,20 @@ func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Fin
 			"%s is not a standard method; did you mean %s?", method, intended)
 	}
 
-	reference := foreignReference.FindString(r.Rewrite)
-	f.addIf(reference != "", rewriteSyntax, "rewrite",
-		"rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", reference)
+	foreignRef := foreignReference.FindString(r.Rewrite)
+	f.addIf(foreignRef != "", rewriteSyntax, "rewrite",
+		"rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", foreignRef)
 
-	f.checkParameters(r, reads(r.When), "when", "when", "")
+	f.checkParameters(r, readsOf(r.When), "when", "when", "")
 	for field, step := range resource.ListedSteps(r) {
-		f.checkParameters(r, reads(step.When), field+".when", field, " in when")
+		f.checkParameters(r, readsOf(step.When), field+".when", field, " in when")
 
 		field += "." + step.Policy
-		options := policyinfo.TraitsOf(step.Policy, step.Options).Reads
+		optionReads := policyinfo.TraitsOf(step.Policy, step.Options).Reads
 		if step.Policy == "rate-limit" {
-			f.checkParameters(r, options, field+".by", field, " in by")
+			f.checkParameters(r, optionReads, field+".by", field, " in by")
 		} else if step.Policy != "" {
-			f.checkParameters(r, options, field, field, "")
+			f.checkParameters(r, optionReads, field, field, "")
 		}
 	}
 	return f.Of(r.Key())
@@ -73,9 +73,9 @@ func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Fin
 // message names the field with subject and where, such as "use[0]" and " in when".
 func (fs *Findings) checkParameters(r *resource.Route, reads policyinfo.Reads, field, subject, where string) {
 	for _, name := range reads.Params {
-		path := r.PathWithout(name)
-		fs.addIf(path != "", missingParameter, field,
-			"%s ignores {path.%s}%s, because path %s has no parameter {%[2]s}", subject, name, where, path)
+		pathWithoutParam := r.PathWithout(name)
+		fs.addIf(pathWithoutParam != "", missingParameter, field,
+			"%s ignores {path.%s}%s, because path %s has no parameter {%[2]s}", subject, name, where, pathWithoutParam)
 	}
 
 	for _, name := range []string{"dir", "file"} {
@@ -136,14 +136,14 @@ func pathProblem(pattern string) string {
 			rest = rest[resource.VariableLen(rest):]
 		}
 	}
-	skeleton := b.String()
+	withoutParams := b.String()
 
 	switch {
-	case strings.ContainsAny(skeleton, "?#"):
+	case strings.ContainsAny(withoutParams, "?#"):
 		return "matches no URL with that query or fragment, because only the path is compared"
-	case joinedPaths.MatchString(skeleton):
+	case joinedPaths.MatchString(withoutParams):
 		return "is a single pattern, not several; make each path an element of the list"
-	case urlpath.HasDots(skeleton):
+	case urlpath.HasDots(withoutParams):
 		return "matches nothing, because . and .. are resolved before matching"
 	case foreignModifier.MatchString(pattern):
 		return "matches exactly one segment in place of " + foreignModifier.FindString(pattern) +
@@ -151,11 +151,11 @@ func pathProblem(pattern string) string {
 	case foreignType.MatchString(pattern):
 		return "matches only the literal " + foreignType.FindStringSubmatch(pattern)[1] +
 			", because a regular expression follows the colon, as in {id:[0-9]+}"
-	case foreignRegexp.MatchString(skeleton):
+	case foreignRegexp.MatchString(withoutParams):
 		return "is not read as a regular expression; the rest of a path is written *, and a segment {id} or {id:[0-9]+}"
 	}
 
-	for segment := range strings.SplitSeq(skeleton, "/") {
+	for segment := range strings.SplitSeq(withoutParams, "/") {
 		if m := foreignParameter.FindStringSubmatch(segment); m != nil {
 			return fmt.Sprintf(
 				"matches only the literal %s; a parameter is written {%s}", segment, strings.Join(m[1:], ""),

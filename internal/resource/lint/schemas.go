@@ -69,12 +69,12 @@ var uppercaseLetter = regexp.MustCompile(`(^|[^\\])[A-Z]`)
 // Findings returns the warnings about the options.
 func (v Validate) Findings() (f Findings) {
 	known := slices.Concat(otherKeywords, numberKeywords, v.Nesting)
-	typed := map[string]bool{} // by path, whether the schema gives its value a type
+	hasTypeByPath := map[string]bool{} // by path, whether the schema gives its value a type
 	for _, s := range v.Schemas {
 		hasOwnType := slices.ContainsFunc(typeKeywords, func(k string) bool { return s.Keywords[k] != nil })
-		typed[s.Path] = hasOwnType || typed[alternativeSuffix.ReplaceAllString(s.Path, "")]
+		hasTypeByPath[s.Path] = hasOwnType || hasTypeByPath[alternativeSuffix.ReplaceAllString(s.Path, "")]
 		for keyword := range s.Keywords {
-			reason := v.whyIgnored(s, keyword, known, typed[s.Path])
+			reason := v.whyIgnored(s, keyword, known, hasTypeByPath[s.Path])
 			f.addIf(reason != "", ignoredKeyword, s.Path+"."+keyword, "ignores %s.%s: %s", s.Path, keyword, reason)
 		}
 

@@ -98,8 +98,8 @@ func Steps(steps []*Step, onRoute bool) (f Findings) {
 	for i, step := range steps {
 		step.repeated = step.Traits.Exclusive &&
 			slices.ContainsFunc(steps[:i], func(s *Step) bool { return s.Policy == step.Policy })
-		f = append(f, step.attribute(step.Policy, step.Advice)...)
-		f = append(f, step.attribute("when", stepConditionFindings(step, onRoute, mayBeAuthenticated))...)
+		f = append(f, step.attributeFindings(step.Policy, step.Advice)...)
+		f = append(f, step.attributeFindings("when", stepConditionFindings(step, onRoute, mayBeAuthenticated))...)
 
 		mayIdentify := step.Traits.Identifies || step.Traits.Guard == policyinfo.UnknownGuard
 		mayBeAuthenticated = mayBeAuthenticated || mayIdentify
@@ -108,17 +108,17 @@ func Steps(steps []*Step, onRoute bool) (f Findings) {
 	for _, order := range orderRules {
 		for i, first := range steps {
 			rest := steps[i+1:]
-			at := slices.IndexFunc(rest, func(later *Step) bool { return order.isWrong(first, later) })
-			if at >= 0 {
-				f = append(f, order.rule.At(first.Holder, first.Field, order.message, first.Name, rest[at].Name))
+			laterIndex := slices.IndexFunc(rest, func(later *Step) bool { return order.isWrong(first, later) })
+			if laterIndex >= 0 {
+				f = append(f, order.rule.At(first.Holder, first.Field, order.message, first.Name, rest[laterIndex].Name))
 			}
 		}
 	}
 	return f
 }
 
-// attribute turns findings about a member of the step into findings about the resource that lists it.
-func (s *Step) attribute(member string, findings Findings) Findings {
+// attributeFindings turns findings about a member of the step into findings about the resource that lists it.
+func (s *Step) attributeFindings(member string, findings Findings) Findings {
 	findings = findings.Under(s.Field+"."+member, s.Name+" ")
 	for i := range findings {
 		findings[i].Resource = Resource(s.Holder)

@@ -45,7 +45,7 @@ func CheckIgnore(entry string) error {
 	}
 
 	name, target, hasTarget := strings.Cut(entry, ":")
-	if _, known := docs[Rule(name)]; !known && !strings.HasPrefix(name, pluginPrefix) {
+	if _, isRule := docs[Rule(name)]; !isRule && !strings.HasPrefix(name, pluginPrefix) {
 		var names []string
 		for _, doc := range Docs() {
 			names = append(names, string(doc.Rule))

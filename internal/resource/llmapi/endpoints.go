@@ -23,8 +23,8 @@ const (
 	Stored                  // lists, reads, changes or deletes stored completions or responses
 )
 
-// postKinds has the kinds of POST requests, by the last segment of the path.
-var postKinds = map[string]Kind{
+// kindsOfPOSTRequests has the kinds of POST requests, by the last segment of the path.
+var kindsOfPOSTRequests = map[string]Kind{
 	"completions": Generates, "responses": Generates, "compact": Generates, "messages": Generates, "chat": Generates,
 	"generate": Generates, "interactions": Generates, "generations": Renders, "speech": Renders,
 	"edits": Renders, "variations": Renders, "transcriptions": Transcribes, "translations": Transcribes,
@@ -53,8 +53,8 @@ func KindOf(method, path string) Kind {
 	isRead := method == http.MethodGet || method == http.MethodHead
 	isStoredCollection := func(s string) bool { return s == "completions" || s == "responses" || s == "interactions" }
 	switch {
-	case method == http.MethodPost && postKinds[last] != Other:
-		return postKinds[last]
+	case method == http.MethodPost && kindsOfPOSTRequests[last] != Other:
+		return kindsOfPOSTRequests[last]
 	case isRead && last == "models":
 		return Models
 	case slices.ContainsFunc(segments, isStoredCollection):

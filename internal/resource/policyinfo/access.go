@@ -43,7 +43,7 @@ func (a Access) admitsNoMore(name string, before, after any) bool {
 		}
 		return implied
 	}
-	return covers(effective(before), effective(after))
+	return containsAll(effective(before), effective(after))
 }
 
 // Loosened returns the names of the options whose change may admit more clients. Options that are not an
@@ -67,7 +67,7 @@ func (a Access) Loosened(before, after string) (names []string) {
 		switch {
 		case slices.Contains(a.Neutral, name), reflect.DeepEqual(oldValue, newValue):
 		case slices.Contains(a.Allow, name) && a.admitsNoMore(name, oldValue, newValue):
-		case slices.Contains(a.Deny, name) && covers(asList(newValue), asList(oldValue)):
+		case slices.Contains(a.Deny, name) && containsAll(asList(newValue), asList(oldValue)):
 		default:
 			names = append(names, name)
 		}
@@ -103,7 +103,7 @@ func allowsNoMore(before, after any) bool {
 
 	oldList := asList(before)
 	newList := asList(after)
-	return len(oldList) == 0 || (len(newList) > 0 && covers(oldList, newList))
+	return len(oldList) == 0 || (len(newList) > 0 && containsAll(oldList, newList))
 }
 
 // asList treats a single value as a list of one, and nil as an empty list.
@@ -114,8 +114,8 @@ func asList(value any) []any {
 	return []any{value}
 }
 
-// covers reports whether each entry of inner is in outer, or is an address or a range within a range of outer.
-func covers(outer, inner []any) bool {
+// containsAll reports whether each entry of inner is in outer, or is an address or a range within a range of outer.
+func containsAll(outer, inner []any) bool {
 	inOuter := make(map[any]bool, len(outer))
 	for _, entry := range outer {
 		inOuter[entryKey(entry)] = true

@@ -65,8 +65,8 @@ var shorthands = []struct{ short, full string }{
 	{"err.", "http.error."},
 }
 
-// mayFollow reports whether Caddy accepts rest after a shorthand. Only a few take a name that has dots.
-func mayFollow(short, rest string) bool {
+// mayFollowShorthand reports whether Caddy accepts rest after a shorthand. Only a few take a name that has dots.
+func mayFollowShorthand(short, rest string) bool {
 	switch short {
 	case "re.", "rp.", "resp.", "err.":
 		return true
@@ -79,7 +79,7 @@ func mayFollow(short, rest string) bool {
 func FullName(written string) string {
 	name := strings.Trim(written, "{}")
 	for _, s := range shorthands {
-		if rest, ok := strings.CutPrefix(name, s.short); ok && mayFollow(s.short, rest) {
+		if rest, ok := strings.CutPrefix(name, s.short); ok && mayFollowShorthand(s.short, rest) {
 			name = s.full + rest
 			break
 		}
@@ -94,7 +94,7 @@ func FullName(written string) string {
 // Written returns a placeholder as messages show it: in braces, and as a shorthand if it has one.
 func Written(fullName string) string {
 	for _, s := range shorthands {
-		if rest, ok := strings.CutPrefix(fullName, s.full); ok && mayFollow(s.short, rest) {
+		if rest, ok := strings.CutPrefix(fullName, s.full); ok && mayFollowShorthand(s.short, rest) {
 			return "{" + s.short + rest + "}"
 		}
 	}
