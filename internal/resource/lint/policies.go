@@ -44,7 +44,7 @@ func (p IP) Findings() (f Findings) {
 				f.Add(allowedButDenied, "allow",
 					"rejects %s, because deny has %s and takes precedence: allow alone rejects all other addresses",
 					p.Allow[i], outer)
-				return f
+				return f // one warning is enough
 			}
 		}
 	}

@@ -34,7 +34,8 @@ var (
 		"Rename the parameter.")
 )
 
-// Route returns the findings about a route by itself. reads returns what a condition reads.
+// Route returns the findings about a route by itself: its paths, methods and rewrite, and the parameters that its
+// conditions and steps use. readsOf returns what a condition reads.
 func Route(r *resource.Route, readsOf func(condition string) policyinfo.Reads) Findings {
 	var f Findings
 	f.addIf(!r.Proxies() && len(r.Modules) == 0 && r.Use == nil, noTarget, "service",
@@ -50,10 +51,12 @@ func Route(r *resource.Route, readsOf func(condition string) policyinfo.Reads) F
 			"%s is not a standard method; did you mean %s?", method, intended)
 	}
 
+	// A foreign reference is one in the syntax of another gateway, such as $1.
 	foreignRef := foreignReference.FindString(r.Rewrite)
 	f.addIf(foreignRef != "", rewriteSyntax, "rewrite",
 		"rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", foreignRef)
 
+	// The last three arguments are the finding's field, and how its message names the place.
 	f.checkParameters(r, readsOf(r.When), "when", "when", "")
 	for field, step := range resource.ListedSteps(r) {
 		f.checkParameters(r, readsOf(step.When), field+".when", field, " in when")
@@ -158,7 +161,7 @@ func pathProblem(pattern string) string {
 	for segment := range strings.SplitSeq(withoutParams, "/") {
 		if m := foreignParameter.FindStringSubmatch(segment); m != nil {
 			return fmt.Sprintf(
-				"matches only the literal %s; a parameter is written {%s}", segment, strings.Join(m[1:], ""),
+				"matches only the literal %s; a parameter is written {%s}", segment, strings.Join(m[1:], ""), // only one of the groups has matched
 			)
 		}
 	}

@@ -69,9 +69,10 @@ var uppercaseLetter = regexp.MustCompile(`(^|[^\\])[A-Z]`)
 // Findings returns the warnings about the options.
 func (v Validate) Findings() (f Findings) {
 	known := slices.Concat(otherKeywords, numberKeywords, v.Nesting)
-	hasTypeByPath := map[string]bool{} // by path, whether the schema gives its value a type
+	hasTypeByPath := map[string]bool{}
 	for _, s := range v.Schemas {
 		hasOwnType := slices.ContainsFunc(typeKeywords, func(k string) bool { return s.Keywords[k] != nil })
+		// An alternative under allOf, anyOf or oneOf also has the type of its parent.
 		hasTypeByPath[s.Path] = hasOwnType || hasTypeByPath[alternativeSuffix.ReplaceAllString(s.Path, "")]
 		for keyword := range s.Keywords {
 			reason := v.whyIgnored(s, keyword, known, hasTypeByPath[s.Path])

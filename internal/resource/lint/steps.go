@@ -101,7 +101,7 @@ func Steps(steps []*Step, onRoute bool) (f Findings) {
 		f = append(f, step.attributeFindings(step.Policy, step.Advice)...)
 		f = append(f, step.attributeFindings("when", stepConditionFindings(step, onRoute, mayBeAuthenticated))...)
 
-		mayIdentify := step.Traits.Identifies || step.Traits.Guard == policyinfo.UnknownGuard
+		mayIdentify := step.Traits.Identifies || step.Traits.Guard == policyinfo.UnknownGuard // UnknownGuard: code that may authenticate
 		mayBeAuthenticated = mayBeAuthenticated || mayIdentify
 	}
 

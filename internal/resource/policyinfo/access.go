@@ -65,6 +65,8 @@ func (a Access) Loosened(before, after string) (names []string) {
 		oldValue := oldOptions[name]
 		newValue := newOptions[name]
 		switch {
+		// The first three cases are harmless: no effect, an allow list that did not grow, a deny list that did not
+		// shrink.
 		case slices.Contains(a.Neutral, name), reflect.DeepEqual(oldValue, newValue):
 		case slices.Contains(a.Allow, name) && a.admitsNoMore(name, oldValue, newValue):
 		case slices.Contains(a.Deny, name) && containsAll(asList(newValue), asList(oldValue)):
