@@ -34,7 +34,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 		return c.Runs() && (c.Record.Namespace == "" || selected(c.Record.Namespace))
 	})
 
-	classifier := traitCache{}
+	traits := traitCache{}
 	program := storedPrograms(func(modules []*resource.Module) (*js.Program, error) {
 		return g.Scripts.Engine.Compile(context.Background(), script.Sources(modules), g.Options().LimitsOf(modules[0]))
 	})
@@ -50,7 +50,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 				DenyByDefault: n.Resource.DenyByDefault,
 				StrictGuards:  n.Resource.StrictGuards,
 			})
-			report.Endpoints = append(report.Endpoints, classifier.audit(n, program)...)
+			report.Endpoints = append(report.Endpoints, traits.auditNamespace(n, program)...)
 		}
 	}
 
@@ -75,8 +75,8 @@ func hostsOf(d *resource.Domain) (hosts []string) {
 	return hosts
 }
 
-// audit returns the endpoints of the namespace, sorted by path.
-func (c traitCache) audit(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
+// auditNamespace returns the endpoints of the namespace, sorted by path.
+func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
 	var routes []*router.Route // a route with a split has one entry for each share
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
 		routes = append(routes, n.Routes[name].Ways()...)
@@ -84,13 +84,13 @@ func (c traitCache) audit(n *gateway.Namespace, program programOf) (endpoints []
 
 	guardedByService := map[string]string{} // the name of the first guarded route of each service
 	for _, route := range slices.Backward(routes) {
-		if route.Resource.Service != "" && len(c.admittingGuards(route)) > 0 {
+		if route.Resource.Service != "" && len(c.denyByDefaultGuards(route)) > 0 {
 			guardedByService[route.Resource.Service] = route.Resource.Name
 		}
 	}
 
 	avoidsGuard := func(route, other *router.Route) bool {
-		return route != other && !c.isClosed(other) &&
+		return route != other && !c.deniesAllRequests(other) &&
 			slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return !other.Enforces(g) })
 	}
 
@@ -111,7 +111,7 @@ func (c traitCache) audit(n *gateway.Namespace, program programOf) (endpoints []
 		}
 
 		endpoint.Access, endpoint.Caveat = c.accessInOrder(route, n.Resource, program)
-		findings := append(c.lateGuards(route, n.Resource, program), c.anonymousQuota(route, namesUser)...)
+		findings := append(c.lateGuardFindings(route, n.Resource, program), c.anonymousQuotaFindings(route, namesUser)...)
 		for _, f := range findings.Unique() {
 			endpoint.Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+f.Message, "; ")
 			weakensGuard := f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard
@@ -128,7 +128,7 @@ func (c traitCache) audit(n *gateway.Namespace, program programOf) (endpoints []
 				Name:    g.String(),
 				When:    g.When,
 				Unknown: !c.isCertainGuard(route, g),
-				Partial: g.Known && !c.admits(route, g),
+				Partial: g.Known && !c.countsForDenyByDefault(route, g),
 			})
 		}
 
@@ -186,29 +186,29 @@ func (c traitCache) accessInOrder(
 	route *router.Route, n *resource.Namespace, program programOf,
 ) (access, caveat string) {
 	steps := route.Steps
-	order := c.orderOf(route, n.StrictGuards, program)
+	order := c.stepOrderOf(route, n.StrictGuards, program)
 
 	precedes := func(i int, verb string) string {
-		return fmt.Sprintf("%s %s before %s", asGuard(route.Steps[i]), verb, asGuard(route.Steps[order.guard]))
+		return fmt.Sprintf("%s %s before %s", asGuard(route.Steps[i]), verb, asGuard(route.Steps[order.lastGuard]))
 	}
 
 	switch {
-	case order.withheld && order.public < 0:
-		return audit.Denied, precedes(order.responder, "responds") + ", which strictGuards turns into 403"
-	case order.responder >= 0:
-		steps = steps[:order.responder+1]
-		caveat = precedes(order.responder, "responds")
-	case order.early >= 0 && order.required >= 0:
-		caveat = precedes(order.early, "can respond") + "; set strictGuards on namespace " + n.Name
-	case order.early >= 0:
-		caveat = precedes(order.early, "can respond")
-	case order.public >= 0:
-		caveat = precedes(order.public, "is public, and can respond")
-	case slices.ContainsFunc(steps[:order.guard+1], func(step resource.Step) bool { return step.ServesRefused }):
-		caveat = "clients whom " + asGuard(steps[order.guard]).String() + " refuses can still get content"
+	case order.responderBlocked && order.firstPublic < 0:
+		return audit.Denied, precedes(order.alwaysResponds, "responds") + ", which strictGuards turns into 403"
+	case order.alwaysResponds >= 0:
+		steps = steps[:order.alwaysResponds+1]
+		caveat = precedes(order.alwaysResponds, "responds")
+	case order.mayRespond >= 0 && order.lastRequiredGuard >= 0:
+		caveat = precedes(order.mayRespond, "can respond") + "; set strictGuards on namespace " + n.Name
+	case order.mayRespond >= 0:
+		caveat = precedes(order.mayRespond, "can respond")
+	case order.firstPublic >= 0:
+		caveat = precedes(order.firstPublic, "is public, and can respond")
+	case slices.ContainsFunc(steps[:order.lastGuard+1], func(step resource.Step) bool { return step.ServesRefused }):
+		caveat = "clients whom " + asGuard(steps[order.lastGuard]).String() + " refuses can still get content"
 	}
 
-	if module := falseGuard(route, program); module != "" {
+	if module := guardModuleWithSkippedAuth(route, program); module != "" {
 		steps = slices.Clone(steps)
 		caveat = "no step runs the hook authenticate of module " + module
 		for i, step := range steps {
@@ -231,9 +231,9 @@ func (c traitCache) accessInOrder(
 // accessOf returns the value of [audit.Endpoint.Access] for a route, assuming that all its guards run.
 func (c traitCache) accessOf(route *router.Route) string {
 	switch {
-	case route.Guarded, c.exemptAddresses(route) != nil:
+	case route.Guarded, c.addressExemption(route) != nil:
 		return audit.Guarded
-	case len(c.admittingGuards(route)) > 0:
+	case len(c.denyByDefaultGuards(route)) > 0:
 		return audit.Conditional
 	case slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return !g.Known }):
 		return audit.Unknown

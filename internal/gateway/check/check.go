@@ -23,14 +23,14 @@ var checks = []func(*checker){
 	(*checker).compileModules,
 	(*checker).newSecretWarnings,
 	(*checker).compileScheduled,
-	(*checker).compileShared,
+	(*checker).compileSharedModuleSteps,
 	(*checker).compileRoutes,
-	(*checker).ownWarnings,
+	(*checker).perResourceWarnings,
 	(*checker).checkConditions,
 	(*checker).checkUsage,
 	(*checker).stepWarnings,
 	(*checker).planWarnings,
-	(*checker).missingServices,
+	(*checker).missingServiceWarnings,
 	(*checker).instanceWarnings,
 	(*checker).affinityWarnings,
 	(*checker).draftChanges,
@@ -48,7 +48,7 @@ var checks = []func(*checker){
 	(*checker).takenHostWarnings,
 	(*checker).firstDomainWarnings,
 	(*checker).domainWarnings,
-	(*checker).checkDates,
+	(*checker).checkCertificateDates,
 }
 
 // Changes checks changes against a gateway.
@@ -79,13 +79,13 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 	}
 
 	err = db.View(func(r *state.Reader) error {
-		if err := c.gather(r); err != nil {
+		if err := c.gatherAffected(r); err != nil {
 			return err
 		}
-		if err := c.gatherRuns(r); err != nil {
+		if err := c.gatherStepLists(r); err != nil {
 			return err
 		}
-		if err := c.gatherShared(r); err != nil {
+		if err := c.gatherSharedHolders(r); err != nil {
 			return err
 		}
 		return c.gatherEditions(r)
@@ -160,7 +160,7 @@ type checker struct {
 	changed        map[resource.Key]bool    // the routed resources that the changes put
 	proxies        []*resource.Service      // changed services with a `proxy` object
 	changedHolders []resource.PolicyHolder  // valid changed resources that can have steps
-	runs           []stepRun                // the lists of steps that the changes affect
+	stepLists      []stepList               // the lists of steps that the changes affect
 	changedModules []*resource.Module
 	touchedRoutes  []*resource.Route // routes that run modules, if either change
 

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// gather collects the changed resources, and the routes and modules that they affect.
-func (c *checker) gather(r *state.Reader) error {
+// gatherAffected collects the changed resources, and the routes and modules that they affect.
+func (c *checker) gatherAffected(r *state.Reader) error {
 	c.loaded = map[resource.Key]bool{}
 	c.changed = map[resource.Key]bool{}
 	c.programs = map[routeEntry]*js.Program{}
@@ -142,9 +142,9 @@ func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
 	return nil
 }
 
-// gatherRuns sets runs, the lists of steps of the resources that change. The list of a route also has the steps of its
-// namespace and its service.
-func (c *checker) gatherRuns(r *state.Reader) error {
+// gatherStepLists sets runs, the lists of steps of the resources that change. The list of a route also has the steps of
+// its namespace and its service.
+func (c *checker) gatherStepLists(r *state.Reader) error {
 	known := map[resource.Key]resource.PolicyHolder{}
 	c.holders = known
 	for _, ch := range c.changes {
@@ -168,7 +168,7 @@ func (c *checker) gatherRuns(r *state.Reader) error {
 		if err == nil && route.Service != "" {
 			service, err = find(resource.Key{Kind: "service", Namespace: route.Namespace, Name: route.Service})
 		}
-		c.runs = append(c.runs, newRun(route, []resource.PolicyHolder{namespace, route, share, service}))
+		c.stepLists = append(c.stepLists, newStepList(route, []resource.PolicyHolder{namespace, route, share, service}))
 		return err
 	}
 
@@ -176,7 +176,7 @@ func (c *checker) gatherRuns(r *state.Reader) error {
 	for _, holder := range c.changedHolders {
 		switch route, isRoute := holder.(*resource.Route); {
 		case !isRoute:
-			c.runs = append(c.runs, newRun(holder, []resource.PolicyHolder{holder}))
+			c.stepLists = append(c.stepLists, newStepList(holder, []resource.PolicyHolder{holder}))
 		case route.Split == nil:
 			errs = append(errs, addRoute(route, nil))
 		default:
@@ -188,9 +188,9 @@ func (c *checker) gatherRuns(r *state.Reader) error {
 	return cmp.Or(errs...)
 }
 
-// gatherShared collects the namespaces and services with module steps that change, that a changed route uses, or whose
-// modules change. It must be called after gatherRuns.
-func (c *checker) gatherShared(r *state.Reader) error {
+// gatherSharedHolders collects the namespaces and services with module steps that change, that a changed route uses, or
+// whose modules change. It must be called after gatherStepLists.
+func (c *checker) gatherSharedHolders(r *state.Reader) error {
 	for _, ch := range c.changes {
 		if ch.Object == nil {
 			c.holders[ch.Key] = nil

@@ -81,7 +81,7 @@ func (c *checker) takenHostWarnings() {
 	after := sync.OnceValue(c.domainsAfter)
 	confined := c.isConfined()
 
-	examine := func(route *resource.Route, isNew bool) {
+	examine := func(route *resource.Route, hostsAreNew bool) {
 		for _, host := range route.HostPatterns() {
 			d := after().Find(host.Text)
 			if host.Form != resource.HostExact || d == nil || d.Resource.Namespace == route.Namespace {
@@ -91,7 +91,7 @@ func (c *checker) takenHostWarnings() {
 			before := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
 			wasServed := before != nil && before.Resource.Name == route.Namespace
 			switch {
-			case !wasServed && !isNew, isReachableOnPort(after(), host.Text, route.Namespace):
+			case !wasServed && !hostsAreNew, isReachableOnPort(after(), host.Text, route.Namespace):
 			case confined:
 				found.Add(lint.HostTaken, "", "a domain takes a host from a route of another namespace")
 			default:
@@ -194,13 +194,13 @@ func (c *checker) domainWarnings() {
 			if ch.Confined {
 				return ""
 			}
-			return takenBy(c.table.Domains, d, host)
+			return namespaceTakingHost(c.table.Domains, d, host)
 		})...)
 	}
 }
 
-// takenBy names the other namespace whose domain takes precedence over res for a host, or returns "".
-func takenBy(d *router.Domains, res *resource.Domain, host string) string {
+// namespaceTakingHost names the other namespace whose domain takes precedence over res for a host, or returns "".
+func namespaceTakingHost(d *router.Domains, res *resource.Domain, host string) string {
 	for _, port := range res.Scopes() {
 		winner := d.On(port).Find(host)
 		if winner != nil && winner.Resource.Namespace != res.Namespace &&

@@ -9,10 +9,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// checkDates rejects a domain whose chain has an expired certificate. If that certificate is stored already, it only
-// warns, because storing the same resource again must not fail just because time has passed. It also warns of a
+// checkCertificateDates rejects a domain whose chain has an expired certificate. If that certificate is stored already,
+// it only warns, because storing the same resource again must not fail just because time has passed. It also warns of a
 // certificate that is not valid yet or expires soon.
-func (c *checker) checkDates() {
+func (c *checker) checkCertificateDates() {
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
 		if !ok || d.Cert == "" {

@@ -100,7 +100,7 @@ func TestDatesOfCertificates(t *testing.T) {
 
 	datesOf := func(d *resource.Domain, now time.Time) ([]string, error) {
 		c := &checker{db: w.Store.DB(), changes: []change.Change{{Object: d}}, now: now}
-		c.checkDates()
+		c.checkCertificateDates()
 		return c.findings.Messages(), errors.Join(c.errs...)
 	}
 

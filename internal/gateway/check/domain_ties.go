@@ -18,11 +18,11 @@ type rankedPattern struct {
 
 // tieWarnings reports changed domains that share hosts with another namespace at equal priority, whichever one wins.
 func (c *checker) tieWarnings() {
-	changed := map[resource.Key]bool{} // The value says whether the caller may learn of other namespaces.
+	mayReport := map[resource.Key]bool{} // The value says whether the caller may learn of other namespaces.
 	var all []*router.Domain
 	for _, ch := range c.changes {
 		if ch.Target().Kind == "domain" {
-			changed[ch.Target()] = !ch.Confined
+			mayReport[ch.Target()] = !ch.Confined
 		}
 		if d, ok := ch.Object.(*resource.Domain); ok {
 			all = append(all, router.ParseDomain(d))
@@ -34,17 +34,17 @@ func (c *checker) tieWarnings() {
 	}
 
 	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) {
-		if _, replaced := changed[d.Resource.Key()]; !replaced {
+		if _, replaced := mayReport[d.Resource.Key()]; !replaced {
 			all = append(all, d)
 		}
 	}
 
 	var found lint.Findings
-	eachTie(all, func(d, rival domainPattern) {
-		if !changed[d.Key()] {
+	forEachTie(all, func(d, rival domainPattern) {
+		if !mayReport[d.Key()] {
 			return
 		}
-		delete(changed, d.Key()) // One finding for each domain is enough.
+		delete(mayReport, d.Key()) // One finding for each domain is enough.
 
 		winner := d
 		if router.CompareDomains(rival.Domain, d.Domain) < 0 {
@@ -65,8 +65,8 @@ type domainPattern struct {
 	index int
 }
 
-// eachTie calls visit, in both orders, with the patterns of different namespaces of which one covers the other.
-func eachTie(all []*router.Domain, visit func(a, b domainPattern)) {
+// forEachTie calls visit, in both orders, with the patterns of different namespaces of which one covers the other.
+func forEachTie(all []*router.Domain, visit func(a, b domainPattern)) {
 	byPattern := map[rankedPattern][]domainPattern{}
 	for _, d := range all {
 		for i, p := range d.Patterns {

@@ -54,14 +54,14 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 
 	if m.Route == nil {
 		if n != nil {
-			answer.Others = append(answer.Others, nearRoutes(n, r, conditions, method, path, nil)...)
+			answer.Others = append(answer.Others, explainNearRoutes(n, r, conditions, method, path, nil)...)
 		}
 		answer.Others = append(answer.Others, routesInOtherNamespaces(table, n, r, conditions, method, path)...)
 		return nil, answer
 	}
 
 	winner := n.Router.EntryOf(n.Routes[m.Names().Route].Route, r, conditions, method, path)
-	answer.Others = append(answer.Others, nearRoutes(n, r, conditions, method, path, winner)...)
+	answer.Others = append(answer.Others, explainNearRoutes(n, r, conditions, method, path, winner)...)
 	explainMatch(m, r, winner, answer)
 	return &m, answer
 }
@@ -78,7 +78,7 @@ func explainNamespace(
 		return t.Namespaces[ns]
 	}
 
-	answer.Others = append(answer.Others, nearDomains(t.Domains.On(port), host)...)
+	answer.Others = append(answer.Others, explainNearDomains(t.Domains.On(port), host)...)
 	n := t.NamespaceOn(port, host, withDefault)
 	if n == nil {
 		answer.Because = "no domain matches the host"
@@ -183,12 +183,12 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 			}
 			if script := route.Chain.Scripts[i]; script != nil {
 				s.Policy = "module"
-				s.Hooks = hooksOf(r.Context(), script.Bundle, answer)
+				s.Hooks = hookNamesOrNote(r.Context(), script.Bundle, answer)
 			}
 
 			var modules []string
 			for _, script := range route.Chain.Authenticators[i] {
-				hooksOf(r.Context(), script.Bundle, answer) // called only for the note that it may add
+				hookNamesOrNote(r.Context(), script.Bundle, answer) // called only for the note that it may add
 				modules = append(modules, script.Names.Module)
 			}
 			if modules != nil {
@@ -203,7 +203,7 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 
 	if route.Last != nil {
 		answer.Module = route.Names.Module
-		answer.Hooks = hooksOf(r.Context(), route.Last.Bundle, answer)
+		answer.Hooks = hookNamesOrNote(r.Context(), route.Last.Bundle, answer)
 	}
 
 	if route.Service == nil {
@@ -246,8 +246,8 @@ func ExplainChoices(m gateway.Match, answer *explain.Answer) {
 	}
 }
 
-// hooksOf names the hooks of a bundle, or adds a note if it does not load.
-func hooksOf(ctx context.Context, bundle *script.Bundle, a *explain.Answer) []string {
+// hookNamesOrNote names the hooks of a bundle, or adds a note if it does not load.
+func hookNamesOrNote(ctx context.Context, bundle *script.Bundle, a *explain.Answer) []string {
 	names, err := bundle.Hooks(ctx)
 	if err != nil {
 		a.Notes = append(a.Notes, fmt.Sprintf("the module %s failed to load: %v", bundle.Modules[0].Name, err))

@@ -43,31 +43,31 @@ func canaryEffect(
 	g *gateway.Gateway, canary *gateway.Candidate, table *gateway.Table, n *gateway.Namespace,
 	ns string, r *http.Request,
 ) string {
-	live, liveErr := g.MatchIn(table, ns, r.Clone(r.Context()))
-	next, nextErr := g.MatchCandidate(canary, ns, r.Clone(r.Context()))
-	same := gateway.SameMatch(live, liveErr, next, nextErr)
-	if same && live.Route != nil { // the change may concern another share
+	current, currentErr := g.MatchIn(table, ns, r.Clone(r.Context()))
+	inCanary, canaryErr := g.MatchCandidate(canary, ns, r.Clone(r.Context()))
+	same := gateway.SameMatch(current, currentErr, inCanary, canaryErr)
+	if same && current.Route != nil { // the change may concern another share
 		same = slices.EqualFunc(
-			live.Shares(),
-			next.Shares(),
+			current.Shares(),
+			inCanary.Shares(),
 			func(a, b gateway.Match) bool { return a.Route == b.Route },
 		)
 	}
 
 	switch {
-	case same && canary.MayReach(live):
+	case same && canary.MayReach(current):
 		return "they get this route, whose policies and modules see the canary's resources"
 	case same:
 		return "it does not affect this request"
-	case next.Route == nil:
+	case inCanary.Route == nil:
 		return "for them, this request has no route"
-	case n == nil || next.Route.Names.Namespace != n.Resource.Name:
+	case n == nil || inCanary.Route.Names.Namespace != n.Resource.Name:
 		return "for them, this request goes to another namespace"
-	case next.Route.Share != nil:
-		return "the change affects this request, which goes to the split of route " + next.Names().Route
+	case inCanary.Route.Share != nil:
+		return "the change affects this request, which goes to the split of route " + inCanary.Names().Route
 	}
 
-	route := next.Route
+	route := inCanary.Route
 	parts := []string{"route " + route.Resource.Name}
 	if route.Chain != nil {
 		for _, step := range route.Chain.Steps {

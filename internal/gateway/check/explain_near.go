@@ -28,17 +28,17 @@ type neighbour struct {
 	otherHosts   bool // the route does not have the request's host
 }
 
-// rank is higher for routes that are more like the request.
-func (n neighbour) rank() int {
+// similarity is higher for routes that are more like the request.
+func (n neighbour) similarity() int {
 	if n.otherHosts {
 		return n.commonPrefix - math.MaxInt32
 	}
 	return n.commonPrefix
 }
 
-// nearRoutes says why similar routes do not get a request. winner is the entry that has matched, or nil. The most
-// similar come first.
-func nearRoutes(
+// explainNearRoutes says why similar routes do not get a request. winner is the entry that has matched, or nil. The
+// most similar come first.
+func explainNearRoutes(
 	n *gateway.Namespace, r *http.Request, conditions offlineEvaluator, method, path string, winner *router.Entry,
 ) (all []explain.Other) {
 	var found []neighbour
@@ -52,27 +52,27 @@ func nearRoutes(
 	}
 
 	slices.SortFunc(found, func(a, b neighbour) int {
-		return cmp.Or(cmp.Compare(b.rank(), a.rank()), cmp.Compare(a.route.Resource.Name, b.route.Resource.Name))
+		return cmp.Or(cmp.Compare(b.similarity(), a.similarity()), cmp.Compare(a.route.Resource.Name, b.route.Resource.Name))
 	})
 
 	for _, near := range found[:min(len(found), maxExamined)] {
-		why, fits := explainMiss(near.route, method, path)
+		why, pathAndMethodMatch := explainMiss(near.route, method, path)
 		condition := ""
-		if fits && !near.otherHosts {
+		if pathAndMethodMatch && !near.otherHosts {
 			condition = explainUnmetCondition(near.route, r, conditions, method, path, winner)
 		}
 
 		wonByHost := winner != nil && winner.Host != router.AnyHost
 		switch {
-		case fits && near.otherHosts && !wonByHost:
+		case pathAndMethodMatch && near.otherHosts && !wonByHost:
 			why = "its hosts are " + abbreviate(near.route.Resource.Hosts)
 		case near.otherHosts:
 			continue
 		case condition != "":
 			why = condition
-		case fits && winner == nil:
+		case pathAndMethodMatch && winner == nil:
 			continue // the path was rejected
-		case fits:
+		case pathAndMethodMatch:
 			why = fmt.Sprintf(
 				"%s takes precedence, with %s",
 				winner.Route.Resource.Name,
@@ -149,7 +149,7 @@ func explainUnmetCondition(
 
 // explainMiss reports whether a route would match, apart from hosts, conditions and other routes. why is set for a near
 // miss.
-func explainMiss(route *router.Route, method, path string) (why string, fits bool) {
+func explainMiss(route *router.Route, method, path string) (why string, pathAndMethodMatch bool) {
 	alone := routerOf(map[string]*router.Route{route.Resource.Name: route})
 	probe := router.Probe{Host: route.HostKeys()[0], When: [2]string{route.Resource.When}}
 	if alone.Find(probe, method, path) != nil {
@@ -221,23 +221,23 @@ func describeNamespaceHosts(d *router.Domains, namespace string) string {
 	return "its namespace has the hosts " + strings.Join(patterns, ", ") + more
 }
 
-// nearDomains lists the domains that match a host but have lost, or similar ones if none matches.
-func nearDomains(d *router.Domains, host string) (all []explain.Other) {
+// explainNearDomains lists the domains that match a host but have lost, or similar ones if none matches.
+func explainNearDomains(d *router.Domains, host string) (all []explain.Other) {
 	winner := d.Find(host)
 	for _, domain := range d.Ranked {
 		var why string
-		fits := slices.ContainsFunc(domain.Patterns, func(p resource.HostPattern) bool { return p.Match(host) })
+		matchesHost := slices.ContainsFunc(domain.Patterns, func(p resource.HostPattern) bool { return p.Match(host) })
 		switch {
 		case domain == winner:
 			continue
-		case fits && domain.Resource.Priority < winner.Resource.Priority:
+		case matchesHost && domain.Resource.Priority < winner.Resource.Priority:
 			why = fmt.Sprintf(
 				"%s takes precedence: its priority is %d, not %d", winner.Resource.Name, winner.Resource.Priority,
 				domain.Resource.Priority,
 			)
-		case fits && winner == nil:
+		case matchesHost && winner == nil:
 			continue // the path was rejected
-		case fits:
+		case matchesHost:
 			why = winner.Resource.Name + " takes precedence: the priority is the same, and its name sorts later"
 		case winner == nil &&
 			slices.ContainsFunc(domain.Patterns, func(p resource.HostPattern) bool { return isSimilarHost(p, host) }):

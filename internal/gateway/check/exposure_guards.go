@@ -67,7 +67,7 @@ func (e *exposure) compareGuards(from, to *router.Route, how handover) (l loss) 
 
 // compareShareGuards is compareGuards for two shares, or for routes without a split.
 func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l loss) {
-	if e.isClosed(to) {
+	if e.deniesAllRequests(to) {
 		return l
 	}
 
@@ -290,7 +290,7 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	reads := when.Reads(newGuard.When)
 	switch {
 	case newGuard.When == "":
-	case to.NeedsGuard() && slices.Equal(e.admittingGuards(to), []router.Guard{newGuard}):
+	case to.NeedsGuard() && slices.Equal(e.denyByDefaultGuards(to), []router.Guard{newGuard}):
 		// A request that skips the guard gets 403.
 	case oldGuard.When == "":
 		return oldGuard.String() + " now has a condition"

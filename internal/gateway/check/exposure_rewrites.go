@@ -69,7 +69,9 @@ type guardedPaths struct {
 // checkRewrites records an opening for each route whose rewritten paths can now lead to what another route to its
 // service guards: with stripPath, /public/admin/x reaches the upstream as /admin/x.
 func (e *exposure) checkRewrites(d *draft) {
-	rewrites := func(p *router.Route) bool { return p.RewriteKey != "" && p.Resource.Service != "" && !e.isClosed(p) }
+	rewrites := func(p *router.Route) bool {
+		return p.RewriteKey != "" && p.Resource.Service != "" && !e.deniesAllRequests(p)
+	}
 	destinationChanges := func(p *router.Route) bool {
 		stored := d.storedCounterpart(p)
 		return stored == nil || stored.RewriteKey != p.RewriteKey || stored.Resource.Service != p.Resource.Service

@@ -127,7 +127,7 @@ func (n *neighborhood) newBypasses(
 
 	return func(yield func(routePath, *audit.Bypass) bool) {
 		for _, route := range n.guarded {
-			admits := func(g router.Guard) bool { return n.draft.traits.admits(route, g) }
+			admits := func(g router.Guard) bool { return n.draft.traits.countsForDenyByDefault(route, g) }
 			if !slices.ContainsFunc(route.Guards, admits) {
 				continue
 			}
@@ -157,7 +157,7 @@ func sameService(a, b *router.Route) bool { return a.Resource.Service == b.Resou
 func (d *draft) shareAvoidsGuard(route, other *router.Route) bool {
 	service := d.service(route.Resource.Service)
 	otherService := d.service(other.Resource.Service)
-	if service == nil || otherService == nil || d.traits.isClosed(other) {
+	if service == nil || otherService == nil || d.traits.deniesAllRequests(other) {
 		return false
 	}
 
@@ -165,7 +165,7 @@ func (d *draft) shareAvoidsGuard(route, other *router.Route) bool {
 	sameUpstream := service == otherService || sameList ||
 		slices.ContainsFunc(service.URLs, func(u string) bool { return slices.Contains(otherService.URLs, u) })
 	return sameUpstream &&
-		slices.ContainsFunc(d.traits.admittingGuards(route), func(g router.Guard) bool { return !other.Enforces(g) })
+		slices.ContainsFunc(d.traits.denyByDefaultGuards(route), func(g router.Guard) bool { return !other.Enforces(g) })
 }
 
 // findBypass looks for another spelling of a route's i-th path that goes to a route which avoids its guards, unless

@@ -57,7 +57,7 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 	}
 
 	login := unusedLogin(route, program)
-	switch exempt := c.exemptAddresses(route); {
+	switch exempt := c.addressExemption(route); {
 	case hasConditionalGuard && d.reason != "":
 		return d
 	case exempt != nil && exempt.Matcher == "client_ip":
@@ -86,10 +86,10 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 	return denial{all: true, reason: "it has no guard: add one to use, such as key-auth, or set public: true"}
 }
 
-// exemptAddresses returns the condition of a guard that only some addresses skip, or nil.
-func (c traitCache) exemptAddresses(p *router.Route) *policyinfo.AddressTest {
+// addressExemption returns the condition of a guard that only some addresses skip, or nil.
+func (c traitCache) addressExemption(p *router.Route) *policyinfo.AddressTest {
 	everyone := func(cidr string) bool { return strings.HasSuffix(cidr, "/0") }
-	for _, g := range c.admittingGuards(p) {
+	for _, g := range c.denyByDefaultGuards(p) {
 		test := when.Reads(g.When).Address
 		if test != nil && test.Negated && !slices.ContainsFunc(test.Ranges, everyone) {
 			return test

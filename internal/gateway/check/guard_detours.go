@@ -13,7 +13,7 @@ import (
 // mirror names the service. It covers the changed resources, and the stored routes that name a service whose steps
 // change.
 func (c *checker) detourWarnings() {
-	for _, run := range c.runs {
+	for _, run := range c.stepLists {
 		for _, ref := range resource.ServiceUses(run.holder) {
 			c.detourWarning(run.holder.Key(), run.steps, ref)
 		}

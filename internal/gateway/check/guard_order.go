@@ -14,17 +14,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
-// lateGuards returns what goes wrong because a guard of a route runs after another step. Warnings and the audit both
-// report it, so the messages do not name the route.
-func (c traitCache) lateGuards(route *router.Route, n *resource.Namespace, program programOf) lint.Findings {
-	found := append(c.avoidedServiceGuards(route, n, program), c.anonymousQuota(route, c.isUserQuota)...)
+// lateGuardFindings returns what goes wrong because a guard of a route runs after another step. Warnings and the audit
+// both report it, so the messages do not name the route.
+func (c traitCache) lateGuardFindings(route *router.Route, n *resource.Namespace, program programOf) lint.Findings {
+	found := append(c.avoidedServiceGuards(route, n, program), c.anonymousQuotaFindings(route, c.isUserQuota)...)
 	if n.StrictGuards {
 		found = append(found, c.withheldResponses(route, program)...)
 	}
 	return found
 }
 
-// lateGuardWarnings reports the lateGuards of the affected routes.
+// lateGuardWarnings reports the lateGuardFindings of the affected routes.
 func (c *checker) lateGuardWarnings() {
 	if len(c.errs) > 0 {
 		return
@@ -34,7 +34,7 @@ func (c *checker) lateGuardWarnings() {
 	for _, d := range c.exposure.drafts() {
 		for _, route := range d.expandSplits(d.affected()) {
 			key := route.Resource.Key()
-			for _, f := range c.exposure.lateGuards(route, d.res, c.exposure.programs.after) {
+			for _, f := range c.exposure.lateGuardFindings(route, d.res, c.exposure.programs.after) {
 				if f.Rule != lint.AvoidableGuard || !route.Resource.Public {
 					found = append(found, f.Rule.At(key, "use", "route %s: %s", key.Name, f.Message))
 				}
@@ -81,8 +81,8 @@ func (c traitCache) avoidedServiceGuards(
 	return found
 }
 
-// anonymousQuota reports a per-user quota that runs before all authentication.
-func (c traitCache) anonymousQuota(route *router.Route, isQuota func(resource.Step) bool) (found lint.Findings) {
+// anonymousQuotaFindings reports a per-user quota that runs before all authentication.
+func (c traitCache) anonymousQuotaFindings(route *router.Route, isQuota func(resource.Step) bool) (found lint.Findings) {
 	login := slices.IndexFunc(route.Steps, func(step resource.Step) bool {
 		return c.traitsOf(asGuard(step)).Identifies
 	})
@@ -117,7 +117,7 @@ func namesUser(step resource.Step) bool {
 
 // withheldResponses reports the steps whose content strictGuards rejects.
 func (c traitCache) withheldResponses(route *router.Route, program programOf) (found lint.Findings) {
-	guard := c.orderOf(route, true, program).required
+	guard := c.stepOrderOf(route, true, program).lastRequiredGuard
 	for _, step := range route.Steps[:max(guard, 0)] {
 		if !step.Public && c.servesContent(route, step, program) {
 			found.Add(lint.WithheldResponse, "",

@@ -93,8 +93,8 @@ func (c *checker) compileScheduled() {
 	}
 }
 
-// compileShared checks the module steps of namespaces and services.
-func (c *checker) compileShared() {
+// compileSharedModuleSteps checks the module steps of namespaces and services.
+func (c *checker) compileSharedModuleSteps() {
 	c.sharedPrograms = map[resource.Key]*js.Program{}
 	for _, holder := range c.sharedHolders {
 		for stepField, step := range resource.ListedSteps(holder) {

@@ -68,9 +68,9 @@ func unusedLogin(p *router.Route, program programOf) string {
 	return ""
 }
 
-// falseGuard returns a module with guard: true whose hook authenticate the route skips, or "". It counts as a guard,
-// but may admit everyone.
-func falseGuard(p *router.Route, program programOf) string {
+// guardModuleWithSkippedAuth returns a module with guard: true whose hook authenticate the route skips, or "". It
+// counts as a guard, but may admit everyone.
+func guardModuleWithSkippedAuth(p *router.Route, program programOf) string {
 	for _, step := range p.Steps {
 		if !step.Guard || step.Module == "" {
 			continue
@@ -97,13 +97,13 @@ func (c *checker) checkLoginHooks() {
 
 	c.warnOfRoutes(func(d *draft, route *router.Route) (f lint.Finding, found bool) {
 		key := route.Resource.Key()
-		if module := falseGuard(route, c.exposure.programs.after); module != "" {
+		if module := guardModuleWithSkippedAuth(route, c.exposure.programs.after); module != "" {
 			problem := fmt.Sprintf(
 				"route %s: no step runs the hook authenticate of module %s, not even with guard: true: %s",
 				key.Name, module, loginAdvice(module),
 			)
 			stored := d.stored(key.Name)
-			isNew := c.changed[key] || stored == nil || falseGuard(stored, c.exposure.programs.before) != module
+			isNew := c.changed[key] || stored == nil || guardModuleWithSkippedAuth(stored, c.exposure.programs.before) != module
 			if d.res.StrictGuards && isNew {
 				c.rejectSteps(key, problem)
 				return f, false

@@ -54,8 +54,8 @@ func (c *checker) workerWarnings(route *resource.Route, use moduleUse, prog *js.
 	}
 }
 
-// ownWarnings adds the warnings that each resource has about itself.
-func (c *checker) ownWarnings() {
+// perResourceWarnings adds the warnings that each resource has about itself.
+func (c *checker) perResourceWarnings() {
 	for _, ch := range c.changes {
 		switch obj := ch.Object.(type) {
 		case *resource.Route:
@@ -66,8 +66,8 @@ func (c *checker) ownWarnings() {
 	}
 }
 
-// missingServices warns of policies that name a service that does not exist. For routes, that is an error.
-func (c *checker) missingServices() {
+// missingServiceWarnings warns of policies that name a service that does not exist. For routes, that is an error.
+func (c *checker) missingServiceWarnings() {
 	var existsAfter map[resource.Key]bool // for the changed resources; built on first use
 	for _, holder := range c.changedHolders {
 		if holder.Key().Kind == "route" {

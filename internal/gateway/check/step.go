@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// stepRun is the list of steps that requests pass because of a changed resource.
-type stepRun struct {
+// stepList is the list of steps that requests pass because of a changed resource.
+type stepList struct {
 	holder resource.PolicyHolder // the changed resource
 	steps  []resource.Step
 	places []stepPlace // one for each step
@@ -28,9 +28,9 @@ type stepPlace struct {
 	field  string
 }
 
-// newRun joins the steps of the resources in chain, which may contain nil. changed is the one that changes.
-func newRun(changed resource.PolicyHolder, chain []resource.PolicyHolder) stepRun {
-	out := stepRun{holder: changed}
+// newStepList joins the steps of the resources in chain, which may contain nil. changed is the one that changes.
+func newStepList(changed resource.PolicyHolder, chain []resource.PolicyHolder) stepList {
+	out := stepList{holder: changed}
 	for _, holder := range chain {
 		if holder == nil {
 			continue
@@ -93,7 +93,7 @@ type changedRoutes struct {
 // changedRoutes returns the affected routes by namespace.
 func (c *checker) changedRoutes() map[string]*changedRoutes {
 	namespaces := map[string]*changedRoutes{}
-	for _, run := range c.runs {
+	for _, run := range c.stepLists {
 		if route, ok := run.holder.(*resource.Route); ok {
 			if namespaces[route.Namespace] == nil {
 				namespaces[route.Namespace] = &changedRoutes{byName: map[string]*router.Route{}}
@@ -110,7 +110,7 @@ func (c *checker) changedRoutes() map[string]*changedRoutes {
 
 // hasCache reports whether a changed route has a cache.
 func (c *checker) hasCache(route *resource.Route) bool {
-	return slices.ContainsFunc(c.runs, func(r stepRun) bool {
+	return slices.ContainsFunc(c.stepLists, func(r stepList) bool {
 		return r.holder.Key() == route.Key() &&
 			slices.ContainsFunc(r.steps, func(step resource.Step) bool {
 				return policyinfo.TraitsOf(step.Policy, step.Options).Caches
@@ -178,7 +178,7 @@ func (c *checker) stepWarnings() {
 	described := map[[sha256.Size]byte]lint.Step{}
 	// Few policies need the changed routes, but a policy of a namespace needs them once for each route.
 	changes := sync.OnceValue(c.changedRoutes)
-	for _, run := range c.runs {
+	for _, run := range c.stepLists {
 		hasRoute := c.hasRouteFunc(run.holder, changes)
 		steps := make([]*lint.Step, len(run.steps))
 		for i, step := range run.steps {

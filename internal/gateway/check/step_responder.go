@@ -22,41 +22,41 @@ func responderIndex(p *router.Route, steps []resource.Step, program programOf) i
 // stepOrder describes the steps of a route that can respond before one of its guards. An index is -1 if there is no
 // such step.
 type stepOrder struct {
-	guard     int // the last guard
-	required  int // the last guard that every request must pass; strictGuards waits for it
-	responder int // a step before guard that no request gets past
-	early     int // the first step before guard whose successful response reaches the client, and is not public
-	public    int // the first step before guard that is marked public
+	lastGuard         int // the last guard
+	lastRequiredGuard int // the last guard that every request must pass; strictGuards waits for it
+	alwaysResponds    int // a step before guard that no request gets past
+	mayRespond        int // the first step before guard whose successful response reaches the client, and is not public
+	firstPublic       int // the first step before guard that is marked public
 
-	withheld bool // strictGuards rejects the successful responses of responder
+	responderBlocked bool // strictGuards rejects the successful responses of responder
 }
 
-// orderOf finds the steps of a route that can respond before its guards.
-func (c traitCache) orderOf(route *router.Route, strictGuards bool, program programOf) stepOrder {
-	order := stepOrder{guard: -1, required: -1, early: -1}
+// stepOrderOf finds the steps of a route that can respond before its guards.
+func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program programOf) stepOrder {
+	order := stepOrder{lastGuard: -1, lastRequiredGuard: -1, mayRespond: -1}
 	firstGuard := -1
 	for i, step := range slices.Backward(route.Steps) {
 		if c.traitsOf(asGuard(step)).Declared(step.Guard).Admits {
-			order.guard = max(order.guard, i)
+			order.lastGuard = max(order.lastGuard, i)
 			firstGuard = i
 			if router.GuardsTheRest(route.Steps, i) {
-				order.required = max(order.required, i)
+				order.lastRequiredGuard = max(order.lastRequiredGuard, i)
 			}
 		}
 	}
 
-	before := route.Steps[:max(order.guard, 0)]
-	order.responder = responderIndex(route, before, program)
-	order.public = slices.IndexFunc(before, func(step resource.Step) bool { return step.Public })
+	before := route.Steps[:max(order.lastGuard, 0)]
+	order.alwaysResponds = responderIndex(route, before, program)
+	order.firstPublic = slices.IndexFunc(before, func(step resource.Step) bool { return step.Public })
 
 	for i, step := range slices.Backward(before) {
 		beforeAnyGuard := route.NeedsGuard() && i < firstGuard
 		switch {
 		case step.Public:
-		case strictGuards && (i < order.required || beforeAnyGuard):
-			order.withheld = order.withheld || i == order.responder
-		case (i < order.required || order.required < 0) && c.mayServe(route, step, beforeAnyGuard, program):
-			order.early = i
+		case strictGuards && (i < order.lastRequiredGuard || beforeAnyGuard):
+			order.responderBlocked = order.responderBlocked || i == order.alwaysResponds
+		case (i < order.lastRequiredGuard || order.lastRequiredGuard < 0) && c.mayServe(route, step, beforeAnyGuard, program):
+			order.mayRespond = i
 		}
 	}
 	return order
@@ -80,28 +80,28 @@ func (c traitCache) mayServe(route *router.Route, step resource.Step, beforeAnyG
 func (c *checker) checkResponders() {
 	e := c.exposure
 	c.warnOfRoutes(func(d *draft, route *router.Route) (f lint.Finding, found bool) {
-		order := e.orderOf(route, d.res.StrictGuards, e.programs.after)
+		order := e.stepOrderOf(route, d.res.StrictGuards, e.programs.after)
 		key := route.Resource.Key()
 		switch {
-		case order.responder < 0 && (order.early < 0 || d.res.StrictGuards):
+		case order.alwaysResponds < 0 && (order.mayRespond < 0 || d.res.StrictGuards):
 		case route.NeedsGuard() && e.denialOf(route, e.programs.after).all: // checkDenials reports that
-		case order.responder >= 0:
+		case order.alwaysResponds >= 0:
 			problem := fmt.Sprintf(
 				"%s never runs, because the requestHandler of module %s responds first: put the guard before the module",
-				asGuard(route.Steps[order.guard]),
-				route.Steps[order.responder].Module,
+				asGuard(route.Steps[order.lastGuard]),
+				route.Steps[order.alwaysResponds].Module,
 			)
-			if order.withheld {
+			if order.responderBlocked {
 				problem += "; until then, strictGuards turns its responses into 403"
 			}
-			if !order.withheld || !c.changed[key] {
+			if !order.responderBlocked || !c.changed[key] {
 				return lint.UnreachableGuard.At(key, "use", "route %s: %s", key.Name, problem), true
 			}
 			c.rejectSteps(key, problem)
-		case order.required >= 0 || route.NeedsGuard():
+		case order.lastRequiredGuard >= 0 || route.NeedsGuard():
 			return lint.EarlyResponse.At(key, "use",
 				"route %s: %s can respond before %s has accepted the request: set strictGuards on namespace %s",
-				key.Name, asGuard(route.Steps[order.early]), asGuard(route.Steps[order.guard]), key.Namespace), true
+				key.Name, asGuard(route.Steps[order.mayRespond]), asGuard(route.Steps[order.lastGuard]), key.Namespace), true
 		}
 		return f, false
 	})

@@ -30,8 +30,8 @@ func (c traitCache) traitsOf(g router.Guard) policyinfo.Traits {
 	return traits
 }
 
-// admits reports whether a guard of a route counts for denyByDefault.
-func (c traitCache) admits(p *router.Route, g router.Guard) bool {
+// countsForDenyByDefault reports whether a guard of a route counts for denyByDefault.
+func (c traitCache) countsForDenyByDefault(p *router.Route, g router.Guard) bool {
 	isDeclaration := func(s resource.Step) bool {
 		return s.Guard && s.Policy == g.Policy && s.Module == g.Module && s.When == g.When &&
 			s.OptionsText() == g.Options
@@ -41,20 +41,20 @@ func (c traitCache) admits(p *router.Route, g router.Guard) bool {
 
 // isCertainGuard reports whether a guard of a route is built in or declared.
 func (c traitCache) isCertainGuard(p *router.Route, g router.Guard) bool {
-	return g.Known || c.admits(p, g)
+	return g.Known || c.countsForDenyByDefault(p, g)
 }
 
-// admittingGuards returns the guards of a route that count for denyByDefault.
-func (c traitCache) admittingGuards(p *router.Route) []router.Guard {
-	return slices.DeleteFunc(slices.Clone(p.Guards), func(g router.Guard) bool { return !c.admits(p, g) })
+// denyByDefaultGuards returns the guards of a route that count for denyByDefault.
+func (c traitCache) denyByDefaultGuards(p *router.Route) []router.Guard {
+	return slices.DeleteFunc(slices.Clone(p.Guards), func(g router.Guard) bool { return !c.countsForDenyByDefault(p, g) })
 }
 
 // deniesUnguarded reports whether denyByDefault rejects requests of a route for which no guard runs.
 func deniesUnguarded(p *router.Route) bool { return p.NeedsGuard() && !p.Guarded }
 
-// isClosed reports whether denyByDefault rejects all requests of a route, because it has no guard.
-func (c traitCache) isClosed(p *router.Route) bool {
-	return deniesUnguarded(p) && len(c.admittingGuards(p)) == 0
+// deniesAllRequests reports whether denyByDefault rejects all requests of a route, because it has no guard.
+func (c traitCache) deniesAllRequests(p *router.Route) bool {
+	return deniesUnguarded(p) && len(c.denyByDefaultGuards(p)) == 0
 }
 
 // programOf returns the program of a module on a route, or nil if it cannot be analyzed.
