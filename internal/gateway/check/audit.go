@@ -221,7 +221,7 @@ func (c traitCache) accessInOrder(
 	}
 
 	// The access is that of the steps which do run, and is at best conditional.
-	access = c.accessOf(draftRoute(route.Resource, steps, false))
+	access = c.accessOf(draftRoute(route.Resource, steps, false /* denyByDefault */))
 	if access == audit.Guarded {
 		access = audit.Conditional
 	}

@@ -117,7 +117,7 @@ func (c *checker) takenHostWarnings() {
 		delete(stored, ch.Target())
 	}
 	for _, route := range stored {
-		examine(route, false)
+		examine(route, false /* hostsAreNew */)
 	}
 
 	slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })

@@ -97,14 +97,14 @@ func sharePort(a, b *resource.Domain) bool {
 
 // coveringPatterns returns a pattern and the wildcards of its parent domains.
 func coveringPatterns(p resource.HostPattern, priority int) []rankedPattern {
-	keys := []rankedPattern{{p.Form, p.Text, priority}}
+	keys := []rankedPattern{{form: p.Form, text: p.Text, priority: priority}}
 	if p.Form != resource.HostExact && p.Form != resource.HostSuffix {
 		return keys
 	}
 
 	for i, char := range p.Text {
 		if char == '.' && i > 0 {
-			keys = append(keys, rankedPattern{resource.HostSuffix, p.Text[i:], priority})
+			keys = append(keys, rankedPattern{form: resource.HostSuffix, text: p.Text[i:], priority: priority})
 		}
 	}
 	return keys
