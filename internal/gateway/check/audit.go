@@ -25,7 +25,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 		hosts[d.Namespace] = append(hosts[d.Namespace], hostsOf(d)...)
 	}
 	// The namespace that gets the hosts without a domain is shown with the host "*".
-	if n := table.NamespaceOf("", !g.Options().NoDefault); n != nil && table.Domains.Find("") == nil {
+	if n := table.NamespaceOf("", !g.Options().NoDefault); n != nil && table.Domains.Find("") == nil { // no host
 		hosts[n.Resource.Name] = append(hosts[n.Resource.Name], "*")
 	}
 
@@ -75,7 +75,8 @@ func hostsOf(d *resource.Domain) (hosts []string) {
 	return hosts
 }
 
-// auditNamespace returns the endpoints of the namespace, sorted by path.
+// auditNamespace returns one endpoint for each path of each route, sorted by path. It says how well the endpoint is
+// guarded, and what weakens or avoids its guards.
 func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
 	var routes []*router.Route // a route with a split has one entry for each share
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
@@ -89,6 +90,7 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 		}
 	}
 
+	// avoidsGuard reports whether a request for route escapes one of its guards if other serves it instead.
 	avoidsGuard := func(route, other *router.Route) bool {
 		return route != other && !c.deniesAllRequests(other) &&
 			slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return !other.Enforces(g) })
@@ -132,6 +134,7 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 			})
 		}
 
+		// The denial is reported even without denyByDefault, but only a route that needs a guard is actually denied.
 		if d := c.denialOf(route, program); d.reason != "" {
 			endpoint.Denial = &audit.Denial{All: d.all, Reason: d.reason}
 			if d.all && route.NeedsGuard() {
@@ -155,6 +158,7 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 
 		for i, path := range route.Resource.Paths {
 			endpoint.Path = path
+			// Without strictPaths, another spelling of the path may lead to a route without the guard.
 			if !n.Resource.StrictPaths && len(route.Guards) > 0 {
 				endpoint.Bypass = findBypass(n.Router, n.Routes[name].Route, i, avoidsGuard)
 			}
@@ -186,7 +190,7 @@ func (c traitCache) accessInOrder(
 	route *router.Route, n *resource.Namespace, program programOf,
 ) (access, caveat string) {
 	steps := route.Steps
-	order := c.stepOrderOf(route, n.StrictGuards, program)
+	order := c.stepOrderOf(route, n.StrictGuards, program) // indexes of steps, each -1 if there is none
 
 	precedes := func(i int, verb string) string {
 		return fmt.Sprintf("%s %s before %s", asGuard(route.Steps[i]), verb, asGuard(route.Steps[order.lastGuard]))
@@ -208,6 +212,7 @@ func (c traitCache) accessInOrder(
 		caveat = "clients whom " + asGuard(steps[order.lastGuard]).String() + " refuses can still get content"
 	}
 
+	// A module with guard: true is no guard if nothing runs its authenticate hook.
 	if module := guardModuleWithSkippedAuth(route, program); module != "" {
 		steps = slices.Clone(steps)
 		caveat = "no step runs the hook authenticate of module " + module
@@ -231,7 +236,7 @@ func (c traitCache) accessInOrder(
 // accessOf returns the value of [audit.Endpoint.Access] for a route, assuming that all its guards run.
 func (c traitCache) accessOf(route *router.Route) string {
 	switch {
-	case route.Guarded, c.addressExemption(route) != nil:
+	case route.Guarded, c.addressExemption(route) != nil: // a guard that only some addresses skip counts as one that always runs
 		return audit.Guarded
 	case len(c.denyByDefaultGuards(route)) > 0:
 		return audit.Conditional

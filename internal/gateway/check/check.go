@@ -54,7 +54,8 @@ var checks = []func(*checker){
 // Changes checks changes against a gateway.
 type Changes struct{ *gateway.Gateway }
 
-// Check implements [change.Code]. It reports all errors at once.
+// Check implements [change.Code]. It collects what the changes affect, runs all checks on that, and returns their
+// warnings and all errors at once.
 func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Change) (lint.Findings, error) {
 	c := &checker{
 		ctx:            ctx,
@@ -168,7 +169,7 @@ type checker struct {
 	routes  map[resource.Key]*resource.Route  // nil for deleted ones
 	// importable holds what scheduled modules can import, by namespace and name.
 	importable map[string]map[string]*resource.Module
-	holders    map[resource.Key]resource.PolicyHolder // the owners of the steps in runs; nil if missing
+	holders    map[resource.Key]resource.PolicyHolder // the owners of the steps in stepLists; nil if missing
 	loaded     map[resource.Key]bool                  // modules that loadModule has visited
 
 	// moduleUsers are the stored resources that run a changed module, or a module that imports one.

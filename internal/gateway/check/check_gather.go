@@ -22,7 +22,7 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 		if holder, ok := ch.Object.(resource.PolicyHolder); ok && c.isValid(holder) {
 			c.changedHolders = append(c.changedHolders, holder)
 		}
-		if ch.Object != nil && gateway.Routed(ch.Target().Kind) {
+		if ch.Object != nil && gateway.Routed(ch.Target().Kind) { // a kind that the routing table contains
 			c.changed[ch.Target()] = true
 		}
 
@@ -68,7 +68,7 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 	}
 
 	for _, route := range c.routes {
-		if route == nil || !c.isValid(route) || len(route.Entries()) == 0 {
+		if route == nil || !c.isValid(route) || len(route.Entries()) == 0 { // Entries are the modules that it runs
 			continue
 		}
 
@@ -142,8 +142,8 @@ func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
 	return nil
 }
 
-// gatherStepLists sets runs, the lists of steps of the resources that change. The list of a route also has the steps of
-// its namespace and its service.
+// gatherStepLists sets stepLists for the resources that change. The list of a route also has the steps of its namespace
+// and its service. A route with a split has one list for each share of its requests.
 func (c *checker) gatherStepLists(r *state.Reader) error {
 	known := map[resource.Key]resource.PolicyHolder{}
 	c.holders = known
@@ -188,11 +188,11 @@ func (c *checker) gatherStepLists(r *state.Reader) error {
 	return cmp.Or(errs...)
 }
 
-// gatherSharedHolders collects the namespaces and services with module steps that change, that a changed route uses, or
-// whose modules change. It must be called after gatherStepLists.
+// gatherSharedHolders sets sharedHolders: the namespaces and services with module steps that change, that a changed
+// route uses, or whose modules change. It must be called after gatherStepLists.
 func (c *checker) gatherSharedHolders(r *state.Reader) error {
 	for _, ch := range c.changes {
-		if ch.Object == nil {
+		if ch.Object == nil { // a deletion
 			c.holders[ch.Key] = nil
 		}
 	}

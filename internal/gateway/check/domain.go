@@ -28,15 +28,16 @@ func (c *checker) hostWarnings() {
 			n := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
 			field := fmt.Sprintf("hosts[%d]", i)
 			switch {
-			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace:
+			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace: // a wildcard, or it leads to the right namespace
 			case isReachableOnPort(c.table.Domains, host.Text, route.Namespace):
-			case c.table.Domains.Find(host.Text) != nil && n != nil && !ch.Confined:
+			case c.table.Domains.Find(host.Text) != nil && n != nil && !ch.Confined: // Confined: the caller must not learn of other namespaces
 				c.warn(lint.HostInOtherNamespace.At(
 					route.Key(), field,
 					"route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i],
 					n.Resource.Name, c.table.Domains.Find(host.Text).Resource.Name,
 				))
-			// This message does not name the other namespace, if there is one.
+				// This message does not name the other namespace, if there is one. Owners and PortOwners have the
+				// namespaces with domains.
 			case c.table.Domains.Find(host.Text) != nil && n != nil,
 				c.table.Domains.Owners[route.Namespace],
 				c.table.Domains.PortOwners[route.Namespace]:
@@ -56,7 +57,7 @@ func (c *checker) changesDomains() bool {
 // domainsAfter returns the domains as the changes leave them.
 func (c *checker) domainsAfter() *router.Domains {
 	all := map[resource.Key]*router.Domain{}
-	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) {
+	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) { // those without and with ports
 		all[d.Resource.Key()] = d
 	}
 
@@ -136,6 +137,7 @@ func isReachableOnPort(all *router.Domains, host, namespace string) bool {
 
 // firstDomainWarnings reports the first domain of a namespace that has served all hosts so far.
 func (c *checker) firstDomainWarnings() {
+	// The fallback namespace gets the hosts that no domain matches, and loses them with its first domain.
 	fallback := c.table.NamespaceOf("", !c.options.NoDefault)
 	if fallback == nil || c.table.Domains.Find("") != nil {
 		return
@@ -201,7 +203,7 @@ func (c *checker) domainWarnings() {
 
 // namespaceTakingHost names the other namespace whose domain takes precedence over res for a host, or returns "".
 func namespaceTakingHost(d *router.Domains, res *resource.Domain, host string) string {
-	for _, port := range res.Scopes() {
+	for _, port := range res.Scopes() { // its ports, or 0 if it has none
 		winner := d.On(port).Find(host)
 		if winner != nil && winner.Resource.Namespace != res.Namespace &&
 			router.CompareDomains(winner.Resource, res) < 0 {

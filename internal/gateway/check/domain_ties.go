@@ -18,7 +18,7 @@ type rankedPattern struct {
 
 // tieWarnings reports changed domains that share hosts with another namespace at equal priority, whichever one wins.
 func (c *checker) tieWarnings() {
-	mayReport := map[resource.Key]bool{} // The value says whether the caller may learn of other namespaces.
+	mayReport := map[resource.Key]bool{} // has all changed domains; true if the caller may learn of other namespaces
 	var all []*router.Domain
 	for _, ch := range c.changes {
 		if ch.Target().Kind == "domain" {
@@ -33,7 +33,7 @@ func (c *checker) tieWarnings() {
 		return
 	}
 
-	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) {
+	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) { // those without and with ports
 		if _, replaced := mayReport[d.Resource.Key()]; !replaced {
 			all = append(all, d)
 		}
@@ -56,7 +56,7 @@ func (c *checker) tieWarnings() {
 			d.Name, d.Patterns[d.index], rival.Patterns[rival.index], rival.Key(), winner.Namespace,
 		))
 	})
-	c.warn(found.Few()...)
+	c.warn(found.Few()...) // only the first few
 }
 
 // domainPattern is one of the patterns of a domain.
@@ -65,7 +65,8 @@ type domainPattern struct {
 	index int
 }
 
-// forEachTie calls visit, in both orders, with the patterns of different namespaces of which one covers the other.
+// forEachTie calls visit, in both orders, for each two patterns of different namespaces that have the same priority and
+// port, and of which one covers the other.
 func forEachTie(all []*router.Domain, visit func(a, b domainPattern)) {
 	byPattern := map[rankedPattern][]domainPattern{}
 	for _, d := range all {

@@ -19,8 +19,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// Explain matches a request as [gateway.Gateway.MatchIn] does, and describes the result. It marks all steps as running,
-// and leaves their conditions to the caller. Without a route, the match is nil.
+// Explain matches a request as [gateway.Gateway.MatchIn] does, and describes the result. ns is the namespace that the
+// site has selected, or "". It marks all steps as running, and leaves their conditions to the caller. Without a route,
+// the match is nil.
 func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *explain.Answer) {
 	r.URL.RawPath = urlpath.Valid(r.URL.RawPath) // as the handler does
 	table := g.Table()
@@ -66,7 +67,8 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 	return &m, answer
 }
 
-// explainNamespace returns the namespace of a request, or nil, and adds the reason to answer.
+// explainNamespace returns the namespace of a request, or nil, and adds the reason to answer. port is 0 unless domains
+// are chosen by port, and withDefault lets the default namespace serve the hosts that no domain matches.
 func explainNamespace(
 	t *gateway.Table, ns, host string, port int, withDefault bool, answer *explain.Answer,
 ) *gateway.Namespace {
@@ -84,7 +86,7 @@ func explainNamespace(
 		answer.Because = "no domain matches the host"
 		if port != 0 {
 			answer.Because += " on this port"
-		} else if t.Domains.Owners[resource.DefaultNamespace] {
+		} else if t.Domains.Owners[resource.DefaultNamespace] { // it has domains
 			answer.Because += ", and the default namespace has domains"
 		}
 		return nil
@@ -124,8 +126,8 @@ func explainMatch(m gateway.Match, r *http.Request, winner *router.Entry, answer
 	}
 }
 
-// ExplainSplit completes the answer of [Explain]. It calls finish to set the states of the steps, for each share of a
-// split or else once.
+// ExplainSplit completes the answer of [Explain]. It calls finish to set the states of the steps. A route with a split
+// divides its requests into shares, and each is explained separately; otherwise finish is called once.
 func ExplainSplit(
 	m gateway.Match, r *http.Request, answer *explain.Answer, finish func(gateway.Match, *explain.Answer),
 ) {
@@ -175,7 +177,7 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 	if route.Chain != nil {
 		for i, step := range route.Chain.Steps {
 			s := explain.Step{
-				Of:     route.Chain.Users[i].String(),
+				Of:     route.Chain.Users[i].String(), // the resource that declares the step
 				Policy: step.Policy,
 				Module: step.Module,
 				When:   step.When,
@@ -201,7 +203,7 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 		return
 	}
 
-	if route.Last != nil {
+	if route.Last != nil { // the route's own module, which runs after its steps
 		answer.Module = route.Names.Module
 		answer.Hooks = hookNamesOrNote(r.Context(), route.Last.Bundle, answer)
 	}
@@ -230,7 +232,7 @@ func ExplainChoices(m gateway.Match, answer *explain.Answer) {
 
 	mayChangeService := false
 	for i, step := range answer.Steps {
-		ofService := i >= m.Chain().Common
+		ofService := i >= m.Chain().Common // the steps before Common belong to the namespace and the route
 		if mayChangeService && ofService && step.State == explain.Runs {
 			answer.Steps[i].State = explain.Depends
 			answer.Steps[i].Why = "on " + name + ": another service has its own steps"

@@ -46,7 +46,7 @@ func canaryEffect(
 	current, currentErr := g.MatchIn(table, ns, r.Clone(r.Context()))
 	inCanary, canaryErr := g.MatchCandidate(canary, ns, r.Clone(r.Context()))
 	same := gateway.SameMatch(current, currentErr, inCanary, canaryErr)
-	if same && current.Route != nil { // the change may concern another share
+	if same && current.Route != nil { // with a split, the change may concern another share of the requests
 		same = slices.EqualFunc(
 			current.Shares(),
 			inCanary.Shares(),

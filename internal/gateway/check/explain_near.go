@@ -46,6 +46,7 @@ func explainNearRoutes(
 	for _, compiled := range n.Routes {
 		route := compiled.Route
 		isWinner := winner != nil && route == winner.Route
+		// All paths have the first slash in common.
 		if common, whole := pathSimilarity(route, path); !isWinner && (common > 1 || whole) {
 			found = append(found, neighbour{route: route, commonPrefix: common, otherHosts: !route.HasHost(host)})
 		}
@@ -125,6 +126,7 @@ func explainUnmetCondition(
 		return ""
 	}
 
+	// In a router with only this route, a probe for which its condition holds finds the entry that would match.
 	alone := routerOf(map[string]*router.Route{route.Resource.Name: route})
 	entry := alone.Find(
 		router.Probe{Host: router.HostKey(resource.CanonicalHost(r.Host)), When: [2]string{route.Resource.When}},
@@ -147,10 +149,11 @@ func explainUnmetCondition(
 	return ""
 }
 
-// explainMiss reports whether a route would match, apart from hosts, conditions and other routes. why is set for a near
-// miss.
+// explainMiss reports whether a route would match, apart from hosts, conditions and other routes. If it nearly matches,
+// why names the difference: the method, a trailing slash or the case.
 func explainMiss(route *router.Route, method, path string) (why string, pathAndMethodMatch bool) {
 	alone := routerOf(map[string]*router.Route{route.Resource.Name: route})
+	// The probe stands for a request that has one of the route's hosts and meets its condition.
 	probe := router.Probe{Host: route.HostKeys()[0], When: [2]string{route.Resource.When}}
 	if alone.Find(probe, method, path) != nil {
 		return "", true
@@ -236,7 +239,7 @@ func explainNearDomains(d *router.Domains, host string) (all []explain.Other) {
 				domain.Resource.Priority,
 			)
 		case matchesHost && winner == nil:
-			continue // the path was rejected
+			continue
 		case matchesHost:
 			why = winner.Resource.Name + " takes precedence: the priority is the same, and its name sorts later"
 		case winner == nil &&
