@@ -84,9 +84,9 @@ func Globals() []js.Global {
 type source struct {
 	native.Opaque
 	io.ReadCloser
-	fail         func(*js.VM, error)
-	err          error            // the error of the last Read, reported after any bytes that came with it
-	markCanceled func(goja.Value) // the cancel function from js.Cancelable for the latest pull; nil before the first
+	throwReadError func(*js.VM, error)
+	err            error            // the error of the last Read, reported after any bytes that came with it
+	markCanceled   func(goja.Value) // the cancel function from js.Cancelable for the latest pull; nil before the first
 }
 
 func sourceArg(call goja.FunctionCall) *source {
@@ -102,7 +102,7 @@ var buffers = sync.Pool{New: func() any { return new([chunkSize]byte) }}
 // pull reads the next chunk on another goroutine and returns a promise of it. At EOF, the result is undefined.
 func (s *source) pull(vm *js.VM) (chunk goja.Value) {
 	if s.err != nil {
-		return s.end(vm)
+		return s.finishOrThrow(vm)
 	}
 
 	chunk, s.markCanceled = js.Cancelable(vm, func(context.Context) ([]byte, error) {
@@ -118,7 +118,7 @@ func (s *source) pull(vm *js.VM) (chunk goja.Value) {
 		return nil, nil
 	}, func(vm *js.VM, data []byte) goja.Value {
 		if data == nil {
-			return s.end(vm)
+			return s.finishOrThrow(vm)
 		}
 		js.ChunkReceived(vm, len(data))
 		return native.Uint8Array(vm, data)
@@ -126,10 +126,10 @@ func (s *source) pull(vm *js.VM) (chunk goja.Value) {
 	return chunk
 }
 
-// end returns undefined at EOF, or throws the read error.
-func (s *source) end(vm *js.VM) goja.Value {
+// finishOrThrow returns undefined at EOF, or throws the read error.
+func (s *source) finishOrThrow(vm *js.VM) goja.Value {
 	if !errors.Is(s.err, io.EOF) {
-		s.fail(vm, s.err)
+		s.throwReadError(vm, s.err)
 	}
 	_ = s.Close() // Read has reported any relevant error
 	return goja.Undefined()
@@ -138,11 +138,11 @@ func (s *source) end(vm *js.VM) goja.Value {
 // New returns a ReadableStream that reads from r. Reads happen on demand, on other goroutines, one at a time. r is
 // closed at EOF and when the stream is canceled, but not if a script merely drops the stream. fail is called to throw a
 // read error. If fail is nil, [js.VM.Throw] is used.
-func New(vm *js.VM, r io.ReadCloser, fail func(*js.VM, error)) *goja.Object {
-	if fail == nil {
-		fail = (*js.VM).Throw
+func New(vm *js.VM, r io.ReadCloser, throwReadError func(*js.VM, error)) *goja.Object {
+	if throwReadError == nil {
+		throwReadError = (*js.VM).Throw
 	}
-	handle := vm.Runtime().NewDynamicObject(&source{ReadCloser: r, fail: fail})
+	handle := vm.Runtime().NewDynamicObject(&source{ReadCloser: r, throwReadError: throwReadError})
 	return readable.Call(vm, "of", handle).ToObject(vm.Runtime())
 }
 

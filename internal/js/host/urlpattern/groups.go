@@ -67,9 +67,9 @@ func groupsOf(pattern string, isPath bool) []group {
 			inBraces = false
 		}
 
-		var mod byte
-		mod, i = modifier(pattern, i)
-		optional := mod == '?' || (mod == '*' && hasAffix)
+		var groupModifier byte
+		groupModifier, i = modifier(pattern, i)
+		optional := groupModifier == '?' || (groupModifier == '*' && hasAffix)
 		groups = append(groups, group{name: name, optional: optional, source: source})
 	}
 	return groups

@@ -53,8 +53,8 @@ func (p params) get(name string) goja.Value {
 	return goja.Undefined()
 }
 
-// scheme looks up the algorithm p.name, ignoring case. It throws if the algorithm is not supported.
-func (p params) scheme() *scheme {
+// lookUpScheme looks up the algorithm p.name, ignoring case. It throws if the algorithm is not supported.
+func (p params) lookUpScheme() *scheme {
 	for i := range schemes {
 		if strings.EqualFold(schemes[i].name, p.name) {
 			return &schemes[i]

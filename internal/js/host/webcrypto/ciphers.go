@@ -29,7 +29,7 @@ func encryption(p params, k *key) transform {
 		return func(data []byte) ([]byte, error) { return c.Seal(nil, iv, data, additional), nil }
 	case "AES-CBC":
 		c := newAESCipher(p, k)
-		iv := p.block("iv")
+		iv := p.blockSizedBytes("iv")
 		return func(data []byte) ([]byte, error) {
 			n := aes.BlockSize - len(data)%aes.BlockSize // the length of the PKCS #7 padding
 			data = append(bytes.Clone(data), bytes.Repeat([]byte{byte(n)}, n)...)
@@ -62,7 +62,7 @@ func decryption(p params, k *key) transform {
 		return func(data []byte) ([]byte, error) { return c.Open([]byte{}, iv, data, additional) }
 	case "AES-CBC":
 		c := newAESCipher(p, k)
-		iv := p.block("iv")
+		iv := p.blockSizedBytes("iv")
 		return func(data []byte) ([]byte, error) {
 			if len(data) == 0 || len(data)%aes.BlockSize != 0 {
 				return nil, errors.New("no whole blocks")
@@ -92,8 +92,8 @@ func decryption(p params, k *key) transform {
 	return nil
 }
 
-// block returns the named algorithm parameter, which must be exactly one AES block long.
-func (p params) block(name string) []byte {
+// blockSizedBytes returns the named algorithm parameter, which must be exactly one AES block long.
+func (p params) blockSizedBytes(name string) []byte {
 	b := p.bytes(name)
 	if len(b) != aes.BlockSize {
 		domexception.Throw(
@@ -123,7 +123,7 @@ func newAESCipher(p params, k *key) cipher.Block {
 // would overflow.
 func ctr(p params, k *key) transform {
 	c := newAESCipher(p, k)
-	counter := p.block("counter")
+	counter := p.blockSizedBytes("counter")
 	length := p.integer("length", 1, 8*aes.BlockSize)
 	limit := new(big.Int).Lsh(big.NewInt(1), uint(length))
 	blocksLeft := new(big.Int).Sub(limit, new(big.Int).Mod(new(big.Int).SetBytes(counter), limit))
@@ -143,10 +143,10 @@ func ctr(p params, k *key) transform {
 func encrypt(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "encrypt", args[0])
 	k := keyArg(p, args[1])
-	do := encryption(p, k)
+	encryptData := encryption(p, k)
 	data := bytesOf(vm, "encrypt", args[2])
 	return job{size: len(data), do: func() (any, error) {
-		ciphertext, err := do(data)
+		ciphertext, err := encryptData(data)
 		if err != nil {
 			return nil, domexception.Errorf("OperationError", "encrypt: %v", err)
 		}
@@ -158,10 +158,10 @@ func encrypt(vm *js.VM, args []goja.Value) job {
 func decrypt(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "decrypt", args[0])
 	k := keyArg(p, args[1])
-	do := decryption(p, k)
+	decryptData := decryption(p, k)
 	data := bytesOf(vm, "decrypt", args[2])
-	return job{slow: k.scheme.slow, size: len(data), do: func() (any, error) {
-		plain, err := do(data)
+	return job{isSlow: k.scheme.slow, size: len(data), do: func() (any, error) {
+		plain, err := decryptData(data)
 		if err != nil { // hide the cause, which could give an attacker a padding oracle
 			return nil, domexception.Errorf(
 				"OperationError", "decrypt: the data was not encrypted with this key%s, or has changed",
@@ -177,7 +177,7 @@ func wrapKey(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "wrapKey", args[3])
 	wrappingKey := keyArg(p, args[2])
 	exported := exportKey(vm, args[:2])
-	do := encryption(p, wrappingKey)
+	encryptData := encryption(p, wrappingKey)
 	return job{do: func() (any, error) {
 		v, err := exported.do()
 		if err != nil {
@@ -191,7 +191,7 @@ func wrapKey(vm *js.VM, args []goja.Value) job {
 			}
 		}
 
-		wrapped, err := do(data)
+		wrapped, err := encryptData(data)
 		if err != nil {
 			return nil, domexception.Errorf("OperationError", "wrapKey: %v", err)
 		}
@@ -205,10 +205,10 @@ func unwrapKey(vm *js.VM, args []goja.Value) job {
 	data := bytesOf(vm, "unwrapKey", args[1])
 	p := paramsOf(vm, "unwrapKey", args[3])
 	unwrappingKey := keyArg(p, args[2])
-	do := decryption(p, unwrappingKey)
+	decryptData := decryption(p, unwrappingKey)
 	importArgs := []goja.Value{args[0], nil, args[4], args[5], args[6]}
-	return job{slow: unwrappingKey.scheme.slow, size: len(data), do: func() (any, error) {
-		plain, err := do(data)
+	return job{isSlow: unwrappingKey.scheme.slow, size: len(data), do: func() (any, error) {
+		plain, err := decryptData(data)
 		if err != nil {
 			return nil, domexception.Errorf(
 				"OperationError", "unwrapKey: the key was not wrapped with this one, or has changed",

@@ -57,13 +57,13 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 	target := paramsOf(vm, "deriveKey", args[2])
 	base := keyArg(p, args[1])
 	k := newKey(target, args[3], args[4])
-	if k.scheme.kty != "oct" {
+	if k.scheme.jwkType != "oct" {
 		domexception.Throw(
 			vm, "NotSupportedError", "deriveKey: %s keys cannot be derived, only HMAC and AES keys", k.scheme.name,
 		)
 	}
 
-	j := derivation(p, base, k.length(target)/8)
+	j := derivation(p, base, k.requestedBits(target)/8)
 	deriveSecret := j.do
 	j.do = func() (any, error) {
 		secret, err := deriveSecret()
@@ -71,7 +71,7 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 			return nil, err
 		}
 		k.material = secret
-		if err := k.check(); err != nil {
+		if err := k.checkMaterial(); err != nil {
 			return nil, err
 		}
 		return k, k.checkUsages("deriveKey")
@@ -80,9 +80,9 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 }
 
 // derivation returns a job that derives n bytes from k.
-func derivation(p params, k *key, n int) job {
+func derivation(p params, k *key, size int) job {
 	if k.scheme.name == "ECDH" {
-		return ecdhAgreement(p, k, n)
+		return ecdhAgreement(p, k, size)
 	}
 
 	h := hashes[p.hash()]
@@ -91,27 +91,27 @@ func derivation(p params, k *key, n int) job {
 	switch k.scheme.name {
 	case "PBKDF2":
 		iterations := p.integer("iterations", 1, maxIterations)
-		blocks := (n + h.Size() - 1) / h.Size()
+		blocks := (size + h.Size() - 1) / h.Size()
 		if iterations*blocks > maxIterations {
 			domexception.Throw(
 				p.vm, "OperationError", "%s: %d bytes with %d iterations take too long, expected at most %d iterations",
-				p.what, n, iterations, maxIterations/blocks,
+				p.what, size, iterations, maxIterations/blocks,
 			)
 		}
 		return job{
-			slow: iterations > 100,
+			isSlow: iterations > 100,
 			do: func() (any, error) {
-				return derivationResult(pbkdf2.Key(h.New, string(secret), salt, iterations, n))
+				return derivationResult(pbkdf2.Key(h.New, string(secret), salt, iterations, size))
 			},
 		}
 	default: // HKDF, the only other scheme that can derive keys
 		info := p.bytes("info")
-		return job{do: func() (any, error) { return derivationResult(hkdf.Key(h.New, secret, salt, string(info), n)) }}
+		return job{do: func() (any, error) { return derivationResult(hkdf.Key(h.New, secret, salt, string(info), size)) }}
 	}
 }
 
 // ecdhAgreement returns a job that derives n bytes of the ECDH shared secret, or all of it if n is 0.
-func ecdhAgreement(p params, k *key, n int) job {
+func ecdhAgreement(p params, k *key, size int) job {
 	public := keyOf(p.vm, p.what+": public", p.get("public"))
 	peerKey, ok := public.material.(*ecdsa.PublicKey)
 	ownKey, isPrivate := k.material.(*ecdsa.PrivateKey)
@@ -133,13 +133,13 @@ func ecdhAgreement(p params, k *key, n int) job {
 		}
 
 		secret, err := private.ECDH(peer)
-		if err == nil && n > len(secret) {
-			err = fmt.Errorf("%s: the curve %s gives %d bits, not %d", p.what, k.curve, 8*len(secret), 8*n)
+		if err == nil && size > len(secret) {
+			err = fmt.Errorf("%s: the curve %s gives %d bits, not %d", p.what, k.curve, 8*len(secret), 8*size)
 		}
 		if err != nil {
 			return derivationResult(nil, err)
 		}
-		return secret[:cmp.Or(n, len(secret))], nil
+		return secret[:cmp.Or(size, len(secret))], nil
 	}}
 }
 

@@ -64,9 +64,9 @@ func (k *key) marshal(format string) ([]byte, error) {
 func generateKey(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "generateKey", args[0])
 	k := newKey(p, args[1], args[2])
-	switch k.scheme.kty {
+	switch k.scheme.jwkType {
 	case "oct":
-		n := k.length(p) / 8
+		n := k.requestedBits(p) / 8
 		if k.scheme.isAES() && !isAESKeySize(n) {
 			domexception.Throw(
 				vm, "OperationError", "generateKey: the length is %d bits, expected 128, 192 or 256", 8*n,
@@ -79,11 +79,11 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 	case "EC":
 		private, err := ecdsa.GenerateKey(curves[k.curve], rand.Reader)
 		vm.Must(err)
-		return pairOf(k, private, &private.PublicKey)
+		return keyPairJob(k, private, &private.PublicKey)
 	case "OKP":
 		public, private, err := ed25519.GenerateKey(rand.Reader)
 		vm.Must(err)
-		return pairOf(k, private, public)
+		return keyPairJob(k, private, public)
 	}
 
 	return completedJob(nil, domexception.Errorf(
@@ -93,9 +93,9 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 	))
 }
 
-// length returns the size in bits that p requests for the new secret key k. For HMAC, the size defaults to the block
-// size of the hash.
-func (k *key) length(p params) int {
+// requestedBits returns the size in bits that p requests for the new secret key k. For HMAC, the size defaults to the
+// block size of the hash.
+func (k *key) requestedBits(p params) int {
 	if v := p.get("length"); k.hash != "" && goja.IsUndefined(v) {
 		return 8 * hashes[k.hash].New().BlockSize()
 	}
@@ -107,9 +107,9 @@ func (k *key) length(p params) int {
 	return n
 }
 
-// pairOf returns a completed job whose result is a key pair. Both keys are copies of k with the given key material, and
-// each keeps only the usages that apply to it.
-func pairOf(k *key, private, public any) job {
+// keyPairJob returns a completed job whose result is a key pair. Both keys are copies of k with the given key material,
+// and each keeps only the usages that apply to it.
+func keyPairJob(k *key, private, public any) job {
 	forPrivate := []string{"sign"}
 	forPublic := []string{"verify"}
 	if k.scheme.sign == nil {

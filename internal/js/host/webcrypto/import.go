@@ -46,7 +46,7 @@ func importKey(vm *js.VM, args []goja.Value) job {
 	}
 
 	k.material = material
-	if err := k.check(); err != nil {
+	if err := k.checkMaterial(); err != nil {
 		return completedJob(nil, err)
 	}
 	return completedJob(k, k.checkUsages("importKey"))
@@ -54,7 +54,7 @@ func importKey(vm *js.VM, args []goja.Value) job {
 
 // newKey returns a key for the algorithm p, without key material.
 func newKey(p params, extractable, usages goja.Value) *key {
-	k := &key{scheme: p.scheme(), extractable: extractable.ToBoolean(), usages: usagesOf(p.vm, p.what, usages)}
+	k := &key{scheme: p.lookUpScheme(), extractable: extractable.ToBoolean(), usages: usagesOf(p.vm, p.what, usages)}
 	if k.scheme.needsHash {
 		k.hash = p.hash()
 	}
@@ -72,11 +72,11 @@ func (k *key) parse(format string, data []byte) (material any, err error) {
 	case format == "pkcs8" && k.scheme.usages["private"] != nil:
 		material, err = parsePKCS8(data)
 	case format == "raw" && k.scheme.usages["secret"] != nil && k.scheme.usages["public"] == nil,
-		format == "raw" && k.scheme.kty == "oct":
+		format == "raw" && k.scheme.jwkType == "oct":
 		return data, nil
 	case format == "raw" && k.scheme.needsCurve:
 		material, err = ecdsa.ParseUncompressedPublicKey(curves[k.curve], data)
-	case format == "raw" && k.scheme.kty == "OKP":
+	case format == "raw" && k.scheme.jwkType == "OKP":
 		return ed25519.PublicKey(data), nil
 	default:
 		return nil, domexception.Errorf(
@@ -94,9 +94,9 @@ func dataError(format string, args ...any) error {
 	return domexception.Errorf("DataError", "importKey: "+format, args...)
 }
 
-// check returns an error if k.material has the wrong type, size or curve for k's algorithm, or if k is extractable and
-// the algorithm forbids that.
-func (k *key) check() error {
+// checkMaterial returns an error if k.material has the wrong type, size or curve for k's algorithm, or if k is
+// extractable and the algorithm forbids that.
+func (k *key) checkMaterial() error {
 	switch m := k.material.(type) {
 	case []byte:
 		return k.checkSecret(len(m))
@@ -120,8 +120,8 @@ func (k *key) check() error {
 }
 
 // checkType returns an error unless k's algorithm uses keys of the JWK key type kty.
-func (k *key) checkType(kty string) error {
-	if kty != k.scheme.kty {
+func (k *key) checkType(jwkType string) error {
+	if jwkType != k.scheme.jwkType {
 		return dataError("the key is not valid for %s", k.scheme.name)
 	}
 	return nil

@@ -101,13 +101,13 @@ func algOf(k *key) string {
 }
 
 // material converts w to key material for k. It fails if w conflicts with k's algorithm, usages or extractability. The
-// caller must still validate the result with [key.check].
+// caller must still validate the result with [key.checkMaterial].
 func (w *jwk) material(k *key) (any, error) {
-	if k.scheme.kty == "" {
+	if k.scheme.jwkType == "" {
 		return nil, dataError("%s keys cannot be imported as a JSON Web Key", k.scheme.name)
 	}
-	if w.Kty != k.scheme.kty {
-		return nil, dataError("the member kty is %q, expected %q", w.Kty, k.scheme.kty)
+	if w.Kty != k.scheme.jwkType {
+		return nil, dataError("the member kty is %q, expected %q", w.Kty, k.scheme.jwkType)
 	}
 	if want := algOf(k); w.Alg != "" && want != "" && w.Alg != want {
 		return nil, dataError("the member alg is %q, expected %q", w.Alg, want)
@@ -220,7 +220,7 @@ func (w *jwk) ed25519Key() (any, error) {
 
 // toJWK converts k to a JSON Web Key.
 func toJWK(k *key) (*jwk, error) {
-	w := &jwk{Kty: k.scheme.kty, Crv: k.curve, Alg: algOf(k), KeyOps: k.usages, Ext: &k.extractable}
+	w := &jwk{Kty: k.scheme.jwkType, Crv: k.curve, Alg: algOf(k), KeyOps: k.usages, Ext: &k.extractable}
 	switch m := k.material.(type) {
 	case []byte:
 		w.K = m

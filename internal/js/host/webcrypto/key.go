@@ -73,7 +73,7 @@ func orNothing(list []string) string {
 // p.what.
 func keyArg(p params, v goja.Value) *key {
 	k := keyOf(p.vm, p.what, v)
-	if s := p.scheme(); s != k.scheme {
+	if s := p.lookUpScheme(); s != k.scheme {
 		domexception.Throw(
 			p.vm, "InvalidAccessError", "%s: the key is for %s, not for %s", p.what, k.scheme.name, s.name,
 		)

@@ -160,7 +160,7 @@ func asymmetricKey(material any) (*key, error) {
 	default:
 		return nil, errKeyType
 	}
-	return k, k.check()
+	return k, k.checkMaterial()
 }
 
 func schemeNamed(name string) *scheme {
@@ -174,7 +174,7 @@ func writeKey(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 	if format == "jwk" {
 		// A scheme without a name and a prefix yields no "alg".
-		w, err := toJWK(&key{scheme: &scheme{kty: k.scheme.kty}, curve: k.curve, material: k.material})
+		w, err := toJWK(&key{scheme: &scheme{jwkType: k.scheme.jwkType}, curve: k.curve, material: k.material})
 		vm.Must(err)
 		w.Ext = nil
 		return w.object(vm)

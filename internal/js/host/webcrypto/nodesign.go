@@ -60,7 +60,7 @@ func nodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 	options := params{vm: vm, what: what, obj: call.Argument(3).ToObject(vm.Runtime())}
 	s := signing{key: k, hash: nodeHash(options, algorithm)}
 
-	switch k.scheme.kty {
+	switch k.scheme.jwkType {
 	case "OKP":
 		if !native.Missing(algorithm) {
 			vm.ThrowType("%s: an Ed25519 key takes no hash: call crypto.%[1]s with the algorithm null", what)

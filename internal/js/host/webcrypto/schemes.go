@@ -25,7 +25,7 @@ type scheme struct {
 	needsHash  bool                // creating a key requires the "hash" parameter
 	needsCurve bool                // creating a key requires the "namedCurve" parameter
 	hasLength  bool                // key.algorithm has a "length" property
-	kty        string              // the key type ("kty") in a JSON Web Key
+	jwkType    string              // the key type ("kty") in a JSON Web Key
 	alg        string              // the part of a JSON Web Key's "alg" before the hash size, such as "HS"
 	sign       func(s signing, data []byte) ([]byte, error)
 	verify     func(s signing, signature, data []byte) (bool, error)
@@ -47,7 +47,7 @@ var schemes = []scheme{
 		usages:    forSignatures,
 		needsHash: true,
 		hasLength: true,
-		kty:       "oct",
+		jwkType:   "oct",
 		alg:       "HS",
 		sign:      signHMAC,
 		verify:    verifyHMAC,
@@ -56,7 +56,7 @@ var schemes = []scheme{
 		name:      "RSASSA-PKCS1-v1_5",
 		usages:    forSignatures,
 		needsHash: true,
-		kty:       "RSA",
+		jwkType:   "RSA",
 		alg:       "RS",
 		sign:      signRSA,
 		verify:    verifyRSA,
@@ -66,32 +66,32 @@ var schemes = []scheme{
 		name:      "RSA-PSS",
 		usages:    forSignatures,
 		needsHash: true,
-		kty:       "RSA",
+		jwkType:   "RSA",
 		alg:       "PS",
 		sign:      signPSS,
 		verify:    verifyPSS,
 		slow:      true,
 	},
-	{name: "ECDSA", usages: forSignatures, needsCurve: true, kty: "EC", sign: signECDSA, verify: verifyECDSA},
-	{name: "Ed25519", usages: forSignatures, kty: "OKP", sign: signEd25519, verify: verifyEd25519},
+	{name: "ECDSA", usages: forSignatures, needsCurve: true, jwkType: "EC", sign: signECDSA, verify: verifyECDSA},
+	{name: "Ed25519", usages: forSignatures, jwkType: "OKP", sign: signEd25519, verify: verifyEd25519},
 	{
 		name:       "ECDH",
 		usages:     map[string][]string{"public": {}, "private": {"deriveKey", "deriveBits"}},
 		needsCurve: true,
-		kty:        "EC",
+		jwkType:    "EC",
 	},
 	{
 		name:      "RSA-OAEP",
 		usages:    map[string][]string{"public": {"encrypt", "wrapKey"}, "private": {"decrypt", "unwrapKey"}},
 		needsHash: true,
-		kty:       "RSA",
+		jwkType:   "RSA",
 		alg:       "RSA-OAEP-",
 		slow:      true,
 	},
-	{name: "AES-GCM", usages: forEncryption, hasLength: true, kty: "oct", paramsHint: ", iv and additionalData"},
-	{name: "AES-CBC", usages: forEncryption, hasLength: true, kty: "oct", paramsHint: " and iv"},
-	{name: "AES-CTR", usages: forEncryption, hasLength: true, kty: "oct"},
-	{name: "AES-KW", usages: map[string][]string{"secret": {"wrapKey", "unwrapKey"}}, hasLength: true, kty: "oct"},
+	{name: "AES-GCM", usages: forEncryption, hasLength: true, jwkType: "oct", paramsHint: ", iv and additionalData"},
+	{name: "AES-CBC", usages: forEncryption, hasLength: true, jwkType: "oct", paramsHint: " and iv"},
+	{name: "AES-CTR", usages: forEncryption, hasLength: true, jwkType: "oct"},
+	{name: "AES-KW", usages: map[string][]string{"secret": {"wrapKey", "unwrapKey"}}, hasLength: true, jwkType: "oct"},
 	{name: "PBKDF2", usages: forDerivation},
 	{name: "HKDF", usages: forDerivation},
 }
@@ -133,7 +133,7 @@ func sign(vm *js.VM, args []goja.Value) job {
 	k := keyArg(p, args[1])
 	s := signingOf(p, k)
 	data := bytesOf(vm, "sign", args[2])
-	return job{slow: k.scheme.slow, size: len(data), do: func() (any, error) {
+	return job{isSlow: k.scheme.slow, size: len(data), do: func() (any, error) {
 		signature, err := k.scheme.sign(s, data)
 		if err != nil {
 			return nil, domexception.Errorf("OperationError", "sign: %v", err)

@@ -102,9 +102,9 @@ func holdsIntegers(t reflect.Type) bool {
 // bool, a *key, a *keyPair, a *jwk, or a func() job that continues on the VM. do may run on another goroutine, so it
 // must not use the VM.
 type job struct {
-	slow bool // run on another goroutine
-	size int  // bytes of input
-	do   func() (any, error)
+	isSlow bool // run on another goroutine
+	size   int  // bytes of input
+	do     func() (any, error)
 }
 
 // completedJob returns a job with a precomputed result.
@@ -123,7 +123,7 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 			}
 			j = prepare(vm, call.Arguments)
 		})
-		if ex == nil && j.slow {
+		if ex == nil && j.isSlow {
 			return js.Async(vm, func(ctx context.Context) (any, error) { return runThrottled(ctx, j.do) }, resultValue)
 		}
 
