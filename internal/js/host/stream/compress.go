@@ -50,8 +50,9 @@ var formats = map[string]format{
 	},
 }
 
-// newCodec creates the readable and writable sides of a CompressionStream or DecompressionStream. They are joined by a
-// pipe, so a write waits until the readable side is read.
+// newCodec implements codec(class, format) for compress.js. It creates the readable and writable sides of a
+// CompressionStream or DecompressionStream. They are joined by a pipe, so a write waits until the readable side is
+// read.
 func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	class := call.Argument(0).String()
 	name := call.Argument(1).String()
@@ -111,7 +112,7 @@ type inflater struct {
 	decompressed io.Reader // nil until the first Read
 }
 
-// Read implements io.Reader.
+// Read implements io.Reader. It fails if more data follows the end of the compressed stream.
 func (i *inflater) Read(p []byte) (n int, err error) {
 	if i.decompressed == nil {
 		i.compressed = bufio.NewReader(i.pipe)

@@ -56,6 +56,7 @@ func groupsOf(pattern string, isPath bool) []group {
 
 		source := pattern[start:i]
 		hasAffix := isPath && start > 0 && pattern[start-1] == '/' // whether fixed text belongs to the group
+		// The group is in braces, as in "{-:id.txt}?". Skip to their end, where its modifier is.
 		if inBraces {
 			hasAffix = pattern[start-1] != '{' || !strings.HasPrefix(pattern[i:], "}")
 			for ; i < len(pattern) && pattern[i] != '}'; i++ {

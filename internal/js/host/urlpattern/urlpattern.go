@@ -70,7 +70,8 @@ var setOperation = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:\\.|[^\\])*\[(?:\\.|[^\\\]]|\[(?:\\.|[^\\\]])*\])*(?:--|&&)`)
 })
 
-// compile implements compile(input, base, ignoreCase).
+// compile implements compile(input, base, ignoreCase) for urlpattern.js. input is a pattern string or an object with a
+// pattern for each URL component. It throws a TypeError for an invalid pattern.
 func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 	options := &spec.Options{IgnoreCase: call.Argument(2).ToBoolean()}
 	var compiled *spec.URLPattern

@@ -206,7 +206,7 @@ func unwrapKey(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "unwrapKey", args[3])
 	unwrappingKey := keyArg(p, args[2])
 	decryptData := decryption(p, unwrappingKey)
-	importArgs := []goja.Value{args[0], nil, args[4], args[5], args[6]}
+	importArgs := []goja.Value{args[0], nil, args[4], args[5], args[6]} // importArgs[1], the key's data, is set below
 	return job{isSlow: unwrappingKey.scheme.slow, size: len(data), do: func() (any, error) {
 		plain, err := decryptData(data)
 		if err != nil {

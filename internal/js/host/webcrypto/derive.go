@@ -37,7 +37,7 @@ func digest(vm *js.VM, args []goja.Value) job {
 func deriveBits(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "deriveBits", args[0])
 	if native.Missing(args[2]) && strings.EqualFold(p.name, "ECDH") {
-		return derivation(p, keyArg(p, args[1]), 0)
+		return derivation(p, keyArg(p, args[1]), 0) // 0: the whole shared secret
 	}
 
 	bits := args[2].ToFloat()
@@ -57,7 +57,7 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 	target := paramsOf(vm, "deriveKey", args[2])
 	base := keyArg(p, args[1])
 	k := newKey(target, args[3], args[4])
-	if k.scheme.jwkType != "oct" {
+	if k.scheme.jwkType != "oct" { // "oct" is a symmetric key
 		domexception.Throw(
 			vm, "NotSupportedError", "deriveKey: %s keys cannot be derived, only HMAC and AES keys", k.scheme.name,
 		)
@@ -79,7 +79,7 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 	return j
 }
 
-// derivation returns a job that derives n bytes from k.
+// derivation returns a job that derives size bytes from k.
 func derivation(p params, k *key, size int) job {
 	if k.scheme.name == "ECDH" {
 		return ecdhAgreement(p, k, size)
@@ -110,7 +110,7 @@ func derivation(p params, k *key, size int) job {
 	}
 }
 
-// ecdhAgreement returns a job that derives n bytes of the ECDH shared secret, or all of it if n is 0.
+// ecdhAgreement returns a job that derives size bytes of the ECDH shared secret, or all of it if size is 0.
 func ecdhAgreement(p params, k *key, size int) job {
 	public := keyOf(p.vm, p.what+": public", p.get("public"))
 	peerKey, ok := public.material.(*ecdsa.PublicKey)

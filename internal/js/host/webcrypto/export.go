@@ -65,7 +65,7 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "generateKey", args[0])
 	k := newKey(p, args[1], args[2])
 	switch k.scheme.jwkType {
-	case "oct":
+	case "oct": // a symmetric key
 		n := k.requestedBits(p) / 8
 		if k.scheme.isAES() && !isAESKeySize(n) {
 			domexception.Throw(
@@ -80,7 +80,7 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 		private, err := ecdsa.GenerateKey(curves[k.curve], rand.Reader)
 		vm.Must(err)
 		return keyPairJob(k, private, &private.PublicKey)
-	case "OKP":
+	case "OKP": // Ed25519
 		public, private, err := ed25519.GenerateKey(rand.Reader)
 		vm.Must(err)
 		return keyPairJob(k, private, public)
@@ -112,7 +112,7 @@ func (k *key) requestedBits(p params) int {
 func keyPairJob(k *key, private, public any) job {
 	forPrivate := []string{"sign"}
 	forPublic := []string{"verify"}
-	if k.scheme.sign == nil {
+	if k.scheme.sign == nil { // ECDH, whose public key has no usages
 		forPrivate = k.scheme.usages["private"]
 		forPublic = nil
 	}

@@ -64,7 +64,8 @@ func newKey(p params, extractable, usages goja.Value) *key {
 	return k
 }
 
-// parse decodes key material in one of the binary formats: raw, spki or pkcs8.
+// parse decodes key material in one of the binary formats: raw, spki or pkcs8. The kinds of key for which the algorithm
+// has usages decide which formats apply.
 func (k *key) parse(format string, data []byte) (material any, err error) {
 	switch {
 	case format == "spki" && k.scheme.usages["public"] != nil:
@@ -76,7 +77,7 @@ func (k *key) parse(format string, data []byte) (material any, err error) {
 		return data, nil
 	case format == "raw" && k.scheme.needsCurve:
 		material, err = ecdsa.ParseUncompressedPublicKey(curves[k.curve], data)
-	case format == "raw" && k.scheme.jwkType == "OKP":
+	case format == "raw" && k.scheme.jwkType == "OKP": // Ed25519
 		return ed25519.PublicKey(data), nil
 	default:
 		return nil, domexception.Errorf(
@@ -116,7 +117,7 @@ func (k *key) checkMaterial() error {
 	case ed25519.PrivateKey:
 		return k.checkType("OKP")
 	}
-	return k.checkType("")
+	return k.checkType("") // no algorithm uses this type of key
 }
 
 // checkType returns an error unless k's algorithm uses keys of the JWK key type kty.
@@ -150,7 +151,7 @@ func (k *key) checkSecret(n int) error {
 		return dataError("%s keys have 16, 24 or 32 bytes, not %d", k.scheme.name, n)
 	case n == 0 && k.scheme.name == "HMAC":
 		return dataError("the key is empty")
-	case k.extractable && !k.scheme.hasLength:
+	case k.extractable && !k.scheme.hasLength: // PBKDF2 or HKDF
 		return domexception.Errorf("SyntaxError", "importKey: %s keys must not be extractable", k.scheme.name)
 	}
 	return nil
