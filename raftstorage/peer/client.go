@@ -28,10 +28,10 @@ type pooledConn struct {
 }
 
 // closed reports whether the dial has failed, or the connection has been closed since.
-func (l *pooledConn) closed() bool {
+func (pc *pooledConn) closed() bool {
 	select {
-	case <-l.ready:
-		return l.err != nil || l.conn.Err() != nil
+	case <-pc.ready:
+		return pc.err != nil || pc.conn.Err() != nil
 	default:
 		return false
 	}
@@ -55,7 +55,7 @@ func newClient(p *Port) *client {
 
 // RoundTrip implements http.RoundTripper.
 func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
-	l, err := c.reserve(r.Context(), r.URL.Host)
+	pooled, err := c.reserveStream(r.Context(), r.URL.Host)
 	if err != nil {
 		if r.Body != nil {
 			r.Body.Close() //nolint:errcheck // best effort
@@ -65,11 +65,11 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 
 	var wroteHeaders atomic.Bool
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { wroteHeaders.Store(true) }}
-	res, err := l.conn.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
+	res, err := pooled.conn.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
 	// If no headers were written, the request was not sent, so return an *Error for [NotSent] to recognize. Exclude
 	// canceled requests: for those, RoundTrip can return while another goroutine is still writing the headers.
 	if err != nil && !wroteHeaders.Load() && r.Context().Err() == nil {
-		c.drop(r.URL.Host, l)
+		c.removeFromPool(r.URL.Host, pooled)
 		err = &Error{Address: r.URL.Host, Err: err}
 	}
 	return res, err
@@ -79,25 +79,25 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 // arrive.
 const initialMaxStreams = 100
 
-// reserve returns the connection to address, dialing if necessary, and reserves an HTTP/2 stream on it. If all streams
-// are in use, it returns the connection without a reservation, and the request waits for a stream. Errors have the type
-// *Error.
-func (c *client) reserve(ctx context.Context, address string) (*pooledConn, error) {
+// reserveStream returns the connection to address, dialing if necessary, and reserves an HTTP/2 stream on it. If all
+// streams are in use, it returns the connection without a reservation, and the request waits for a stream. Errors have
+// the type *Error.
+func (c *client) reserveStream(ctx context.Context, address string) (*pooledConn, error) {
 	for {
-		l := c.connTo(address)
+		pooled := c.connTo(address)
 		select {
-		case <-l.ready:
+		case <-pooled.ready:
 		case <-ctx.Done():
 			return nil, &Error{Address: address, Err: context.Cause(ctx)}
 		}
 
-		if l.err != nil {
-			return nil, l.err
+		if pooled.err != nil {
+			return nil, pooled.err
 		}
-		if l.conn.Reserve() == nil || (l.conn.Err() == nil && l.conn.InFlight() >= initialMaxStreams) {
-			return l, nil
+		if pooled.conn.Reserve() == nil || (pooled.conn.Err() == nil && pooled.conn.InFlight() >= initialMaxStreams) {
+			return pooled, nil
 		}
-		c.drop(address, l) // the connection is closed, or will close after its last request
+		c.removeFromPool(address, pooled) // the connection is closed, or will close after its last request
 	}
 }
 
@@ -105,41 +105,41 @@ func (c *client) reserve(ctx context.Context, address string) (*pooledConn, erro
 func (c *client) connTo(address string) *pooledConn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l := c.conns[address]; l != nil {
-		return l
+	if pooled := c.conns[address]; pooled != nil {
+		return pooled
 	}
 
 	// Drop closed connections here. No request would ever notice one to a node that has left, and its buffers are
 	// large.
 	maps.DeleteFunc(c.conns, func(_ string, l *pooledConn) bool { return l.closed() })
 
-	l := &pooledConn{ready: make(chan struct{})}
-	if !c.port.startGoroutine(func() { c.open(address, l) }) {
-		l.err = &Error{Address: address, Err: net.ErrClosed}
-		close(l.ready)
-		return l
+	pooled := &pooledConn{ready: make(chan struct{})}
+	if !c.port.startGoroutine(func() { c.open(address, pooled) }) {
+		pooled.err = &Error{Address: address, Err: net.ErrClosed}
+		close(pooled.ready)
+		return pooled
 	}
-	c.conns[address] = l
-	return l
+	c.conns[address] = pooled
+	return pooled
 }
 
 // open dials address, stores the result in l, and wakes the requests that are waiting for it.
-func (c *client) open(address string, l *pooledConn) {
-	l.conn, l.err = c.http.NewClientConn(c.port.ctx, "http", address)
-	if l.err != nil {
-		if _, ok := errors.AsType[*Error](l.err); !ok {
-			l.err = &Error{Address: address, Err: l.err}
+func (c *client) open(address string, pooled *pooledConn) {
+	pooled.conn, pooled.err = c.http.NewClientConn(c.port.ctx, "http", address)
+	if pooled.err != nil {
+		if _, ok := errors.AsType[*Error](pooled.err); !ok {
+			pooled.err = &Error{Address: address, Err: pooled.err}
 		}
-		c.drop(address, l)
+		c.removeFromPool(address, pooled)
 	}
-	close(l.ready)
+	close(pooled.ready)
 }
 
-// drop removes l from the pool, unless a newer connection has replaced it. It does not close the connection.
-func (c *client) drop(address string, l *pooledConn) {
+// removeFromPool removes l from the pool, unless a newer connection has replaced it. It does not close the connection.
+func (c *client) removeFromPool(address string, pooled *pooledConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.conns[address] == l {
+	if c.conns[address] == pooled {
 		delete(c.conns, address)
 	}
 }
@@ -149,13 +149,13 @@ func (c *client) drop(address string, l *pooledConn) {
 func (c *client) resetPool() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for address, l := range c.conns {
+	for address, pooled := range c.conns {
 		delete(c.conns, address)
 		select {
-		case <-l.ready:
-			if l.conn != nil {
-				l.conn.SetStateHook(closeIfIdle)
-				closeIfIdle(l.conn)
+		case <-pooled.ready:
+			if pooled.conn != nil {
+				pooled.conn.SetStateHook(closeIfIdle)
+				closeIfIdle(pooled.conn)
 			}
 		default: // the dial is still in progress; the idle timeout closes this connection later
 		}
@@ -172,11 +172,11 @@ func closeIfIdle(conn *http.ClientConn) {
 func (c *client) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, l := range c.conns {
+	for _, pooled := range c.conns {
 		select {
-		case <-l.ready:
-			if l.conn != nil {
-				l.conn.Close() //nolint:errcheck // best effort
+		case <-pooled.ready:
+			if pooled.conn != nil {
+				pooled.conn.Close() //nolint:errcheck // best effort
 			}
 		default: // the dial is still in progress; Port.Close aborts it by canceling the port's context
 		}

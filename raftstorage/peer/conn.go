@@ -15,16 +15,16 @@ import (
 type conn struct {
 	net.Conn // the TLS connection once the handshake is done
 
-	port        *Port
-	raw         net.Conn
-	peer        verifiedPeer
-	protocol    string
-	layer       *layer // nil for RPC connections
-	from        netip.Addr
-	handshaking bool // counted in port.handshakes; guarded by port.mu
-	counted     bool // counted in port.accepted; guarded by port.mu
-	established bool // the handshake is done, so peer is set; guarded by port.mu
-	once        sync.Once
+	port              *Port
+	raw               net.Conn
+	peer              verifiedPeer
+	protocol          string
+	raftLayer         *streamLayer // nil for RPC connections
+	limitedIP         netip.Addr
+	handshaking       bool // counted in port.handshakes; guarded by port.mu
+	countedAsAccepted bool // counted in port.accepted; guarded by port.mu
+	established       bool // the handshake is done, so peer is set; guarded by port.mu
+	once              sync.Once
 }
 
 // Close closes the TCP connection directly. Closing the TLS connection would send close_notify, which blocks for
@@ -32,7 +32,7 @@ type conn struct {
 func (c *conn) Close() error {
 	var err error
 	c.once.Do(func() {
-		c.port.forget(c)
+		c.port.untrack(c)
 		err = c.raw.Close()
 	})
 	return err
@@ -47,7 +47,7 @@ type stallConn struct {
 
 	mu            sync.Mutex
 	writeDeadline time.Time // the write deadline set by raft
-	partial       bool      // a request is partly read; used only by the serving goroutine
+	midRequest    bool      // a request is partly read; used only by the serving goroutine
 }
 
 func newStallConn(c *conn, stall time.Duration, inbound bool) *stallConn {
@@ -60,12 +60,12 @@ func newStallConn(c *conn, stall time.Duration, inbound bool) *stallConn {
 func (s *stallConn) Read(b []byte) (int, error) {
 	if s.inbound {
 		s.mu.Lock()
-		partial := s.partial
-		s.partial = true
+		midRequest := s.midRequest
+		s.midRequest = true
 		s.mu.Unlock()
 
 		var deadline time.Time
-		if partial {
+		if midRequest {
 			deadline = time.Now().Add(s.stall)
 		}
 		if err := s.conn.SetReadDeadline(deadline); err != nil {
@@ -80,7 +80,7 @@ func (s *stallConn) Read(b []byte) (int, error) {
 // Write implements net.Conn. It times out after s.stall, or at the deadline that raft has set if that is sooner.
 func (s *stallConn) Write(b []byte) (int, error) {
 	s.mu.Lock()
-	s.partial = false
+	s.midRequest = false
 	deadline := time.Now().Add(s.stall)
 	if !s.writeDeadline.IsZero() && s.writeDeadline.Before(deadline) {
 		deadline = s.writeDeadline

@@ -51,21 +51,21 @@ func wallClock() time.Time { return time.Now().Round(0) }
 // swap the old and new secrets, and finally remove the old secret. The last step also closes the connections of peers
 // that know only the old secret.
 func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
-	if err := c.check(); err != nil {
+	if err := c.checkNames(); err != nil {
 		return err
 	}
 	if current == nil {
 		return errors.New("the cluster has no secret (option secret of the cluster block)")
 	}
 
-	t := &trust{cluster: c.cluster, members: x509.NewCertPool(), roots: map[string]bool{}}
+	t := &trust{cluster: c.cluster, rootPool: x509.NewCertPool(), roots: map[string]bool{}}
 	var signer *authority
 	for i, secret := range append([]*Secret{current}, previous...) {
 		ca, err := newAuthority(secret, c.cluster)
 		if err != nil {
 			return fmt.Errorf("cluster secret: %w", err)
 		}
-		t.members.AddCert(ca.cert)
+		t.rootPool.AddCert(ca.cert)
 		t.roots[string(ca.cert.Raw)] = true
 		if i == 0 {
 			signer = ca
@@ -98,8 +98,8 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	return nil
 }
 
-// setPort adds p to the ports that are notified when the credentials change, or removes p if inUse is false.
-func (c *Credentials) setPort(p *Port, inUse bool) {
+// setPortInUse adds p to the ports that are notified when the credentials change, or removes p if inUse is false.
+func (c *Credentials) setPortInUse(p *Port, inUse bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ports == nil {
@@ -123,11 +123,11 @@ func (c *Credentials) stillTrusts(v verifiedPeer) bool {
 // peers that t does not trust. The caller holds c.mu.
 func (c *Credentials) notifyPorts(t *trust) {
 	for p := range c.ports {
-		p.startGoroutine(func() { p.recheck(t) })
+		p.startGoroutine(func() { p.dropUntrustedConns(t) })
 	}
 }
 
-func (c *Credentials) check() error {
+func (c *Credentials) checkNames() error {
 	if err := CheckName(c.cluster); err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 
 // dial connects to another node's cluster port. l is the raft stream layer that owns the connection, or nil for RPC.
 // Errors have the type *Error.
-func (p *Port) dial(ctx context.Context, address, protocol string, l *layer) (*conn, error) {
+func (p *Port) dial(ctx context.Context, address, protocol string, l *streamLayer) (*conn, error) {
 	c, err := p.connect(ctx, address, protocol, l)
 	if err != nil {
 		return nil, &Error{Address: address, Err: err}
@@ -20,11 +20,11 @@ func (p *Port) dial(ctx context.Context, address, protocol string, l *layer) (*c
 }
 
 // connect does the work of [Port.dial].
-func (p *Port) connect(ctx context.Context, address, protocol string, l *layer) (*conn, error) {
+func (p *Port) connect(ctx context.Context, address, protocol string, l *streamLayer) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.options.HandshakeTimeout)
 	defer cancel()
 
-	c := &conn{port: p, protocol: protocol, layer: l}
+	c := &conn{port: p, protocol: protocol, raftLayer: l}
 	config, err := p.cred.tlsConfig(asServer, []string{protocol}, &c.peer)
 	if err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (p *Port) connect(ctx context.Context, address, protocol string, l *layer) 
 
 	tlsConn := tls.Client(c.raw, config)
 	c.Conn = tlsConn
-	if !p.track(c) {
+	if !p.trackDialed(c) {
 		c.raw.Close() //nolint:errcheck // best effort
 		return nil, net.ErrClosed
 	}
@@ -99,11 +99,11 @@ func (c *conn) clientHandshake(ctx context.Context, tlsConn *tls.Conn) error {
 	return nil
 }
 
-// track registers a dialed connection. It returns false if its port or raft layer is closed.
-func (p *Port) track(c *conn) bool {
+// trackDialed registers a dialed connection. It returns false if its port or raft layer is closed.
+func (p *Port) trackDialed(c *conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed || (c.layer != nil && c.layer != p.raft) {
+	if p.closed || (c.raftLayer != nil && c.raftLayer != p.raftLayer) {
 		return false
 	}
 	p.conns[c] = struct{}{}

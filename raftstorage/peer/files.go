@@ -49,7 +49,7 @@ type fileStamp struct {
 // secrets to files interrupts a running cluster, because nodes that have switched cannot communicate with those that
 // have not.
 func (c *Credentials) UseFiles(f Files) error {
-	if err := c.check(); err != nil {
+	if err := c.checkNames(); err != nil {
 		return err
 	}
 
@@ -62,7 +62,7 @@ func (c *Credentials) UseFiles(f Files) error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.trust == nil || c.trust.name != t.name || !maps.Equal(c.trust.roots, t.roots) {
+	if c.trust == nil || c.trust.requiredName != t.requiredName || !maps.Equal(c.trust.roots, t.roots) {
 		defer c.notifyPorts(t) // runs after the assignments below, while c.mu is still held
 	}
 
@@ -194,10 +194,10 @@ func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, er
 	}
 
 	t := &trust{
-		cluster: cluster, members: x509.NewCertPool(), customPKI: true, name: f.VerifyName, roots: map[string]bool{},
+		cluster: cluster, rootPool: x509.NewCertPool(), customPKI: true, requiredName: f.VerifyName, roots: map[string]bool{},
 	}
 	for _, root := range authorities {
-		t.members.AddCert(root)
+		t.rootPool.AddCert(root)
 		t.roots[string(root.Raw)] = true
 	}
 

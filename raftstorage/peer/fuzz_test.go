@@ -73,8 +73,8 @@ func FuzzIdentify(f *testing.F) {
 		f.Fatal(err)
 	}
 
-	trust := &trust{cluster: "prod", members: x509.NewCertPool()}
-	trust.members.AddCert(a.cert)
+	trust := &trust{cluster: "prod", rootPool: x509.NewCertPool()}
+	trust.rootPool.AddCert(a.cert)
 	f.Add(stranger.Certificate[0])
 	f.Add(foreign.cert.Raw)
 	f.Fuzz(func(t *testing.T, der []byte) {

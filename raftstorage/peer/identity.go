@@ -40,11 +40,11 @@ func From(ctx context.Context) Identity {
 
 // trust is an immutable set of rules for accepting certificates.
 type trust struct {
-	cluster   string
-	members   *x509.CertPool
-	roots     map[string]bool // the DER encodings of the CA certificates in members
-	customPKI bool            // true for a custom PKI, whose certificates need not contain the cluster name
-	name      string          // custom PKI only: the DNS name or URI that certificates must have
+	cluster      string
+	rootPool     *x509.CertPool
+	roots        map[string]bool // the DER encodings of the CA certificates in members
+	customPKI    bool            // true for a custom PKI, whose certificates need not contain the cluster name
+	requiredName string          // custom PKI only: the DNS name or URI that certificates must have
 }
 
 // The key usages required of the server and client sides of a connection.
@@ -80,7 +80,7 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 
 	leaf := state.PeerCertificates[0]
 	options := x509.VerifyOptions{
-		Roots: t.members, Intermediates: x509.NewCertPool(), CurrentTime: now,
+		Roots: t.rootPool, Intermediates: x509.NewCertPool(), CurrentTime: now,
 		KeyUsages: []x509.ExtKeyUsage{usage},
 	}
 	for _, cert := range state.PeerCertificates[1:] {
@@ -98,7 +98,7 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 				err = retryErr
 			}
 		}
-		return verifiedPeer{}, t.explain(leaf, err, now)
+		return verifiedPeer{}, t.explainVerifyError(leaf, err, now)
 	case !allowsServerAndClient(leaf):
 		return verifiedPeer{}, &refusal{
 			reason: reasonCertificate,
@@ -147,23 +147,23 @@ func allowsServerAndClient(cert *x509.Certificate) bool {
 
 // checkName checks a custom PKI's certificate against VerifyName.
 func (t *trust) checkName(leaf *x509.Certificate) error {
-	if t.name == "" {
+	if t.requiredName == "" {
 		return nil
 	}
 
 	ok := false
-	if strings.Contains(t.name, "://") {
+	if strings.Contains(t.requiredName, "://") {
 		for _, uri := range leaf.URIs {
-			ok = ok || uri.String() == t.name
+			ok = ok || uri.String() == t.requiredName
 		}
 	} else {
-		ok = leaf.VerifyHostname(t.name) == nil
+		ok = leaf.VerifyHostname(t.requiredName) == nil
 	}
 
 	if !ok {
 		return &refusal{
 			reason: reasonCertificate,
-			text:   fmt.Sprintf("its certificate is not for the name %q that peers must have", t.name),
+			text:   fmt.Sprintf("its certificate is not for the name %q that peers must have", t.requiredName),
 		}
 	}
 	return nil
@@ -185,8 +185,9 @@ func isExpired(err error) bool {
 	return ok && invalid.Reason == x509.Expired
 }
 
-// explain converts a certificate verification error into a message that points to the likely misconfiguration.
-func (t *trust) explain(leaf *x509.Certificate, err error, now time.Time) error {
+// explainVerifyError converts a certificate verification error into a message that points to the likely
+// misconfiguration.
+func (t *trust) explainVerifyError(leaf *x509.Certificate, err error, now time.Time) error {
 	if isExpired(err) {
 		text := "its certificate expired"
 		if now.Before(leaf.NotBefore) {

@@ -93,12 +93,12 @@ type Port struct {
 	perIP      map[netip.Addr]int
 	handshakes int
 	accepted   map[string]int // number of inbound connections, by protocol
-	raft       *layer         // nil while raft is not running
+	raftLayer  *streamLayer   // nil while raft is not running
 }
 
 // Listen opens the port. The credentials may change while it is open.
 func Listen(address string, cred *Credentials, o Options) (*Port, error) {
-	if err := cred.check(); err != nil {
+	if err := cred.checkNames(); err != nil {
 		return nil, fmt.Errorf("cluster port: %w", err)
 	}
 
@@ -118,7 +118,7 @@ func Listen(address string, cred *Credentials, o Options) (*Port, error) {
 	p.server = newServer(p)
 	p.client = newClient(p)
 	p.wg.Go(p.acceptLoop)
-	cred.setPort(p, true)
+	cred.setPortInUse(p, true)
 	return p, nil
 }
 
@@ -148,14 +148,14 @@ func (p *Port) Close() error {
 		return nil
 	}
 	p.closed = true
-	raft := p.raft
+	raftLayer := p.raftLayer
 	p.mu.Unlock()
 
-	p.cred.setPort(p, false)
+	p.cred.setPortInUse(p, false)
 	p.cancel()
 	err := p.listener.Close()
-	if raft != nil {
-		raft.Close() //nolint:errcheck // never fails
+	if raftLayer != nil {
+		raftLayer.Close() //nolint:errcheck // never fails
 	}
 	p.client.close()
 	p.server.close()
@@ -176,14 +176,14 @@ func (p *Port) Close() error {
 	return err
 }
 
-// recheck closes the connections of peers that t no longer trusts. It also makes future RPCs dial new connections: the
-// existing ones were authenticated with this node's previous certificate, and peers will close them once that
-// certificate is no longer trusted.
-func (p *Port) recheck(t *trust) {
+// dropUntrustedConns closes the connections of peers that t no longer trusts. It also makes future RPCs dial new
+// connections: the existing ones were authenticated with this node's previous certificate, and peers will close them
+// once that certificate is no longer trusted.
+func (p *Port) dropUntrustedConns(t *trust) {
 	p.client.resetPool()
 	p.closeConns(func(c *conn) bool {
 		// Skip outbound RPC connections. p.client.resetPool has arranged to close them once their requests finish.
-		outboundRPC := !c.counted && c.layer == nil
+		outboundRPC := !c.countedAsAccepted && c.raftLayer == nil
 		return c.established && !outboundRPC && !t.stillTrusts(c.peer)
 	})
 }
@@ -220,7 +220,7 @@ func (p *Port) acceptLoop() {
 			continue
 		}
 
-		c, err := p.admit(raw)
+		c, err := p.admitForHandshake(raw)
 		if err != nil {
 			raw.Close() //nolint:errcheck // best effort
 			p.logRejection(raw, err)
@@ -230,13 +230,13 @@ func (p *Port) acceptLoop() {
 	}
 }
 
-// admit registers a new inbound connection before its handshake. It fails if the port is closed, too many handshakes
-// are in progress, or the remote IP address has too many connections.
-func (p *Port) admit(raw net.Conn) (*conn, error) {
+// admitForHandshake registers a new inbound connection before its handshake. It fails if the port is closed, too many
+// handshakes are in progress, or the remote IP address has too many connections.
+func (p *Port) admitForHandshake(raw net.Conn) (*conn, error) {
 	c := &conn{port: p, raw: raw, Conn: raw}
 	if from, err := netip.ParseAddrPort(raw.RemoteAddr().String()); err == nil {
 		if ip := from.Addr().Unmap(); !ip.IsLoopback() || p.options.countsLoopback {
-			c.from = ip
+			c.limitedIP = ip
 		}
 	}
 
@@ -249,15 +249,15 @@ func (p *Port) admit(raw net.Conn) (*conn, error) {
 		return nil, &refusal{
 			reason: reasonLimit, text: fmt.Sprintf("%d other handshakes are in progress", p.handshakes),
 		}
-	case c.from.IsValid() && p.perIP[c.from] >= p.options.MaxPerIP:
+	case c.limitedIP.IsValid() && p.perIP[c.limitedIP] >= p.options.MaxPerIP:
 		return nil, &refusal{
 			reason: reasonLimit, text: fmt.Sprintf("it has %d connections already", p.options.MaxPerIP),
 		}
 	}
 
 	p.handshakes++
-	if c.from.IsValid() {
-		p.perIP[c.from]++
+	if c.limitedIP.IsValid() {
+		p.perIP[c.limitedIP]++
 	}
 	c.handshaking = true
 	p.conns[c] = struct{}{}
@@ -299,7 +299,7 @@ func (p *Port) serverHandshake(c *conn) error {
 	}
 
 	// The status byte is sent after a rejection too, so that the client learns the reason.
-	status, deliver, err := p.register(c)
+	status, deliver, err := p.registerAccepted(c)
 	if _, writeErr := c.Write([]byte{byte(status)}); writeErr != nil && err == nil {
 		return classifyInbound(writeErr)
 	}
@@ -331,9 +331,10 @@ const (
 	statusNotServed handshakeStatus = 'A' // this protocol is not being served
 )
 
-// register registers an inbound connection whose handshake has succeeded, unless that would exceed MaxRaft or MaxRPC.
-// It returns the status byte to send to the client, and a function that hands the connection to raft or the RPC server.
-func (p *Port) register(c *conn) (handshakeStatus, func(net.Conn) bool, error) {
+// registerAccepted registers an inbound connection whose handshake has succeeded, unless that would exceed MaxRaft or
+// MaxRPC. It returns the status byte to send to the client, and a function that hands the connection to raft or the RPC
+// server.
+func (p *Port) registerAccepted(c *conn) (handshakeStatus, func(net.Conn) bool, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -343,10 +344,10 @@ func (p *Port) register(c *conn) (handshakeStatus, func(net.Conn) bool, error) {
 	limit := p.options.MaxRPC
 	deliver := p.server.listener.deliver
 	if c.protocol == RaftProtocol {
-		if p.raft == nil {
+		if p.raftLayer == nil {
 			return statusNotServed, nil, &refusal{reason: reasonOther, text: "raft is not running on this node"}
 		}
-		c.layer = p.raft
+		c.raftLayer = p.raftLayer
 		limit = p.options.MaxRaft
 		deliver = func(c net.Conn) bool { return p.deliverRaft(c.(*conn)) }
 	}
@@ -359,13 +360,13 @@ func (p *Port) register(c *conn) (handshakeStatus, func(net.Conn) bool, error) {
 
 	p.endHandshake(c)
 	p.accepted[c.protocol]++
-	c.counted = true
+	c.countedAsAccepted = true
 	c.established = true
 	return statusAccepted, deliver, nil
 }
 
 func (p *Port) deliverRaft(c *conn) bool {
-	return c.layer.chanListener.deliver(newStallConn(c, p.options.StallTimeout, true))
+	return c.raftLayer.chanListener.deliver(newStallConn(c, p.options.StallTimeout, true))
 }
 
 // endHandshake removes c from the count of handshakes in progress. The caller holds p.mu.
@@ -376,8 +377,8 @@ func (p *Port) endHandshake(c *conn) {
 	}
 }
 
-// forget stops tracking c and removes it from all connection counts.
-func (p *Port) forget(c *conn) {
+// untrack stops tracking c and removes it from all connection counts.
+func (p *Port) untrack(c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if _, ok := p.conns[c]; !ok {
@@ -386,13 +387,13 @@ func (p *Port) forget(c *conn) {
 
 	delete(p.conns, c)
 	p.endHandshake(c)
-	if c.counted {
+	if c.countedAsAccepted {
 		p.accepted[c.protocol]--
 	}
-	if c.from.IsValid() {
-		p.perIP[c.from]--
-		if p.perIP[c.from] == 0 {
-			delete(p.perIP, c.from)
+	if c.limitedIP.IsValid() {
+		p.perIP[c.limitedIP]--
+		if p.perIP[c.limitedIP] == 0 {
+			delete(p.perIP, c.limitedIP)
 		}
 	}
 }

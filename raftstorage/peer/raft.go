@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// layer implements raft.StreamLayer on a Port.
-type layer struct {
+// streamLayer implements raft.StreamLayer on a Port.
+type streamLayer struct {
 	*chanListener
 	port   *Port
 	ctx    context.Context // canceled by Close, to abort dials in progress
@@ -32,13 +32,13 @@ func (p *Port) Raft() raft.StreamLayer {
 	}
 
 	ctx, cancel := context.WithCancel(p.ctx)
-	l := &layer{chanListener: newChanListener(addr), port: p, ctx: ctx, cancel: cancel}
+	l := &streamLayer{chanListener: newChanListener(addr), port: p, ctx: ctx, cancel: cancel}
 
 	p.mu.Lock()
-	previous := p.raft
+	previous := p.raftLayer
 	closed := p.closed
 	if !closed {
-		p.raft = l
+		p.raftLayer = l
 	}
 	p.mu.Unlock()
 
@@ -52,7 +52,7 @@ func (p *Port) Raft() raft.StreamLayer {
 }
 
 // Dial implements raft.StreamLayer.
-func (l *layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if timeout <= 0 {
 		timeout = l.port.options.HandshakeTimeout
 	}
@@ -67,15 +67,15 @@ func (l *layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Con
 }
 
 // Close implements net.Listener.
-func (l *layer) Close() error {
+func (l *streamLayer) Close() error {
 	l.cancel()
 	l.chanListener.Close() //nolint:errcheck // never fails
 
 	l.port.mu.Lock()
-	if l.port.raft == l {
-		l.port.raft = nil
+	if l.port.raftLayer == l {
+		l.port.raftLayer = nil
 	}
 	l.port.mu.Unlock()
-	l.port.closeConns(func(c *conn) bool { return c.layer == l })
+	l.port.closeConns(func(c *conn) bool { return c.raftLayer == l })
 	return nil
 }
