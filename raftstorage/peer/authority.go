@@ -57,7 +57,7 @@ func newAuthority(secret *Secret, cluster string) (*authority, error) {
 		return nil, err
 	}
 	cert, err := x509.ParseCertificate(der)
-	return &authority{cert, key}, err
+	return &authority{cert: cert, key: key}, err
 }
 
 // issueLeaf issues a node certificate for serverID, with a newly generated key.

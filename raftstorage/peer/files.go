@@ -119,7 +119,7 @@ func (c *Credentials) reloadFiles(now time.Time) {
 func (f Files) stamps() (stamps [3]fileStamp) {
 	for i, path := range [...]string{f.CA, f.Cert, f.Key} {
 		if info, err := os.Stat(path); err == nil {
-			stamps[i] = fileStamp{info.ModTime(), info.Size()}
+			stamps[i] = fileStamp{modified: info.ModTime(), size: info.Size()}
 		}
 	}
 	return stamps
