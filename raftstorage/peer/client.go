@@ -47,7 +47,7 @@ func newClient(p *Port) *client {
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: maxHeader,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			return p.dial(ctx, address, RPCProtocol, nil)
+			return p.dial(ctx, address, RPCProtocol, nil) // nil: it belongs to no raft layer
 		},
 	}
 	return c
@@ -94,6 +94,7 @@ func (c *client) reserveStream(ctx context.Context, address string) (*pooledConn
 		if pooled.err != nil {
 			return nil, pooled.err
 		}
+		// Reserve fails both if the connection is merely busy and if it is going away. Only a busy one is still usable.
 		if pooled.conn.Reserve() == nil || (pooled.conn.Err() == nil && pooled.conn.InFlight() >= initialMaxStreams) {
 			return pooled, nil
 		}

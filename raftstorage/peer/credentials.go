@@ -80,6 +80,7 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// Keep the current certificate unless the secret that signs it has changed.
 	sameSigner := c.signer != nil && bytes.Equal(c.signer.cert.Raw, signer.cert.Raw)
 	if sameSigner {
 		leaf = c.leaf

@@ -19,7 +19,7 @@ func (p *Port) dial(ctx context.Context, address, protocol string, l *streamLaye
 	return c, nil
 }
 
-// connect does the work of [Port.dial].
+// connect does the work of [Port.dial]: it opens a TCP connection, and authenticates the peer in a TLS handshake.
 func (p *Port) connect(ctx context.Context, address, protocol string, l *streamLayer) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.options.HandshakeTimeout)
 	defer cancel()
@@ -93,7 +93,7 @@ func (c *conn) clientHandshake(ctx context.Context, tlsConn *tls.Conn) error {
 		}
 	}
 
-	if !stop() {
+	if !stop() { // ctx has ended, and has set a deadline that makes c unusable
 		return context.Cause(ctx)
 	}
 	return nil

@@ -78,6 +78,7 @@ func classifyInbound(err error) *refusal {
 		return &refusal{reasonSilent, "it closed the connection during the handshake", err}
 	}
 
+	// crypto/tls has no error values for these cases, so they are recognized by their text.
 	text := err.Error()
 	switch {
 	case strings.Contains(text, "application protocol"):
@@ -113,6 +114,7 @@ func classifyOutbound(err error) error {
 		}
 	}
 
+	// crypto/tls has no error values for these cases, so they are recognized by their text.
 	text := err.Error()
 	switch {
 	case strings.Contains(text, "no application protocol"):

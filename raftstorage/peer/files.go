@@ -79,7 +79,7 @@ func (c *Credentials) UseFiles(f Files) error {
 // error and keeps the previous credentials. The caller holds c.mu.
 func (c *Credentials) reloadFiles(now time.Time) {
 	since := now.Sub(c.files.checked)
-	if since >= 0 && since < filesCheckInterval {
+	if since >= 0 && since < filesCheckInterval { // negative if the clock was set back
 		return
 	}
 

@@ -119,6 +119,7 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 		}, nil
 	}
 
+	// A certificate that is derived from the secret must name both the cluster and the server.
 	if cluster != t.cluster || serverID == "" {
 		return verifiedPeer{}, t.otherClusterError(cluster)
 	}

@@ -204,6 +204,7 @@ func (p *Port) closeConns(selected func(*conn) bool) {
 	}
 }
 
+// acceptLoop accepts connections until the port is closed, and runs each handshake in its own goroutine.
 func (p *Port) acceptLoop() {
 	for {
 		raw, err := p.listener.Accept()
@@ -211,7 +212,7 @@ func (p *Port) acceptLoop() {
 			if p.ctx.Err() != nil {
 				return
 			}
-			p.logRejection(nil, &refusal{reasonOther, "failed to accept a connection", err})
+			p.logRejection(nil, &refusal{reasonOther, "failed to accept a connection", err}) // nil: no connection is at fault
 			select {
 			case <-time.After(acceptPause):
 			case <-p.ctx.Done():
@@ -307,6 +308,7 @@ func (p *Port) serverHandshake(c *conn) error {
 		return err
 	}
 
+	// The credentials may have changed during the handshake, so check the peer again.
 	if !p.cred.stillTrusts(c.peer) {
 		return untrustedError()
 	}
@@ -366,7 +368,7 @@ func (p *Port) registerAccepted(c *conn) (handshakeStatus, func(net.Conn) bool, 
 }
 
 func (p *Port) deliverRaft(c *conn) bool {
-	return c.raftLayer.chanListener.deliver(newStallConn(c, p.options.StallTimeout, true))
+	return c.raftLayer.chanListener.deliver(newStallConn(c, p.options.StallTimeout, true)) // inbound
 }
 
 // endHandshake removes c from the count of handshakes in progress. The caller holds p.mu.

@@ -63,7 +63,7 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	if err != nil {
 		return nil, err
 	}
-	return newStallConn(c, l.port.options.StallTimeout, false), nil
+	return newStallConn(c, l.port.options.StallTimeout, false), nil // outbound
 }
 
 // Close implements net.Listener.
