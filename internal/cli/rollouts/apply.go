@@ -94,7 +94,7 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without applying it")
 	cmd.Flags().BoolVar(&replace, "replace", false, "first abort a running rehearsal or canary of the same project")
 	cmd.MarkFlagsMutuallyExclusive("replace", "dry-run")
-	trialFlags.register(s, cmd)
+	trialFlags.addFlags(s, cmd)
 	return cmd
 }
 

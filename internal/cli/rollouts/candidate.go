@@ -41,7 +41,7 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 		"status", "Show how the candidate affects requests on all nodes", http.MethodGet, "candidate",
 	)
 	status.Example = "  " + s.Name + " candidate status"
-	s.showBodiesFlag(status)
+	s.addShowBodiesFlag(status)
 	status.RunE = func(cmd *cobra.Command, _ []string) error {
 		return s.Call(
 			cmd,
@@ -138,7 +138,7 @@ func (s *commands) checkRunningCanaries(
 	return s.CheckStrict()
 }
 
-func (s *commands) showBodiesFlag(cmd *cobra.Command) {
+func (s *commands) addShowBodiesFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(
 		&s.showBodies, "show-bodies", false,
 		"print a rehearsal's excerpts of response bodies even if the output is not a terminal",

@@ -39,10 +39,10 @@ type deployment struct {
 	*commands
 	cmd *cobra.Command
 
-	dryRun, now, stopIfQuiet             bool
-	rehearse, step, deadline, maxLatency time.Duration
-	canaryBy                             string
-	accepted                             []string
+	dryRun, skipTrafficTests, stopIfQuiet                  bool
+	rehearsalDuration, stageDuration, deadline, maxLatency time.Duration
+	canaryBy                                               string
+	acceptedValues                                         []string
 
 	client      *adminclient.Client
 	plan        *plan.Plan
@@ -57,7 +57,7 @@ type deployment struct {
 
 func (s *commands) deployCommand() *cobra.Command {
 	d := &deployment{
-		commands: s, rehearse: 5 * time.Minute, step: 5 * time.Minute, deadline: 2 * time.Hour,
+		commands: s, rehearsalDuration: 5 * time.Minute, stageDuration: 5 * time.Minute, deadline: 2 * time.Hour,
 		maxLatency: 200 * time.Millisecond,
 	}
 	in := plan.Input{Prune: true, Check: d.checkFiles}
@@ -75,26 +75,26 @@ func (s *commands) deployCommand() *cobra.Command {
 			if !d.dryRun {
 				in.BeforePlan = s.abortCandidatesOfProject
 			}
-			return d.withOutcome(in.WithPlan(s.Session, cmd, args, d.run))
+			return d.appendWhatIsLive(in.WithPlan(s.Session, cmd, args, d.run))
 		},
 	}
 
 	in.RegisterSources(s.Session, d.cmd)
-	s.showBodiesFlag(d.cmd)
+	s.addShowBodiesFlag(d.cmd)
 
 	flags := d.cmd.Flags()
 	flags.BoolVar(&d.dryRun, "dry-run", false, "only plan and check; a token with the read role suffices")
-	flags.BoolVar(&d.now, "now", false, "check and apply, without a rehearsal or canary")
+	flags.BoolVar(&d.skipTrafficTests, "now", false, "check and apply, without a rehearsal or canary")
 	flags.BoolVar(
 		&d.stopIfQuiet, "stop-if-quiet", false,
 		"stop as soon as the canary's traffic seems too thin to pass before the deadline",
 	)
 	flags.StringArrayVar(
-		&d.accepted, "accept", nil,
+		&d.acceptedValues, "accept", nil,
 		"`values` that a stopped deployment has printed, separated by white space; may be repeated",
 	)
-	flags.Var((*duration.Flag)(&d.rehearse), "rehearse", "`duration` of the rehearsal")
-	flags.Var((*duration.Flag)(&d.step), "step", "`duration` of each of the canary's three stages")
+	flags.Var((*duration.Flag)(&d.rehearsalDuration), "rehearse", "`duration` of the rehearsal")
+	flags.Var((*duration.Flag)(&d.stageDuration), "step", "`duration` of each of the canary's three stages")
 	flags.Var(
 		(*duration.Flag)(&d.deadline), "deadline", "longest `duration` of the canary, and of waiting for another one",
 	)
@@ -112,9 +112,9 @@ func (s *commands) deployCommand() *cobra.Command {
 // checkFlags rejects at once what the server would reject only after the rehearsal.
 func (d *deployment) checkFlags() error {
 	switch {
-	case min(d.rehearse, d.step) < time.Second:
+	case min(d.rehearsalDuration, d.stageDuration) < time.Second:
 		return errors.New("--rehearse and --step must be at least 1s; to skip the traffic, use --now")
-	case d.deadline <= 3*d.step:
+	case d.deadline <= 3*d.stageDuration:
 		return errors.New("--deadline must be longer than the three steps together")
 	case d.maxLatency < time.Millisecond:
 		return errors.New("--max-latency must be at least 1ms")
@@ -122,8 +122,8 @@ func (d *deployment) checkFlags() error {
 		return fmt.Errorf("--canary-by must be request or address, not %q", d.canaryBy)
 	}
 
-	d.accepted = strings.Fields(strings.Join(d.accepted, " "))
-	for _, value := range d.accepted {
+	d.acceptedValues = strings.Fields(strings.Join(d.acceptedValues, " "))
+	for _, value := range d.acceptedValues {
 		if !acceptValuePattern.MatchString(value) {
 			return fmt.Errorf("--accept takes what deploy prints, such as untested:module/refund, not %q", value)
 		}
@@ -152,10 +152,10 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 		return err
 	}
 
-	d.client = client.Strict(onlyKnownFindings(p))
+	d.client = client.Strict(rejectNewFindings(p))
 	d.plan = p
-	d.checkFindings()
-	if !d.dryRun && !d.now && p.Differs() {
+	d.addReasonsForNewWarnings()
+	if !d.dryRun && !d.skipTrafficTests && p.Differs() {
 		return d.rollOut()
 	}
 
@@ -168,7 +168,7 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 		d.notef("The checks have passed; this was a dry run, so what is live has not changed.")
 		return nil
 	case p.Differs():
-		return d.commit("without a test on traffic")
+		return d.applyNow("without a test on traffic")
 	}
 
 	if err := p.RecordCopies(d.cmd.Context(), d.client); err != nil {
@@ -178,11 +178,11 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 	return nil
 }
 
-// commit applies the plan at once. qualifier ends the sentence that reports success.
-func (d *deployment) commit(qualifier string) error {
+// applyNow applies the plan at once. qualifier ends the sentence that reports success.
+func (d *deployment) applyNow(qualifier string) error {
 	indexes, err := d.plan.Apply(d.cmd.Context(), d.client, func(...lint.Finding) {}) // the plan has shown the warnings
 	if err != nil {
-		d.outcomeUnknown = len(indexes) > 0 || !isRefusal(err)
+		d.outcomeUnknown = len(indexes) > 0 || !certainlyHadNoEffect(err)
 		return err
 	}
 
@@ -194,8 +194,9 @@ func (d *deployment) commit(qualifier string) error {
 	return nil
 }
 
-// isRefusal reports whether a failed request has certainly had no effect, unlike one whose response was lost.
-func isRefusal(err error) bool {
+// certainlyHadNoEffect reports whether a failed request has certainly had no effect, unlike one whose response was
+// lost.
+func certainlyHadNoEffect(err error) bool {
 	return slices.Contains([]resource.Code{
 		resource.BadRequest, resource.ValidationFailed, resource.Conflict, resource.PreconditionFailed,
 		resource.Unauthorized,
@@ -211,8 +212,8 @@ func (d *deployment) noteLive(qualifier string) {
 	d.notef("These files of project %s are live, %s.", d.plan.Files.Project, qualifier)
 }
 
-// withOutcome appends to an error the sentence that says what is live. It keeps the exit code.
-func (d *deployment) withOutcome(err error) error {
+// appendWhatIsLive appends to an error the sentence that says what is live. It keeps the exit code.
+func (d *deployment) appendWhatIsLive(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -223,7 +224,7 @@ func (d *deployment) outcomeOfFailure() string {
 	switch {
 	case d.outcomeUnknown:
 		return fmt.Sprintf("These files may or may not be live; %s history shows what happened.", d.Name)
-	case d.overtaken || d.isOutdated():
+	case d.overtaken || d.planIsOutdated():
 		return fmt.Sprintf(
 			"Someone else has ended or overtaken this deployment; %s history shows what is live.",
 			d.Name,
@@ -233,8 +234,8 @@ func (d *deployment) outcomeOfFailure() string {
 	}
 }
 
-// isOutdated reports whether someone else has changed the resources of the plan.
-func (d *deployment) isOutdated() bool {
+// planIsOutdated reports whether someone else has changed the resources of the plan.
+func (d *deployment) planIsOutdated() bool {
 	if d.plan == nil || d.dryRun {
 		return false
 	}

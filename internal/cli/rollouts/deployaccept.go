@@ -34,14 +34,14 @@ func (r stopReason) isAcceptedBy(value string) bool {
 // acceptValuePattern matches the values of --accept. They need no quotes in a shell or in the trailer of a commit.
 var acceptValuePattern = regexp.MustCompile(`^[\w.-]+:[\w.~%+/:-]+$`)
 
-func (d *deployment) addReason(value, text string, alternatives ...string) {
+func (d *deployment) addStopReason(value, text string, alternatives ...string) {
 	d.stopReasons = append(d.stopReasons, stopReason{text: text, value: value, alternatives: alternatives})
 }
 
-func (d *deployment) accepts(value string) bool { return slices.Contains(d.accepted, value) }
+func (d *deployment) accepts(value string) bool { return slices.Contains(d.acceptedValues, value) }
 
 func (d *deployment) isAccepted(r stopReason) bool {
-	return slices.ContainsFunc(d.accepted, r.isAcceptedBy)
+	return slices.ContainsFunc(d.acceptedValues, r.isAcceptedBy)
 }
 
 // describeUnaccepted lists the reasons that stop the deployment, followed by the precautions. It returns "" if nothing
@@ -59,9 +59,9 @@ func (d *deployment) describeUnaccepted() string {
 
 	for _, r := range d.stopReasons {
 		// The text about quiet routes also explains the values of other reasons.
-		repeats := r.text != quietText &&
+		isListedAlready := r.text != quietRouteExplanation &&
 			slices.ContainsFunc(pending, func(o stopReason) bool { return o.value == r.value })
-		if r.precaution && !d.isAccepted(r) && !repeats {
+		if r.precaution && !d.isAccepted(r) && !isListedAlready {
 			pending = append(pending, r)
 		}
 	}
@@ -88,7 +88,7 @@ func listReasons(reasons []stopReason) string {
 // stopUnlessAccepted reports whether each value of --accept was needed, and returns an error if a reason to stop
 // remains. An unused value is not an error, because one commit goes to several environments, and their traffic differs.
 func (d *deployment) stopUnlessAccepted() error {
-	for _, value := range d.accepted {
+	for _, value := range d.acceptedValues {
 		if slices.ContainsFunc(d.stopReasons, func(r stopReason) bool { return r.isAcceptedBy(value) }) {
 			d.notef("accepted: %s", value)
 		} else {
@@ -104,9 +104,9 @@ func (d *deployment) stopUnlessAccepted() error {
 
 func (d *deployment) namespace() string { return cmp.Or(d.Flags.Namespace, resource.DefaultNamespace) }
 
-// subject returns the name of a resource in a value of --accept. It omits the namespace of -n, so that one value serves
-// all environments.
-func (d *deployment) subject(key resource.Key) string {
+// nameForAccept returns the name of a resource in a value of --accept. It omits the namespace of -n, so that one value
+// serves all environments.
+func (d *deployment) nameForAccept(key resource.Key) string {
 	switch {
 	case key == resource.Key{Kind: "namespace", Name: d.namespace()}:
 		return key.Kind
@@ -116,10 +116,10 @@ func (d *deployment) subject(key resource.Key) string {
 	return key.Kind + "/" + url.QueryEscape(key.Namespace) + "/" + url.QueryEscape(key.Name)
 }
 
-// expectations returns the error responses that the values of --accept imply, which must not abort the canary. They
-// come from the values and not from the rehearsal, which may have seen no such request this time.
-func (d *deployment) expectations() (expected []string) {
-	for _, value := range d.accepted {
+// expectedResponses returns the error responses that the values of --accept imply, which must not abort the canary.
+// They come from the values and not from the rehearsal, which may have seen no such request this time.
+func (d *deployment) expectedResponses() (expected []string) {
+	for _, value := range d.acceptedValues {
 		route, isResponse := strings.CutPrefix(value, "response:route/")
 		if !strings.Contains(route, "/") {
 			route = d.namespace() + "/" + route
@@ -129,7 +129,7 @@ func (d *deployment) expectations() (expected []string) {
 
 		// A server without candidate.Rules2 does not judge redirects, and refuses to expect one.
 		isRedirect := strings.HasPrefix(expectation.Status, "3")
-		if isResponse && isStatus && (!isRedirect || d.hasRules2()) {
+		if isResponse && isStatus && (!isRedirect || d.usesRevisedRules()) {
 			expected = append(expected, route)
 		}
 	}
@@ -139,7 +139,7 @@ func (d *deployment) expectations() (expected []string) {
 		key, _ := e.Target()
 		name := lint.Resource(key).String()
 		switch {
-		case e.Action != adminapi.Deleted || !d.accepts("deleted:"+d.subject(key)):
+		case e.Action != adminapi.Deleted || !d.accepts("deleted:"+d.nameForAccept(key)):
 		case key.Kind == "route":
 			expected = append(expected, name+":"+candidate.AnyRejection)
 		case key.Kind == "key":

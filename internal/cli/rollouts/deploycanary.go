@@ -29,21 +29,21 @@ func (d *deployment) runCanary(ctx context.Context) error {
 		}
 	}
 
-	w, err := d.startWhenFree(ctx, d.rehearsal.ID, d.canaryQuery())
+	canary, err := d.startWhenFree(ctx, d.rehearsal.ID, d.canaryQuery())
 	if err != nil {
 		return err
 	}
-	d.notef("running a canary in steps of %s", display.Duration(d.step))
-	d.notef("%s are served by these changes", candidate.Portion(w.report.Share, d.canaryBy))
+	d.notef("running a canary in steps of %s", display.Duration(d.stageDuration))
+	d.notef("%s are served by these changes", candidate.Portion(canary.report.Share, d.canaryBy))
 
 	waitCtx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	w.observe = d.watchTraffic(giveUp)
-	err = w.awaitCanary(waitCtx, d.deadline)
+	canary.observe = d.thinTrafficObserver(giveUp)
+	err = canary.awaitCanary(waitCtx, d.deadline)
 
-	r := w.report
+	r := canary.report
 	switch {
-	case r.State == candidate.Promoted && w.served == 0:
+	case r.State == candidate.Promoted && canary.served == 0:
 		d.noteLive("after a rehearsal and a canary that has served no request")
 		return nil
 	case r.State == candidate.Promoted:
@@ -60,30 +60,30 @@ func (d *deployment) runCanary(ctx context.Context) error {
 	// the history, so someone has removed the canary with a request.
 	d.overtaken = r.Began.IsZero() || r.State == candidate.Broken
 
-	d.dropPrecautionsAfterBadCalls(r)
+	d.dropPrecautionsOfFailedChanges(r)
 	if r.Waiting != "" { // the canary was still waiting for requests when it ended
 		d.stopReasons = append(d.stopReasons, d.reasonsForWaiting(r)...)
 	}
-	d.checkStatuses(r)
+	d.addReasonsForAbortingStatuses(r)
 	return session.Exit(exitStopped, d.describeUnaccepted())
 }
 
 // canaryQuery returns the options with which the server starts the canary.
 func (d *deployment) canaryQuery() url.Values {
 	query := url.Values{
-		"canary": {deployShares}, "canaryBy": {d.canaryBy}, "step": {d.step.String()}, "expect": d.expectations(),
+		"canary": {deployShares}, "canaryBy": {d.canaryBy}, "step": {d.stageDuration.String()}, "expect": d.expectedResponses(),
 		"max4xx": {candidate.Percent(deployMax4xx)}, "maxLatency": {d.maxLatency.String()},
 	}
 	if len(d.changesNeedingRequests()) == 0 {
 		query.Set("minRequests", "0")
 	}
-	if !d.hasRules2() {
+	if !d.usesRevisedRules() {
 		return query
 	}
 
 	query.Set("rules", strconv.Itoa(candidate.Rules2))
 	for _, i := range d.reachedAndUnaccepted() {
-		if d.needsUpstream(i) {
+		if d.changesUpstream(i) {
 			query.Add("await", d.rehearsal.Changes[i].Name())
 		}
 	}
@@ -104,7 +104,7 @@ func (d *deployment) reachedAndUnaccepted() []int {
 func (d *deployment) changesNeedingRequests() (changes []candidate.Change) {
 	for _, i := range d.reachedAndUnaccepted() {
 		inUse := slices.Contains(d.rehearsal.Coverage.InUse, i)
-		if !d.isQuietChange(i) || (inUse && !d.changeOnlyAdds(i)) {
+		if !d.isQuietChange(i) || (inUse && !d.changeAtOnlyAdds(i)) {
 			changes = append(changes, d.rehearsal.Changes[i])
 		}
 	}
@@ -133,12 +133,12 @@ func (d *deployment) reasonsForWaiting(r *candidate.Report) (reasons []stopReaso
 	return reasons
 }
 
-// watchTraffic returns an observer of the canary that reacts once if its traffic is too thin.
-func (d *deployment) watchTraffic(giveUp context.CancelCauseFunc) func(*candidate.Report) {
+// thinTrafficObserver returns an observer of the canary that reacts once if its traffic is too thin.
+func (d *deployment) thinTrafficObserver(giveUp context.CancelCauseFunc) func(*candidate.Report) {
 	began := time.Now()
 	noticed := false
 	return func(r *candidate.Report) {
-		if noticed || !d.isTooThin(r, time.Since(began)) {
+		if noticed || !d.isTrafficTooThin(r, time.Since(began)) {
 			return
 		}
 		noticed = true
@@ -154,21 +154,22 @@ func (d *deployment) watchTraffic(giveUp context.CancelCauseFunc) func(*candidat
 	}
 }
 
-// isTooThin reports whether a canary that has run for some time is unlikely to get the requests that it waits for.
-func (d *deployment) isTooThin(r *candidate.Report, elapsed time.Duration) bool {
+// isTrafficTooThin reports whether a canary that has run for some time is unlikely to get the requests that it waits
+// for.
+func (d *deployment) isTrafficTooThin(r *candidate.Report, elapsed time.Duration) bool {
 	if r.Waiting == "" || r.Schedule == nil {
 		return false
 	}
-	if _, widens := r.Schedule.After(r.Share); widens {
+	if _, hasNextStage := r.Schedule.After(r.Share); hasNextStage {
 		return false
 	}
 
 	// predict estimates the canary's further requests until the deadline, from the number seen in a period.
-	predict := func(seen uint64, period time.Duration) float64 {
+	predictRequests := func(seen uint64, period time.Duration) float64 {
 		return float64(seen) * r.Share * float64(d.deadline-elapsed) / float64(period)
 	}
 
-	total := float64(r.Canary.Requests) + predict(r.Live.Requests+r.Canary.Requests, elapsed)
+	total := float64(r.Canary.Requests) + predictRequests(r.Live.Requests+r.Canary.Requests, elapsed)
 	if total < float64(r.Schedule.MinRequests) {
 		return true
 	}
@@ -176,16 +177,16 @@ func (d *deployment) isTooThin(r *candidate.Report, elapsed time.Duration) bool 
 	const likely = 2 // with so many expected requests, there is a chance of 86% for at least one
 	for i, c := range d.rehearsal.Changes {
 		seen := d.rehearsal.Coverage.Requests[i] + r.Calls[c.Name()].Requests
-		if slices.Contains(r.Awaiting, c.Name()) && predict(seen, d.rehearse+elapsed) < likely {
+		if slices.Contains(r.Awaiting, c.Name()) && predictRequests(seen, d.rehearsalDuration+elapsed) < likely {
 			return true
 		}
 	}
 	return false
 }
 
-// checkStatuses offers to accept the 4xx responses or redirects that have aborted a canary. They may be intended,
-// although the rehearsal could not predict them, as for a guard that calls fetch.
-func (d *deployment) checkStatuses(r *candidate.Report) {
+// addReasonsForAbortingStatuses offers to accept the 4xx responses or redirects that have aborted a canary. They may be
+// intended, although the rehearsal could not predict them, as for a guard that calls fetch.
+func (d *deployment) addReasonsForAbortingStatuses(r *candidate.Report) {
 	var status, effect string
 	var count func(candidate.Group) uint64
 	switch {
@@ -201,11 +202,11 @@ func (d *deployment) checkStatuses(r *candidate.Report) {
 		return
 	}
 
-	share := func(g candidate.Group) float64 { return float64(count(g)) / float64(max(g.Requests, 1)) }
+	rate := func(g candidate.Group) float64 { return float64(count(g)) / float64(max(g.Requests, 1)) }
 	for _, c := range r.Routes {
 		key := routeKey(c.Namespace, c.Name)
-		if share(c.Canary) > share(c.Live)+deployMax4xx {
-			d.addReason("response:"+d.subject(key)+":"+status, key.String()+effect)
+		if rate(c.Canary) > rate(c.Live)+deployMax4xx {
+			d.addStopReason("response:"+d.nameForAccept(key)+":"+status, key.String()+effect)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 // droppedMatches returns the paths, methods and hosts that a change removes from a route's lists, and that no route
 // takes over. Requests for the route's remaining ones do not test their removal.
 func droppedMatches(p *plan.Plan, key resource.Key) (items []string) {
-	var changed *resource.Route
+	var changedRoute *resource.Route
 	var successors []*resource.Route // the created and changed routes of the namespace
 	for i, op := range p.Ops {
 		// An unchanged catch-all route would get the requests too, but hardly on purpose.
@@ -24,15 +24,15 @@ func droppedMatches(p *plan.Plan, key resource.Key) (items []string) {
 		}
 		successors = append(successors, route)
 		if route.Key() == key {
-			changed = route
+			changedRoute = route
 		}
 	}
-	if changed == nil {
+	if changedRoute == nil {
 		return nil
 	}
 
 	sharesPath := func(successor *resource.Route) bool {
-		return slices.ContainsFunc(changed.Paths, func(path string) bool { return coversPath(successor, path) })
+		return slices.ContainsFunc(changedRoute.Paths, func(path string) bool { return coversPath(successor, path) })
 	}
 
 	for _, f := range effectOn(p, key).Fields {

@@ -12,15 +12,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// checkFindings adds a reason to stop for each warning that the changes cause.
-func (d *deployment) checkFindings() {
+// addReasonsForNewWarnings adds a reason to stop for each warning that the changes cause.
+func (d *deployment) addReasonsForNewWarnings() {
 	preexisting := 0
 	for _, f := range d.Warnings {
 		if d.isPreexisting(f) {
 			preexisting++
 		} else {
 			// Version 0.7.0 printed the digest of the message with its hosts, so that is accepted too.
-			d.addReason(d.findingValue(f, d.withoutHosts(f.Message)), f.String(), d.findingValue(f, f.Message))
+			d.addStopReason(d.acceptValueOf(f, d.withoutHosts(f.Message)), f.String(), d.acceptValueOf(f, f.Message))
 		}
 	}
 
@@ -59,24 +59,24 @@ func effectOn(p *plan.Plan, key resource.Key) adminapi.Effect {
 	return adminapi.Effect{}
 }
 
-// findingValue returns the value of --accept for a finding. It ends with a digest of the message, so that it does not
+// acceptValueOf returns the value of --accept for a finding. It ends with a digest of the message, so that it does not
 // cover another finding of the same rule about the same resource. Like the subject, the digest omits the namespace of
 // -n.
-func (d *deployment) findingValue(f lint.Finding, message string) string {
+func (d *deployment) acceptValueOf(f lint.Finding, message string) string {
 	namespace := regexp.QuoteMeta(d.namespace())
 	detail := regexp.MustCompile(` `+namespace+`/|namespace `+namespace+`\b`).ReplaceAllString(message, " ")
 
 	value := string(f.Rule)
 	if f.Resource.Kind != "" {
-		value += ":" + d.subject(resource.Key(f.Resource))
+		value += ":" + d.nameForAccept(resource.Key(f.Resource))
 	}
 	return fmt.Sprintf("%s:%.3x", value, sha256.Sum256([]byte(detail)))
 }
 
-// onlyKnownFindings returns options that make the server refuse a change that has gained a finding since its plan, as
+// rejectNewFindings returns options that make the server refuse a change that has gained a finding since its plan, as
 // it can through another project. Three rules are always ignored. The two about candidates appear in no plan, so they
 // could not be accepted, and an older server warns that it does not know the parameter "rules".
-func onlyKnownFindings(p *plan.Plan) lint.Options {
+func rejectNewFindings(p *plan.Plan) lint.Options {
 	ignore := []string{string(lint.RehearsedOwnFiles), string(lint.CanaryNewCollection), string(lint.UnknownParameter)}
 	for _, f := range p.Effects.Warnings {
 		entry := string(f.Rule) + ":" + f.Resource.String()

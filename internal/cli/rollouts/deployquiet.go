@@ -17,31 +17,33 @@ import (
 // fewRequests is how many requests a rehearsal must have seen for the next one to see any, with a chance of over 99%.
 const fewRequests = 6
 
-const quietText = "each route with a value quiet:route/… has too few requests for a reliable test; " +
+const quietRouteExplanation = "each route with a value quiet:route/… has too few requests for a reliable test; " +
 	"that value accepts it untested, and with any new headers and bodies, but with no new status"
 
-// hasRules2 reports whether all nodes have [candidate.Rules2], as the report of the rehearsal says.
-func (d *deployment) hasRules2() bool {
+// usesRevisedRules reports whether all nodes have [candidate.Rules2], as the report of the rehearsal says.
+func (d *deployment) usesRevisedRules() bool {
 	return d.rehearsal != nil && d.rehearsal.Rules >= candidate.Rules2
 }
 
-func (d *deployment) quietValue(route resource.Key) string { return "quiet:" + d.subject(route) }
+func (d *deployment) quietAcceptValue(route resource.Key) string {
+	return "quiet:" + d.nameForAccept(route)
+}
 
-// isFew reports whether this number of requests in the rehearsal is so low that chance decides the next rehearsal or
-// the canary.
-func (d *deployment) isFew(requests uint64) bool {
-	untilDeadline := float64(requests) * float64(d.deadline) / float64(d.rehearse)
-	return d.hasRules2() && (requests < fewRequests || untilDeadline < 2*candidate.Enough)
+// isTooFewRequests reports whether this number of requests in the rehearsal is so low that chance decides the next
+// rehearsal or the canary.
+func (d *deployment) isTooFewRequests(requests uint64) bool {
+	untilDeadline := float64(requests) * float64(d.deadline) / float64(d.rehearsalDuration)
+	return d.usesRevisedRules() && (requests < fewRequests || untilDeadline < 2*candidate.Enough)
 }
 
 func (d *deployment) isQuietRoute(route resource.Key) bool {
 	requests, affected := d.rehearsal.Coverage.Routes[route.Namespace+"/"+route.Name]
-	return affected && d.isFew(requests)
+	return affected && d.isTooFewRequests(requests)
 }
 
 // isQuietChange reports whether the change at a position of the rehearsal's report has had few requests.
 func (d *deployment) isQuietChange(position int) bool {
-	return d.isFew(d.rehearsal.Coverage.Requests[position])
+	return d.isTooFewRequests(d.rehearsal.Coverage.Requests[position])
 }
 
 // addPrecautions adds what could stop the next attempt. It is printed only if something else stops this one.
@@ -64,9 +66,9 @@ func (d *deployment) addPrecautions() {
 
 		hasRequests := slices.Contains(coverage.InUse, i) || slices.Contains(coverage.Reached, i)
 		switch {
-		case !hasRequests, d.changeOnlyAdds(i) && !d.needsUpstream(i): // nothing to test
+		case !hasRequests, d.changeAtOnlyAdds(i) && !d.changesUpstream(i): // nothing to test
 		case c.Kind == "route" && c.Action != adminapi.Deleted:
-			add(d.quietValue(key), quietText)
+			add(d.quietAcceptValue(key), quietRouteExplanation)
 		default:
 			add(d.untestedReason(key, c.Action).value, text)
 		}
@@ -79,13 +81,13 @@ func (d *deployment) addPrecautions() {
 		// If another route takes the requests of a deleted one, their responses are listed under the old name.
 		endsRequests := effectOn(d.plan, route).Action == adminapi.Deleted && !coverage.Diverts
 		if d.isQuietRoute(route) && !endsRequests {
-			add(d.quietValue(route), quietText)
+			add(d.quietAcceptValue(route), quietRouteExplanation)
 		}
 	}
 }
 
-// dropPrecautionsAfterBadCalls keeps a stop from suggesting to skip the test of a change that has just failed it.
-func (d *deployment) dropPrecautionsAfterBadCalls(canary *candidate.Report) {
+// dropPrecautionsOfFailedChanges keeps a stop from suggesting to skip the test of a change that has just failed it.
+func (d *deployment) dropPrecautionsOfFailedChanges(canary *candidate.Report) {
 	for _, c := range d.rehearsal.Changes {
 		if calls := canary.Calls[c.Name()]; calls.Requests == 0 || calls.Succeeded > 0 {
 			continue
@@ -98,7 +100,7 @@ func (d *deployment) dropPrecautionsAfterBadCalls(canary *candidate.Report) {
 	}
 }
 
-// changeOnlyAdds is [onlyAdds] for the change at a position of the rehearsal's report.
-func (d *deployment) changeOnlyAdds(position int) bool {
+// changeAtOnlyAdds is [onlyAdds] for the change at a position of the rehearsal's report.
+func (d *deployment) changeAtOnlyAdds(position int) bool {
 	return onlyAdds(effectOn(d.plan, keyOfChange(d.rehearsal.Changes[position])))
 }

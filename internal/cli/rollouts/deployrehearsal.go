@@ -26,8 +26,8 @@ var judgedByCanary = []string{
 
 const headerEffectPrefix = "header-"
 
-// effectsOf names what a difference changes for clients, such as 401, body or header-Location.
-func effectsOf(diff candidate.Difference) (effects []string) {
+// clientEffectsOf names what a difference changes for clients, such as 401, body or header-Location.
+func clientEffectsOf(diff candidate.Difference) (effects []string) {
 	switch {
 	case diff.Status == http.StatusTooManyRequests && diff.NewStatus < http.StatusBadRequest && diff.Error == "":
 		return nil // a limit was raised
@@ -55,8 +55,8 @@ func routeKey(namespace, name string) resource.Key {
 	return resource.Key{Kind: "route", Namespace: namespace, Name: name}
 }
 
-// checkResponses adds a reason to stop for each effect on each route.
-func (d *deployment) checkResponses(r *candidate.Report) {
+// addReasonsForChangedResponses adds a reason to stop for each effect on each route.
+func (d *deployment) addReasonsForChangedResponses(r *candidate.Report) {
 	unlisted := r.Changed - r.ChangedUpstream // changed responses that no finding covers
 	for _, f := range r.Findings {
 		if f.Impact == candidate.ImpactResponse {
@@ -77,36 +77,36 @@ func (d *deployment) checkResponses(r *candidate.Report) {
 
 		namespace := resource.Key{Kind: "namespace", Name: cmp.Or(f.Namespace, d.namespace())}
 		inherited := action != adminapi.Changed && effectOn(d.plan, namespace).Action == adminapi.Changed
-		for _, effect := range effectsOf(f.Difference) {
-			subject := route
+		for _, effect := range clientEffectsOf(f.Difference) {
+			blamed := route
 			// A header that the namespace adds appears on whichever routes have requests. Blaming the route would let
 			// the next run stop for other routes.
 			if route.Name == "" || (inherited && strings.HasPrefix(effect, headerEffectPrefix)) {
-				subject = namespace
+				blamed = namespace
 			}
-			d.addResponse(route, subject, effect, "responses change: "+f.Text)
+			d.addResponseReason(route, blamed, effect, "responses change: "+f.Text)
 		}
 	}
 
 	if unlisted > 0 {
-		d.addReason("response:unlisted", fmt.Sprintf("%d responses change in more ways than a report lists", unlisted))
+		d.addStopReason("response:unlisted", fmt.Sprintf("%d responses change in more ways than a report lists", unlisted))
 	}
 }
 
-// addResponse adds a reason to stop for one effect on a route. subject is that route, or its namespace.
-func (d *deployment) addResponse(route, subject resource.Key, effect, text string) {
-	exact := "response:" + d.subject(subject) + ":" + effect
+// addResponseReason adds a reason to stop for one effect on a route. subject is that route, or its namespace.
+func (d *deployment) addResponseReason(route, blamed resource.Key, effect, text string) {
+	exact := "response:" + d.nameForAccept(blamed) + ":" + effect
 
 	// A value for a quiet route accepts new headers and bodies, but no new status or error.
 	_, err := strconv.Atoi(effect)
 	isStatusOrError := err == nil || effect == "error"
 	switch {
 	case isStatusOrError || route.Name == "":
-		d.addReason(exact, text)
-	case subject == route && d.isQuietRoute(route):
-		d.addReason(d.quietValue(route), text, exact)
+		d.addStopReason(exact, text)
+	case blamed == route && d.isQuietRoute(route):
+		d.addStopReason(d.quietAcceptValue(route), text, exact)
 	default:
-		d.addReason(exact, text, d.quietValue(route))
+		d.addStopReason(exact, text, d.quietAcceptValue(route))
 	}
 }
 
@@ -115,8 +115,9 @@ func keyOfChange(c candidate.Change) resource.Key {
 	return key
 }
 
-// checkCoverage adds a reason to stop for each change that matters to requests which the rehearsal has not seen.
-func (d *deployment) checkCoverage(r *candidate.Report) {
+// addReasonsForUntestedChanges adds a reason to stop for each change that matters to requests which the rehearsal has
+// not seen.
+func (d *deployment) addReasonsForUntestedChanges(r *candidate.Report) {
 	for i, c := range r.Changes {
 		key := keyOfChange(c)
 		reached := slices.Contains(r.Coverage.Reached, i)
@@ -130,7 +131,7 @@ func (d *deployment) checkCoverage(r *candidate.Report) {
 		dropped := strings.Join(droppedMatches(d.plan, key), ", ")
 		switch {
 		case inUse && dropped != "":
-			d.addReason("untested:"+d.subject(key), key.String()+" is in use, and would no longer serve "+dropped)
+			d.addStopReason("untested:"+d.nameForAccept(key), key.String()+" is in use, and would no longer serve "+dropped)
 		case reached: // tested
 		case slices.Contains(r.Coverage.Shadowing, i):
 			d.stopReasons = append(d.stopReasons, d.shadowingReason(key))
@@ -144,7 +145,7 @@ func (d *deployment) checkCoverage(r *candidate.Report) {
 // test that.
 func (d *deployment) shadowingReason(key resource.Key) stopReason {
 	return stopReason{
-		text: key.String() + " takes requests from a rarely used route", value: "untested:" + d.subject(key),
+		text: key.String() + " takes requests from a rarely used route", value: "untested:" + d.nameForAccept(key),
 	}
 }
 
@@ -155,20 +156,20 @@ func (d *deployment) addUntested(key resource.Key, action string) {
 // untestedReason is the reason to stop for a change that has had too few requests.
 func (d *deployment) untestedReason(key resource.Key, action string) stopReason {
 	if action == adminapi.Deleted {
-		return stopReason{text: key.String() + " is in use, and would be deleted", value: "deleted:" + d.subject(key)}
+		return stopReason{text: key.String() + " is in use, and would be deleted", value: "deleted:" + d.nameForAccept(key)}
 	}
 
 	r := stopReason{
 		text:  key.String() + " is in use, but too few requests have tested the change",
-		value: "untested:" + d.subject(key),
+		value: "untested:" + d.nameForAccept(key),
 	}
 	switch {
 	case key.Kind != "route":
-	case d.hasRules2():
+	case d.usesRevisedRules():
 		r.alternatives = []string{r.value}
-		r.value = d.quietValue(key)
+		r.value = d.quietAcceptValue(key)
 	default:
-		r.alternatives = []string{d.quietValue(key)}
+		r.alternatives = []string{d.quietAcceptValue(key)}
 	}
 	return r
 }

@@ -27,27 +27,27 @@ func (d *deployment) rollOut() error {
 	ctx, stop := signal.NotifyContext(d.cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	w, err := d.startWhenFree(ctx, "", url.Values{
-		"rehearse": {d.rehearse.String()}, "rules": {strconv.Itoa(candidate.Rules2)},
+	rehearsal, err := d.startWhenFree(ctx, "", url.Values{
+		"rehearse": {d.rehearsalDuration.String()}, "rules": {strconv.Itoa(candidate.Rules2)},
 	})
 	if err != nil {
 		return err
 	}
 
-	if w.report.Rules < candidate.Rules2 {
+	if rehearsal.report.Rules < candidate.Rules2 {
 		d.notef("a node has release 0.7.0, so its rules apply: new addresses and redirects may pass untested")
 	}
 	if d.describeUnaccepted() != "" {
 		d.notef("the new warnings will stop this deployment; the rehearsal may find more reasons")
 	}
 
-	d.notef("rehearsing for %s", display.Duration(d.rehearse))
-	if err := w.awaitFinalReport(ctx); err != nil {
-		d.overtaken = w.overtaken
+	d.notef("rehearsing for %s", display.Duration(d.rehearsalDuration))
+	if err := rehearsal.awaitFinalReport(ctx); err != nil {
+		d.overtaken = rehearsal.overtaken
 		return err
 	}
 
-	r := w.report
+	r := rehearsal.report
 	if r.State != candidate.Over || r.Coverage == nil {
 		d.overtaken = r.State == candidate.Broken
 		return errors.New(strings.TrimSuffix("the rehearsal has no result: "+r.Reason, ": "))
@@ -56,8 +56,8 @@ func (d *deployment) rollOut() error {
 	d.rehearsal = r
 	d.removeBodyExcerpts(r)
 	fmt.Fprint(d.Notes(d.cmd), d.rehearsalLines(r), missingNodesLine(r))
-	d.checkResponses(r)
-	d.checkCoverage(r)
+	d.addReasonsForChangedResponses(r)
+	d.addReasonsForUntestedChanges(r)
 	d.addPrecautions()
 	if err := d.stopUnlessAccepted(); err != nil {
 		return err // the report remains available to candidate status
@@ -69,16 +69,16 @@ func (d *deployment) rollOut() error {
 	if _, err := d.client.Abort(ctx, r.ID); err != nil {
 		return fmt.Errorf("end the rehearsal: %w", err)
 	}
-	return d.commit("without a canary, because the changes affect no traffic")
+	return d.applyNow("without a canary, because the changes affect no traffic")
 }
 
 // startWhenFree starts a candidate as soon as no other is in the way. ownID is the ID of this deployment's rehearsal,
 // or "".
-func (d *deployment) startWhenFree(ctx context.Context, ownID string, query url.Values) (*waiter, error) {
+func (d *deployment) startWhenFree(ctx context.Context, ownRehearsalID string, query url.Values) (*waiter, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.deadline)
 	defer cancel()
 	for announced := ""; ; {
-		other, err := d.otherCandidate(ctx, ownID)
+		other, err := d.otherCandidate(ctx, ownRehearsalID)
 		if err != nil {
 			return nil, err
 		}
@@ -112,7 +112,7 @@ func (d *deployment) startWhenFree(ctx context.Context, ownID string, query url.
 func (d *deployment) startCandidate(query url.Values) (*waiter, error) {
 	report, err := startCandidate(d.cmd.Context(), d.plan, d.client, query)
 	if err != nil {
-		d.outcomeUnknown = query.Has("canary") && !isRefusal(err)
+		d.outcomeUnknown = query.Has("canary") && !certainlyHadNoEffect(err)
 		return nil, err
 	}
 

@@ -12,9 +12,9 @@ import (
 // upstreamFields are the fields of a service that hold its addresses and credentials.
 var upstreamFields = []string{"urls", "discovery", "instances", "credential", "clientCertificate"}
 
-// needsUpstream reports whether the change at a position gives requests another address or credential, which no
+// changesUpstream reports whether the change at a position gives requests another address or credential, which no
 // rehearsal can test.
-func (d *deployment) needsUpstream(position int) bool {
+func (d *deployment) changesUpstream(position int) bool {
 	c := d.rehearsal.Changes[position]
 	key := keyOfChange(c)
 	switch {
@@ -27,7 +27,7 @@ func (d *deployment) needsUpstream(position int) bool {
 		return d.takesOverRoute(key)
 	case c.Kind == "secret" && c.Action == adminapi.Changed:
 		// A module may send any secret upstream. A busy one is tested anyway, and need not be read for each request.
-		return d.isCredential(key) || d.isQuietChange(position)
+		return d.isUpstreamCredential(key) || d.isQuietChange(position)
 	case c.Kind == "route":
 		return d.movesRequests(key)
 	default:
@@ -60,8 +60,8 @@ func (d *deployment) takesOverRoute(service resource.Key) bool {
 	return false
 }
 
-// isCredential reports whether a service in the files presents a secret to its upstream.
-func (d *deployment) isCredential(secret resource.Key) bool {
+// isUpstreamCredential reports whether a service in the files presents a secret to its upstream.
+func (d *deployment) isUpstreamCredential(secret resource.Key) bool {
 	for _, op := range d.plan.Ops {
 		service, ok := op.Put.(*resource.Service)
 		if !ok || service.Namespace != secret.Namespace {

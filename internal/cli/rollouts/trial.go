@@ -33,7 +33,7 @@ type trial struct {
 	untested         []string
 }
 
-func (t *trial) register(s *commands, cmd *cobra.Command) {
+func (t *trial) addFlags(s *commands, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.Var(
 		(*duration.Flag)(&t.rehearse),
@@ -84,7 +84,7 @@ func (t *trial) register(s *commands, cmd *cobra.Command) {
 		&t.untested, "accept-untested", nil,
 		"changed `resources` that a conclusive rehearsal need not exercise, such as module/refund",
 	)
-	s.showBodiesFlag(cmd)
+	s.addShowBodiesFlag(cmd)
 	flags.BoolVar(&t.wait, "wait", false, "wait until the canary is promoted or aborted")
 	flags.Var(
 		(*duration.Flag)(&t.deadline), "deadline",
@@ -154,13 +154,13 @@ func (t *trial) isRequested() bool { return t.rehearse != 0 || t.canary != "" }
 // query returns the options for the server.
 func (t *trial) query(cmd *cobra.Command) url.Values {
 	query := url.Values{}
-	for flag, name := range map[string]string{
+	for flag, param := range map[string]string{
 		"rehearse": "rehearse", "max-undecided": "maxUndecided", "canary": "canary", "step": "step",
 		"min-requests": "minRequests", "max-errors": "maxErrors",
 		"max-4xx": "max4xx", "max-latency": "maxLatency", "canary-by": "canaryBy", "conclusive": "conclusive",
 	} {
 		if f := cmd.Flags().Lookup(flag); f.Changed {
-			query.Set(name, f.Value.String())
+			query.Set(param, f.Value.String())
 		}
 	}
 	if t.canary == "" {
@@ -170,8 +170,8 @@ func (t *trial) query(cmd *cobra.Command) url.Values {
 	return query
 }
 
-// ignoredFlag returns a flag of a canary that an older server has ignored, as its report shows, or "".
-func (t *trial) ignoredFlag(cmd *cobra.Command, r *candidate.Report) string {
+// flagIgnoredByServer returns a flag of a canary that an older server has ignored, as its report shows, or "".
+func (t *trial) flagIgnoredByServer(cmd *cobra.Command, r *candidate.Report) string {
 	switch {
 	case cmd.Flags().Changed("max-4xx") && r.Max4xx == nil:
 		return "--max-4xx"
@@ -206,7 +206,7 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 		return w.awaitRehearsal(ctx, t.accept)
 	}
 
-	if flag := t.ignoredFlag(cmd, report); flag != "" {
+	if flag := t.flagIgnoredByServer(cmd, report); flag != "" {
 		if _, err := client.Abort(cmd.Context(), report.ID); err != nil {
 			return fmt.Errorf("this server does not support %s, and the canary could not be aborted: %w", flag, err)
 		}
