@@ -123,8 +123,7 @@ func (t *trial) checkFlags(s *commands, cmd *cobra.Command) error {
 		return fmt.Errorf("--%s needs a value such as 60s or 5%%; nothing was applied", modes[0])
 	}
 
-	// The first flag of each pair needs the second.
-	for _, pair := range [...][2]string{
+	for _, dependency := range [...]struct{ flag, needs string }{
 		{"step", "canary"},
 		{"wait", "canary"},
 		{"deadline", "wait"},
@@ -137,8 +136,8 @@ func (t *trial) checkFlags(s *commands, cmd *cobra.Command) error {
 		{"min-requests", "step"},
 		{"max-undecided", "rehearse"},
 	} {
-		if flags.Changed(pair[0]) && !flags.Changed(pair[1]) {
-			return fmt.Errorf("--%s needs --%s; nothing was applied", pair[0], pair[1])
+		if flags.Changed(dependency.flag) && !flags.Changed(dependency.needs) {
+			return fmt.Errorf("--%s needs --%s; nothing was applied", dependency.flag, dependency.needs)
 		}
 	}
 
