@@ -42,7 +42,7 @@ type deployment struct {
 	dryRun, skipTrafficTests, stopIfQuiet                  bool
 	rehearsalDuration, stageDuration, deadline, maxLatency time.Duration
 	canaryBy                                               string
-	acceptedValues                                         []string
+	acceptedValues                                         []string // of --accept
 
 	client      *adminclient.Client
 	plan        *plan.Plan
@@ -55,6 +55,7 @@ type deployment struct {
 	outcomeUnknown bool
 }
 
+// deployCommand returns the command that checks a project's files, rehearses them, runs a canary, and applies them.
 func (s *commands) deployCommand() *cobra.Command {
 	d := &deployment{
 		commands: s, rehearsalDuration: 5 * time.Minute, stageDuration: 5 * time.Minute, deadline: 2 * time.Hour,
@@ -71,7 +72,7 @@ func (s *commands) deployCommand() *cobra.Command {
 			s.Name + " deploy -f gateway -n shop --dry-run",
 		PreRunE: func(*cobra.Command, []string) error { return d.checkFlags() },
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s.Flags.Unattended = true
+			s.Flags.Unattended = true // tells the server that the requests come from deploy
 			if !d.dryRun {
 				in.BeforePlan = s.abortCandidatesOfProject
 			}
@@ -109,7 +110,8 @@ func (s *commands) deployCommand() *cobra.Command {
 	return d.cmd
 }
 
-// checkFlags rejects at once what the server would reject only after the rehearsal.
+// checkFlags rejects at once what the server would reject only after the rehearsal. It also splits the values of
+// --accept at white space.
 func (d *deployment) checkFlags() error {
 	switch {
 	case min(d.rehearsalDuration, d.stageDuration) < time.Second:
@@ -152,6 +154,7 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 		return err
 	}
 
+	// From here on, the server refuses the change if it gains a warning that the plan did not have.
 	d.client = client.Strict(rejectNewFindings(p))
 	d.plan = p
 	d.addReasonsForNewWarnings()
@@ -171,6 +174,7 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 		return d.applyNow("without a test on traffic")
 	}
 
+	// Nothing changes, but the server should learn if the files have caught up with a manual change.
 	if err := p.RecordCopies(d.cmd.Context(), d.client); err != nil {
 		return err
 	}
@@ -194,8 +198,7 @@ func (d *deployment) applyNow(qualifier string) error {
 	return nil
 }
 
-// certainlyHadNoEffect reports whether a failed request has certainly had no effect, unlike one whose response was
-// lost.
+// certainlyHadNoEffect reports whether the server has refused a request, unlike one whose response may have been lost.
 func certainlyHadNoEffect(err error) bool {
 	return slices.Contains([]resource.Code{
 		resource.BadRequest, resource.ValidationFailed, resource.Conflict, resource.PreconditionFailed,

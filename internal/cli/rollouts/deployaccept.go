@@ -16,14 +16,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// stopReason is why a deployment stops, unless --accept has its value.
+// stopReason is why a deployment stops, unless the user passes its value, such as untested:module/refund, to --accept.
 type stopReason struct {
 	text         string
 	value        string   // the value for --accept that is printed
 	alternatives []string // other values that accept it
 
-	// precaution is set if the reason stops nothing now, but may at the next attempt, when other quiet routes get a
-	// request.
+	// precaution is set if the reason stops nothing now, but may at the next attempt. A quiet route, one with very few
+	// requests, gets a request in a rehearsal only by chance.
 	precaution bool
 }
 
@@ -58,7 +58,8 @@ func (d *deployment) describeUnaccepted() string {
 	}
 
 	for _, r := range d.stopReasons {
-		// The text about quiet routes also explains the values of other reasons.
+		// A precaution whose value is listed already is left out, unless its text is the one that explains quiet
+		// routes.
 		isListedAlready := r.text != quietRouteExplanation &&
 			slices.ContainsFunc(pending, func(o stopReason) bool { return o.value == r.value })
 		if r.precaution && !d.isAccepted(r) && !isListedAlready {
@@ -68,7 +69,7 @@ func (d *deployment) describeUnaccepted() string {
 	return "stopped; fix each of these, or accept it if you intend it:" + listReasons(pending)
 }
 
-// listReasons returns a line for each text, and then a block with a line for each value.
+// listReasons returns a line for each distinct text, and then a block with a line for each distinct value of --accept.
 func listReasons(reasons []stopReason) string {
 	var texts, values strings.Builder
 	listed := map[string]bool{}
@@ -120,6 +121,7 @@ func (d *deployment) nameForAccept(key resource.Key) string {
 // They come from the values and not from the rehearsal, which may have seen no such request this time.
 func (d *deployment) expectedResponses() (expected []string) {
 	for _, value := range d.acceptedValues {
+		// A value such as response:route/users:401 becomes the expectation route/<namespace>/users:401.
 		route, isResponse := strings.CutPrefix(value, "response:route/")
 		if !strings.Contains(route, "/") {
 			route = d.namespace() + "/" + route
@@ -127,7 +129,7 @@ func (d *deployment) expectedResponses() (expected []string) {
 		route, _ = url.QueryUnescape("route/" + route)
 		expectation, isStatus := candidate.ParseExpectation(route)
 
-		// A server without candidate.Rules2 does not judge redirects, and refuses to expect one.
+		// A server with the rules of release 0.7.0 does not judge redirects, and refuses to expect one.
 		isRedirect := strings.HasPrefix(expectation.Status, "3")
 		if isResponse && isStatus && (!isRedirect || d.usesRevisedRules()) {
 			expected = append(expected, route)
@@ -139,7 +141,7 @@ func (d *deployment) expectedResponses() (expected []string) {
 		key, _ := e.Target()
 		name := lint.Resource(key).String()
 		switch {
-		case e.Action != adminapi.Deleted || !d.accepts("deleted:"+d.nameForAccept(key)):
+		case e.Action != adminapi.Deleted || !d.accepts("deleted:"+d.nameForAccept(key)): // not an accepted deletion
 		case key.Kind == "route":
 			expected = append(expected, name+":"+candidate.AnyRejection)
 		case key.Kind == "key":

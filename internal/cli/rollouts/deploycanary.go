@@ -21,7 +21,8 @@ const (
 	deployMax4xx = 0.05
 )
 
-// runCanary follows the rehearsal with a canary, and waits for its end.
+// runCanary follows the rehearsal with a canary, and waits for its end. It returns nil if the canary is promoted. If it
+// is aborted, the error lists what the user could accept.
 func (d *deployment) runCanary(ctx context.Context) error {
 	for _, c := range d.rehearsal.Changes {
 		if c.Kind == "collection" && c.Action == adminapi.Created {
@@ -51,6 +52,7 @@ func (d *deployment) runCanary(ctx context.Context) error {
 		return nil
 	}
 
+	// The wait has ended without a verdict: the canary may still be running, or the user has interrupted the command.
 	d.outcomeUnknown = r.State == candidate.Running
 	if d.outcomeUnknown || ctx.Err() != nil {
 		return err
@@ -81,6 +83,8 @@ func (d *deployment) canaryQuery() url.Values {
 		return query
 	}
 
+	// Rules2 are the revised rules for judging a canary, which releases after 0.7.0 have. With them, the canary can
+	// wait for a request to each change that gives requests another upstream address or credential.
 	query.Set("rules", strconv.Itoa(candidate.Rules2))
 	for _, i := range d.reachedAndUnaccepted() {
 		if d.changesUpstream(i) {
@@ -90,8 +94,8 @@ func (d *deployment) canaryQuery() url.Values {
 	return query
 }
 
-// reachedAndUnaccepted returns the positions of the changes that had requests in the rehearsal, unless they are
-// accepted without a test.
+// reachedAndUnaccepted returns the positions in d.rehearsal.Changes of the changes that had requests in the rehearsal,
+// unless they are accepted without a test.
 func (d *deployment) reachedAndUnaccepted() []int {
 	return slices.DeleteFunc(slices.Clone(d.rehearsal.Coverage.Reached), func(i int) bool {
 		c := d.rehearsal.Changes[i]
@@ -99,8 +103,8 @@ func (d *deployment) reachedAndUnaccepted() []int {
 	})
 }
 
-// changesNeedingRequests returns the changes that together need [candidate.Enough] requests of the canary. It leaves
-// out a quiet change that would pass if the rehearsal had happened to miss it.
+// changesNeedingRequests returns the changes that together need [candidate.Enough] requests of the canary. A quiet
+// change, one with very few requests, is left out if it would have passed had the rehearsal happened to miss it.
 func (d *deployment) changesNeedingRequests() (changes []candidate.Change) {
 	for _, i := range d.reachedAndUnaccepted() {
 		inUse := slices.Contains(d.rehearsal.Coverage.InUse, i)
@@ -125,6 +129,7 @@ func (d *deployment) reasonsForWaiting(r *candidate.Report) (reasons []stopReaso
 		}
 
 		untested := d.untestedReason(keyOfChange(c), c.Action)
+		// The change did get requests, so the canary is waiting for a successful one.
 		if r.Calls[c.Name()].Requests > 0 {
 			untested.text = keyOfChange(c).String() + " has had only errors or redirects with the change"
 		}
@@ -160,11 +165,12 @@ func (d *deployment) isTrafficTooThin(r *candidate.Report, elapsed time.Duration
 	if r.Waiting == "" || r.Schedule == nil {
 		return false
 	}
+	// While a larger stage is still to come, it is too early to tell.
 	if _, hasNextStage := r.Schedule.After(r.Share); hasNextStage {
 		return false
 	}
 
-	// predict estimates the canary's further requests until the deadline, from the number seen in a period.
+	// predictRequests estimates the canary's further requests until the deadline, from the number seen in a period.
 	predictRequests := func(seen uint64, period time.Duration) float64 {
 		return float64(seen) * r.Share * float64(d.deadline-elapsed) / float64(period)
 	}

@@ -41,6 +41,7 @@ func droppedMatches(p *plan.Plan, key resource.Key) (items []string) {
 			continue
 		}
 
+		// Each item that the list had before is dropped unless one of the successors still serves it.
 		for _, item := range oldItems {
 			stillServes := func(successor *resource.Route) bool {
 				switch f.Field {
@@ -81,7 +82,7 @@ func coversHost(route *resource.Route, host string) bool {
 func coversPath(route *resource.Route, path string) bool {
 	inner := overlap.Path(resource.ParsePattern(path))
 	return slices.ContainsFunc(route.Paths, func(pattern string) bool {
-		budget := overlap.Budget(1 << 20)
+		budget := overlap.Budget(1 << 20) // limits the work of comparing two patterns
 		return inner.Within(overlap.Path(resource.ParsePattern(pattern)), &budget)
 	})
 }

@@ -20,6 +20,7 @@ func (d *deployment) addReasonsForNewWarnings() {
 			preexisting++
 		} else {
 			// Version 0.7.0 printed the digest of the message with its hosts, so that is accepted too.
+			// The arguments are the value to print, the text, and an alternative value.
 			d.addStopReason(d.acceptValueOf(f, d.withoutHosts(f.Message)), f.String(), d.acceptValueOf(f, f.Message))
 		}
 	}
@@ -37,7 +38,7 @@ func (d *deployment) isPreexisting(f lint.Finding) bool {
 	case f.Rule == lint.GuessableCredential:
 		return action == adminapi.Unchanged
 	case slices.Contains(d.plan.Effects.Warnings, f):
-		return f.Old
+		return f.Old // the server's verdict that it existed before
 	case f.Rule == lint.StillNeeded: // the resource stays as it is, but a consumer was meant to lose its access
 		return f.Resource.Kind != "consumer"
 	case f.Rule == lint.SkippedFile: // it matters if resources have been moved there

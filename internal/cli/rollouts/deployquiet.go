@@ -20,7 +20,8 @@ const fewRequests = 6
 const quietRouteExplanation = "each route with a value quiet:route/… has too few requests for a reliable test; " +
 	"that value accepts it untested, and with any new headers and bodies, but with no new status"
 
-// usesRevisedRules reports whether all nodes have [candidate.Rules2], as the report of the rehearsal says.
+// usesRevisedRules reports whether all nodes have [candidate.Rules2], the rules for judging candidates that releases
+// after 0.7.0 have. Only with them does the report of a rehearsal count the requests of each change and route.
 func (d *deployment) usesRevisedRules() bool {
 	return d.rehearsal != nil && d.rehearsal.Rules >= candidate.Rules2
 }
@@ -46,7 +47,8 @@ func (d *deployment) isQuietChange(position int) bool {
 	return d.isTooFewRequests(d.rehearsal.Coverage.Requests[position])
 }
 
-// addPrecautions adds what could stop the next attempt. It is printed only if something else stops this one.
+// addPrecautions adds the values of --accept that the next attempt may need, because chance decides whether it tests
+// quiet changes and routes. They are printed only if something else stops this attempt.
 func (d *deployment) addPrecautions() {
 	add := func(value, text string) {
 		d.stopReasons = append(d.stopReasons, stopReason{text: text, value: value, precaution: true})
@@ -60,6 +62,7 @@ func (d *deployment) addPrecautions() {
 
 		key := keyOfChange(c)
 		text := key.String() + " has so few requests that the next attempt may not test it"
+		// Shadowing lists the routes that can take requests from a rarely used one.
 		if slices.Contains(coverage.Shadowing, i) {
 			add(d.shadowingReason(key).value, text)
 		}

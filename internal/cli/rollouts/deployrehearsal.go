@@ -26,7 +26,8 @@ var judgedByCanary = []string{
 
 const headerEffectPrefix = "header-"
 
-// clientEffectsOf names what a difference changes for clients, such as 401, body or header-Location.
+// clientEffectsOf names what a difference changes for clients, such as 401, body or header-Location. These names end
+// the values of --accept.
 func clientEffectsOf(diff candidate.Difference) (effects []string) {
 	switch {
 	case diff.Status == http.StatusTooManyRequests && diff.NewStatus < http.StatusBadRequest && diff.Error == "":
@@ -39,6 +40,7 @@ func clientEffectsOf(diff candidate.Difference) (effects []string) {
 		return []string{"source"}
 	}
 
+	// ClientParts lists the parts of the response that differ, such as "response body, response header Location".
 	for part := range strings.SplitSeq(diff.ClientParts, ", ") {
 		if part == "response header Content-Length" { // which is all that HEAD shows of a new body
 			part = "response body"
@@ -55,7 +57,8 @@ func routeKey(namespace, name string) resource.Key {
 	return resource.Key{Kind: "route", Namespace: namespace, Name: name}
 }
 
-// addReasonsForChangedResponses adds a reason to stop for each effect on each route.
+// addReasonsForChangedResponses adds a reason to stop for each way in which the rehearsal has seen the responses of a
+// route change, and for each deleted route that still gets requests.
 func (d *deployment) addReasonsForChangedResponses(r *candidate.Report) {
 	unlisted := r.Changed - r.ChangedUpstream // changed responses that no finding covers
 	for _, f := range r.Findings {
@@ -63,6 +66,7 @@ func (d *deployment) addReasonsForChangedResponses(r *candidate.Report) {
 			unlisted -= f.Count
 		}
 
+		// Route serves these requests now, and NewRoute would after the change. Either may be empty.
 		route := routeKey(f.Namespace, cmp.Or(f.Route, f.NewRoute))
 		action := effectOn(d.plan, route).Action
 		renamed := effectOn(d.plan, routeKey(f.Namespace, f.NewRoute)).Action == adminapi.Created
@@ -93,11 +97,12 @@ func (d *deployment) addReasonsForChangedResponses(r *candidate.Report) {
 	}
 }
 
-// addResponseReason adds a reason to stop for one effect on a route. subject is that route, or its namespace.
+// addResponseReason adds a reason to stop for one effect on a route. blamed is that route, or its namespace.
 func (d *deployment) addResponseReason(route, blamed resource.Key, effect, text string) {
 	exact := "response:" + d.nameForAccept(blamed) + ":" + effect
 
-	// A value for a quiet route accepts new headers and bodies, but no new status or error.
+	// The value for a quiet route, one with very few requests, accepts new headers and bodies, but no new status or
+	// error. For those, it is printed if the route is quiet now, and is otherwise accepted as an alternative.
 	_, err := strconv.Atoi(effect)
 	isStatusOrError := err == nil || effect == "error"
 	switch {
@@ -120,10 +125,13 @@ func keyOfChange(c candidate.Change) resource.Key {
 func (d *deployment) addReasonsForUntestedChanges(r *candidate.Report) {
 	for i, c := range r.Changes {
 		key := keyOfChange(c)
+		// reached: a request of the rehearsal has exercised the change. inUse: its resource was in use before.
 		reached := slices.Contains(r.Coverage.Reached, i)
 		// A node that has not reported may have used anything.
 		inUse := slices.Contains(r.Coverage.InUse, i) || (len(r.Missing) > 0 && c.Action == adminapi.Deleted)
-		if c.Kind == "route" && c.Action == adminapi.Deleted { // only a decided request shows that it was renamed
+		// A deleted route that gets requests is in use. It counts as tested only if the rehearsal could compare the
+		// responses to one, which may show that the route was renamed.
+		if c.Kind == "route" && c.Action == adminapi.Deleted {
 			inUse = inUse || reached
 			reached = !slices.ContainsFunc(r.Untested, func(u candidate.Change) bool { return keyOfChange(u) == key })
 		}
@@ -163,6 +171,8 @@ func (d *deployment) untestedReason(key resource.Key, action string) stopReason 
 		text:  key.String() + " is in use, but too few requests have tested the change",
 		value: "untested:" + d.nameForAccept(key),
 	}
+	// For a route, both "untested:" and "quiet:" accept the reason. The revised rules of releases after 0.7.0 print the
+	// latter.
 	switch {
 	case key.Kind != "route":
 	case d.usesRevisedRules():

@@ -27,6 +27,7 @@ func (d *deployment) rollOut() error {
 	ctx, stop := signal.NotifyContext(d.cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
+	// There is no rehearsal of our own yet, hence "". Rules2 are the revised rules of releases after 0.7.0.
 	rehearsal, err := d.startWhenFree(ctx, "", url.Values{
 		"rehearse": {d.rehearsalDuration.String()}, "rules": {strconv.Itoa(candidate.Rules2)},
 	})
@@ -49,7 +50,7 @@ func (d *deployment) rollOut() error {
 
 	r := rehearsal.report
 	if r.State != candidate.Over || r.Coverage == nil {
-		d.overtaken = r.State == candidate.Broken
+		d.overtaken = r.State == candidate.Broken // Broken: it no longer applies to the stored resources
 		return errors.New(strings.TrimSuffix("the rehearsal has no result: "+r.Reason, ": "))
 	}
 
@@ -72,8 +73,8 @@ func (d *deployment) rollOut() error {
 	return d.applyNow("without a canary, because the changes affect no traffic")
 }
 
-// startWhenFree starts a candidate as soon as no other is in the way. ownID is the ID of this deployment's rehearsal,
-// or "".
+// startWhenFree starts a candidate as soon as no other is in the way, and gives up after --deadline. ownRehearsalID is
+// "" if this deployment has not rehearsed yet.
 func (d *deployment) startWhenFree(ctx context.Context, ownRehearsalID string, query url.Values) (*waiter, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.deadline)
 	defer cancel()
@@ -116,7 +117,8 @@ func (d *deployment) startCandidate(query url.Values) (*waiter, error) {
 		return nil, err
 	}
 
-	if !report.Unattended { // a load balancer has chosen an older node this time
+	// An older node ignores that the request is from deploy. A load balancer may have chosen one this time.
+	if !report.Unattended {
 		_, err := d.client.Abort(d.cmd.Context(), report.ID)
 		return nil, errors.Join(errors.New("this server is too old for deploy: upgrade it, or use apply"), err)
 	}

@@ -26,7 +26,8 @@ func (d *deployment) changesUpstream(position int) bool {
 	case c.Kind == "service" && c.Action == adminapi.Created:
 		return d.takesOverRoute(key)
 	case c.Kind == "secret" && c.Action == adminapi.Changed:
-		// A module may send any secret upstream. A busy one is tested anyway, and need not be read for each request.
+		// A module may send any secret upstream, so the canary waits for each one that has had few requests. One with
+		// many is tested anyway, and need not be read for each request.
 		return d.isUpstreamCredential(key) || d.isQuietChange(position)
 	case c.Kind == "route":
 		return d.movesRequests(key)

@@ -39,8 +39,9 @@ func (s *commands) abortCandidatesOfProject(ctx context.Context, client *admincl
 
 // isActive reports whether a candidate is running, or is a rehearsal whose deploy command may still go on to a canary.
 func isActive(r *candidate.Report) bool {
+	// Unattended marks a candidate of deploy. After its rehearsal, that command needs a moment to start the canary.
 	if r.Unattended && r.State == candidate.Over && r.Ends != nil {
 		return time.Since(*r.Ends) < finalGrace+5*pollInterval
 	}
-	return r.State == candidate.Running || r.Pending
+	return r.State == candidate.Running || r.Pending // Pending: stopped, but the abort is not stored yet
 }

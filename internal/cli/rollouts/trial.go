@@ -33,6 +33,7 @@ type trial struct {
 	untested         []string
 }
 
+// addFlags adds the flags of rehearsals and canaries to cmd, and has them checked before it runs.
 func (t *trial) addFlags(s *commands, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.Var(
@@ -243,6 +244,7 @@ func startCandidate(
 		return nil, err
 	}
 
+	// Parts[0] has the indexes of the operations in the plan's only transaction.
 	ops := divide.Pick(p.ConditionalOps(), slices.Sorted(slices.Values(p.Parts[0])))
 	report, err := client.Try(ctx, ops, query)
 	if code := resource.CodeOf(err); err == nil || code == resource.BadRequest || code == resource.Conflict {
