@@ -142,7 +142,7 @@ func ctr(p params, k *key) transform {
 // encrypt implements encrypt(algorithm, key, data).
 func encrypt(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "encrypt", args[0])
-	k := keyArg(p, args[1])
+	k := usableKeyArg(p, args[1])
 	encryptData := encryption(p, k)
 	data := bytesOf(vm, "encrypt", args[2])
 	return job{size: len(data), do: func() (any, error) {
@@ -157,10 +157,10 @@ func encrypt(vm *js.VM, args []goja.Value) job {
 // decrypt implements decrypt(algorithm, key, data).
 func decrypt(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "decrypt", args[0])
-	k := keyArg(p, args[1])
+	k := usableKeyArg(p, args[1])
 	decryptData := decryption(p, k)
 	data := bytesOf(vm, "decrypt", args[2])
-	return job{isSlow: k.scheme.slow, size: len(data), do: func() (any, error) {
+	return job{isSlow: k.scheme.isSlow, size: len(data), do: func() (any, error) {
 		plain, err := decryptData(data)
 		if err != nil { // hide the cause, which could give an attacker a padding oracle
 			return nil, domexception.Errorf(
@@ -175,7 +175,7 @@ func decrypt(vm *js.VM, args []goja.Value) job {
 // wrapKey implements wrapKey(format, key, wrappingKey, algorithm).
 func wrapKey(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "wrapKey", args[3])
-	wrappingKey := keyArg(p, args[2])
+	wrappingKey := usableKeyArg(p, args[2])
 	exported := exportKey(vm, args[:2])
 	encryptData := encryption(p, wrappingKey)
 	return job{do: func() (any, error) {
@@ -204,10 +204,10 @@ func unwrapKey(vm *js.VM, args []goja.Value) job {
 	format := formatOf(vm, "unwrapKey", args[0])
 	data := bytesOf(vm, "unwrapKey", args[1])
 	p := paramsOf(vm, "unwrapKey", args[3])
-	unwrappingKey := keyArg(p, args[2])
+	unwrappingKey := usableKeyArg(p, args[2])
 	decryptData := decryption(p, unwrappingKey)
 	importArgs := []goja.Value{args[0], nil, args[4], args[5], args[6]} // importArgs[1], the key's data, is set below
-	return job{isSlow: unwrappingKey.scheme.slow, size: len(data), do: func() (any, error) {
+	return job{isSlow: unwrappingKey.scheme.isSlow, size: len(data), do: func() (any, error) {
 		plain, err := decryptData(data)
 		if err != nil {
 			return nil, domexception.Errorf(

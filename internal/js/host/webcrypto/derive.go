@@ -37,7 +37,7 @@ func digest(vm *js.VM, args []goja.Value) job {
 func deriveBits(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "deriveBits", args[0])
 	if native.Missing(args[2]) && strings.EqualFold(p.name, "ECDH") {
-		return derivation(p, keyArg(p, args[1]), 0) // 0: the whole shared secret
+		return derivation(p, usableKeyArg(p, args[1]), 0) // 0: the whole shared secret
 	}
 
 	bits := args[2].ToFloat()
@@ -48,14 +48,14 @@ func deriveBits(vm *js.VM, args []goja.Value) job {
 			8*maxDerived,
 		)
 	}
-	return derivation(p, keyArg(p, args[1]), int(bits)/8)
+	return derivation(p, usableKeyArg(p, args[1]), int(bits)/8)
 }
 
 // deriveKey implements deriveKey(algorithm, baseKey, derivedKeyAlgorithm, extractable, usages).
 func deriveKey(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "deriveKey", args[0])
 	target := paramsOf(vm, "deriveKey", args[2])
-	base := keyArg(p, args[1])
+	base := usableKeyArg(p, args[1])
 	k := newKey(target, args[3], args[4])
 	if k.scheme.jwkType != "oct" { // "oct" is a symmetric key
 		domexception.Throw(

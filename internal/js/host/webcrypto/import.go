@@ -36,7 +36,7 @@ func importKey(vm *js.VM, args []goja.Value) job {
 	if format == "jwk" {
 		var webKey *jwk
 		if webKey, err = jwkOf(vm, args[1]); err == nil {
-			material, err = webKey.material(k)
+			material, err = webKey.toKeyMaterial(k)
 		}
 	} else {
 		material, err = k.parse(format, bytesOf(vm, "importKey", args[1]))

@@ -86,12 +86,12 @@ func (w *jwk) object(vm *js.VM) goja.Value {
 // algOf returns the JWK alg value for k, or "" if there is none.
 func algOf(k *key) string {
 	switch {
-	case k.scheme.alg == "RS" && k.hash == "SHA-1":
+	case k.scheme.algPrefix == "RS" && k.hash == "SHA-1":
 		return "RS1"
 	case k.scheme.name == "RSA-OAEP" && k.hash == "SHA-1":
 		return "RSA-OAEP"
-	case k.scheme.alg != "":
-		return k.scheme.alg + k.hash[len("SHA-"):]
+	case k.scheme.algPrefix != "":
+		return k.scheme.algPrefix + k.hash[len("SHA-"):]
 	case k.scheme.isAES():
 		if m, ok := k.material.([]byte); ok {
 			return "A" + big.NewInt(int64(8*len(m))).String() + strings.TrimPrefix(k.scheme.name, "AES-")
@@ -100,9 +100,9 @@ func algOf(k *key) string {
 	return ""
 }
 
-// material converts w to key material for k. It fails if w conflicts with k's algorithm, usages or extractability. The
-// caller must still validate the result with [key.checkMaterial].
-func (w *jwk) material(k *key) (any, error) {
+// toKeyMaterial converts w to key material for k. It fails if w conflicts with k's algorithm, usages or extractability.
+// The caller must still validate the result with [key.checkMaterial].
+func (w *jwk) toKeyMaterial(k *key) (any, error) {
 	if k.scheme.jwkType == "" {
 		return nil, dataError("%s keys cannot be imported as a JSON Web Key", k.scheme.name)
 	}
@@ -161,11 +161,11 @@ func (w *jwk) rsaKey() (any, error) {
 		Dq:   w.DQ.number(),
 		Qinv: w.QI.number(),
 	}
-	key, err := r.key()
+	privateKey, err := r.key()
 	if err != nil {
 		return nil, dataError("%v", err)
 	}
-	return key, nil
+	return privateKey, nil
 }
 
 // ecKey returns the key in w, which must be on the named curve. It is private if w has the member d.

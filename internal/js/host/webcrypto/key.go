@@ -69,9 +69,9 @@ func orNothing(list []string) string {
 	return strings.Join(list, ", ")
 }
 
-// keyArg returns v as a CryptoKey. It throws unless the key is for the algorithm p and its usages include the operation
-// p.what.
-func keyArg(p params, v goja.Value) *key {
+// usableKeyArg returns v as a CryptoKey. It throws unless the key is for the algorithm p and its usages include the
+// operation p.what.
+func usableKeyArg(p params, v goja.Value) *key {
 	k := keyOf(p.vm, p.what, v)
 	if s := p.lookUpScheme(); s != k.scheme {
 		domexception.Throw(

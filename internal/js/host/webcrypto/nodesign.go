@@ -22,14 +22,14 @@ const (
 
 // nodeSign implements signData(algorithm, data, privateKey, options).
 func nodeSign(vm *js.VM, call goja.FunctionCall) goja.Value {
-	s := nodeSigning(vm, "sign", call)
+	s := readNodeSigning(vm, "sign", call)
 	data := bytesOf(vm, "sign", call.Argument(1))
 	ctx := vm.Context()
 	do := func() (any, error) { return s.key.scheme.sign(s, data) }
 
 	var signature any
 	var err error
-	if s.key.scheme.slow {
+	if s.key.scheme.isSlow {
 		vm.Blocking(func() { signature, err = runThrottled(ctx, do) })
 	} else {
 		vm.Work(len(data), func() { signature, err = do() })
@@ -40,7 +40,7 @@ func nodeSign(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // nodeVerify implements verifyData(algorithm, data, publicKey, options, signature).
 func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
-	s := nodeSigning(vm, "verify", call)
+	s := readNodeSigning(vm, "verify", call)
 	data := bytesOf(vm, "verify", call.Argument(1))
 	signature := bytesOf(vm, "verify", call.Argument(4))
 
@@ -51,8 +51,8 @@ func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().ToValue(valid)
 }
 
-// nodeSigning reads the algorithm, the key and the options of signData or verifyData.
-func nodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
+// readNodeSigning reads the algorithm, the key and the options of signData or verifyData.
+func readNodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 	k, err := asymmetricKey(keyOf(vm, what, call.Argument(2)).material)
 	vm.Must(err)
 

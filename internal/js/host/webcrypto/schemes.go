@@ -26,10 +26,10 @@ type scheme struct {
 	needsCurve bool                // creating a key requires the "namedCurve" parameter
 	hasLength  bool                // key.algorithm has a "length" property
 	jwkType    string              // the key type ("kty") in a JSON Web Key
-	alg        string              // the part of a JSON Web Key's "alg" before the hash size, such as "HS"
+	algPrefix  string              // the part of a JSON Web Key's "alg" before the hash size, such as "HS"
 	sign       func(s signing, data []byte) ([]byte, error)
 	verify     func(s signing, signature, data []byte) (bool, error)
-	slow       bool   // signing and decrypting are slow, so they run on another goroutine
+	isSlow     bool   // signing and decrypting are slow, so they run on another goroutine
 	paramsHint string // the inputs besides the key that a decryption error names, such as " and iv"
 }
 
@@ -48,7 +48,7 @@ var schemes = []scheme{
 		needsHash: true,
 		hasLength: true,
 		jwkType:   "oct",
-		alg:       "HS",
+		algPrefix: "HS",
 		sign:      signHMAC,
 		verify:    verifyHMAC,
 	},
@@ -57,20 +57,20 @@ var schemes = []scheme{
 		usages:    forSignatures,
 		needsHash: true,
 		jwkType:   "RSA",
-		alg:       "RS",
+		algPrefix: "RS",
 		sign:      signRSA,
 		verify:    verifyRSA,
-		slow:      true,
+		isSlow:    true,
 	},
 	{
 		name:      "RSA-PSS",
 		usages:    forSignatures,
 		needsHash: true,
 		jwkType:   "RSA",
-		alg:       "PS",
+		algPrefix: "PS",
 		sign:      signPSS,
 		verify:    verifyPSS,
-		slow:      true,
+		isSlow:    true,
 	},
 	{name: "ECDSA", usages: forSignatures, needsCurve: true, jwkType: "EC", sign: signECDSA, verify: verifyECDSA},
 	{name: "Ed25519", usages: forSignatures, jwkType: "OKP", sign: signEd25519, verify: verifyEd25519},
@@ -85,8 +85,8 @@ var schemes = []scheme{
 		usages:    map[string][]string{"public": {"encrypt", "wrapKey"}, "private": {"decrypt", "unwrapKey"}},
 		needsHash: true,
 		jwkType:   "RSA",
-		alg:       "RSA-OAEP-",
-		slow:      true,
+		algPrefix: "RSA-OAEP-",
+		isSlow:    true,
 	},
 	{name: "AES-GCM", usages: forEncryption, hasLength: true, jwkType: "oct", paramsHint: ", iv and additionalData"},
 	{name: "AES-CBC", usages: forEncryption, hasLength: true, jwkType: "oct", paramsHint: " and iv"},
@@ -121,7 +121,7 @@ func signingOf(p params, k *key) signing {
 	if k.scheme.needsCurve {
 		s.hash = hashes[p.hash()]
 	}
-	if k.scheme.alg == "PS" {
+	if k.scheme.algPrefix == "PS" {
 		s.saltLength = p.integer("saltLength", 1, 1024)
 	}
 	return s
@@ -130,10 +130,10 @@ func signingOf(p params, k *key) signing {
 // sign implements sign(algorithm, key, data).
 func sign(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "sign", args[0])
-	k := keyArg(p, args[1])
+	k := usableKeyArg(p, args[1])
 	s := signingOf(p, k)
 	data := bytesOf(vm, "sign", args[2])
-	return job{isSlow: k.scheme.slow, size: len(data), do: func() (any, error) {
+	return job{isSlow: k.scheme.isSlow, size: len(data), do: func() (any, error) {
 		signature, err := k.scheme.sign(s, data)
 		if err != nil {
 			return nil, domexception.Errorf("OperationError", "sign: %v", err)
@@ -145,7 +145,7 @@ func sign(vm *js.VM, args []goja.Value) job {
 // verify implements verify(algorithm, key, signature, data).
 func verify(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "verify", args[0])
-	k := keyArg(p, args[1])
+	k := usableKeyArg(p, args[1])
 	s := signingOf(p, k)
 	signature := bytesOf(vm, "verify", args[2])
 	data := bytesOf(vm, "verify", args[3])

@@ -70,7 +70,7 @@ func (s scryptParams) derive(ctx context.Context) (any, error) {
 
 // readScrypt parses the arguments (password, salt, keylen, options), and throws if they exceed a limit.
 func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
-	reject := func(format string, args ...any) {
+	throwRangeError := func(format string, args ...any) {
 		vm.Throw(&js.RangeError{Message: "scrypt: " + fmt.Sprintf(format, args...)})
 	}
 	bytesArg := func(name string, v goja.Value) []byte {
@@ -86,7 +86,7 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 		}
 		n := v.ToInteger()
 		if float64(n) != v.ToFloat() || n < 0 || n > limit {
-			reject("%s must be an integer from 0 to %d, got %s", name, limit, v)
+			throwRangeError("%s must be an integer from 0 to %d, got %s", name, limit, v)
 		}
 		return n
 	}
@@ -129,15 +129,15 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 	cost := int64(s.n) * int64(s.r*s.p)
 	switch {
 	case s.n < 2 || s.n&(s.n-1) != 0:
-		reject("N must be a power of two above 1, got %d", s.n)
+		throwRangeError("N must be a power of two above 1, got %d", s.n)
 	case len(s.salt) > maxScryptSalt:
-		reject("salt must have at most %d bytes, got %d", maxScryptSalt, len(s.salt))
+		throwRangeError("salt must have at most %d bytes, got %d", maxScryptSalt, len(s.salt))
 	case s.r*s.p > maxScryptBlocks:
-		reject("r * p must be at most %d, got %d", maxScryptBlocks, s.r*s.p)
+		throwRangeError("r * p must be at most %d, got %d", maxScryptBlocks, s.r*s.p)
 	case cost > maxScryptCost:
-		reject("N * r * p must be at most %d, got %d", maxScryptCost, cost)
+		throwRangeError("N * r * p must be at most %d, got %d", maxScryptCost, cost)
 	case s.memory() > maxmem:
-		reject("these parameters need %d bytes, but maxmem is %d: raise maxmem", s.memory(), maxmem)
+		throwRangeError("these parameters need %d bytes, but maxmem is %d: raise maxmem", s.memory(), maxmem)
 	}
 	return s
 }
