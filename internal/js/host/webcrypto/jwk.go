@@ -129,7 +129,7 @@ func (w *jwk) toKeyMaterial(k *key) (any, error) {
 	case "OKP":
 		return w.ed25519Key()
 	}
-	if w.K == nil {
+	if w.K == nil { // a symmetric key
 		return nil, dataError("the member k is missing")
 	}
 	return []byte(w.K), nil

@@ -173,7 +173,7 @@ func writeKey(vm *js.VM, call goja.FunctionCall) goja.Value {
 	format := call.Argument(1).String()
 
 	if format == "jwk" {
-		// A scheme without a name and a prefix yields no "alg".
+		// Use a bare scheme, so that the result has no "alg".
 		w, err := toJWK(&key{scheme: &scheme{jwkType: k.scheme.jwkType}, curve: k.curve, material: k.material})
 		vm.Must(err)
 		w.Ext = nil

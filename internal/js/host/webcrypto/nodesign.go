@@ -51,7 +51,8 @@ func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().ToValue(valid)
 }
 
-// readNodeSigning reads the algorithm, the key and the options of signData or verifyData.
+// readNodeSigning reads the algorithm, the key and the options of signData or verifyData. The options may select
+// another scheme than the key's default: DER-encoded ECDSA signatures, or RSA-PSS.
 func readNodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 	k, err := asymmetricKey(keyOf(vm, what, call.Argument(2)).material)
 	vm.Must(err)
@@ -61,7 +62,7 @@ func readNodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 	s := signing{key: k, hash: nodeHash(options, algorithm)}
 
 	switch k.scheme.jwkType {
-	case "OKP":
+	case "OKP": // Ed25519
 		if !native.Missing(algorithm) {
 			vm.ThrowType("%s: an Ed25519 key takes no hash: call crypto.%[1]s with the algorithm null", what)
 		}

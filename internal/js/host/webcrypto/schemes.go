@@ -118,10 +118,10 @@ func signingOf(p params, k *key) signing {
 	}
 
 	s := signing{key: k, hash: hashes[k.hash]}
-	if k.scheme.needsCurve {
+	if k.scheme.needsCurve { // ECDSA
 		s.hash = hashes[p.hash()]
 	}
-	if k.scheme.algPrefix == "PS" {
+	if k.scheme.algPrefix == "PS" { // RSA-PSS
 		s.saltLength = p.integer("saltLength", 1, 1024)
 	}
 	return s

@@ -133,6 +133,7 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 			return promise
 		}
 
+		// The job is quick, so run it now and settle the promise at once.
 		var v any
 		var err error
 		vm.Work(j.size, func() { v, err = j.do() })
