@@ -82,28 +82,28 @@ func (r Reads) Only(parts Parts) bool { return r.Parts&^parts == 0 }
 // AddPlaceholder records that a placeholder is read. name is its full name.
 func (r *Reads) AddPlaceholder(name string) {
 	r.Parts |= PartsOf(name)
-	r.Placeholders = withName(r.Placeholders, name)
+	r.Placeholders = insertSorted(r.Placeholders, name)
 	if param, ok := ParamName(name); ok {
-		r.Params = withName(r.Params, param)
+		r.Params = insertSorted(r.Params, param)
 	} else if param, ok := strings.CutPrefix(name, QueryPrefix); ok {
 		r.AddQueryParam(param)
 	} else if header, ok := strings.CutPrefix(name, HeaderPrefix); ok {
 		r.AddHeader(header)
 	} else if cookie, ok := strings.CutPrefix(name, CookiePrefix); ok {
-		r.Cookies = withName(r.Cookies, cookie)
+		r.Cookies = insertSorted(r.Cookies, cookie)
 	}
 }
 
 // AddQueryParam records that a query parameter is read.
-func (r *Reads) AddQueryParam(name string) { r.QueryParams = withName(r.QueryParams, name) }
+func (r *Reads) AddQueryParam(name string) { r.QueryParams = insertSorted(r.QueryParams, name) }
 
 // AddHeader records that a header is read.
 func (r *Reads) AddHeader(name string) {
-	r.Headers = withName(r.Headers, http.CanonicalHeaderKey(name))
+	r.Headers = insertSorted(r.Headers, http.CanonicalHeaderKey(name))
 }
 
-// withName adds a name to a sorted set.
-func withName(names []string, name string) []string {
+// insertSorted adds a name to a sorted set.
+func insertSorted(names []string, name string) []string {
 	if i, found := slices.BinarySearch(names, name); !found {
 		return slices.Insert(names, i, name)
 	}

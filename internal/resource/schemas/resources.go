@@ -22,17 +22,17 @@ func File() ([]byte, error) {
 		return nil, err
 	}
 
-	properties := Schema{"project": described(
+	properties := Schema{"project": withDescription(
 		Schema{"type": "string"},
 		"Name of the project that owns the resources of this file, and of the files that are read with it.", "",
 	)}
-	properties["edition"] = described(
+	properties["edition"] = withDescription(
 		Schema{"enum": []any{resource.Edition2027, "2027"}},
 		"Defaults for this file: the safe defaults for namespaces, requestTimeout: 15m and retries: 1 for services, "+
 			"and standard objects for the hooks of modules. A written value wins.", "",
 	)
 	for _, kind := range resource.All {
-		properties[kind.Plural] = described(nullable(Array(s.Resource(kind))), kind.Help, "")
+		properties[kind.Plural] = withDescription(nullable(Array(s.Resource(kind))), kind.Help, "")
 	}
 
 	root := nullable(Object(properties))
@@ -43,14 +43,14 @@ func File() ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-// metadata returns the properties that the server adds to a resource in responses.
-func (s *Set) metadata(kind *resource.Kind) Schema {
+// metadataProperties returns the properties that the server adds to a resource in responses.
+func (s *Set) metadataProperties(kind *resource.Kind) Schema {
 	properties := Schema{
 		"project": s.Output(""), "version": s.Output(0),
 		"createdAt": s.Output(time.Time{}), "updatedAt": s.Output(time.Time{}),
 	}
 	if kind.Name == "route" {
-		properties[resource.HostMarker] = described(s.Output(true), "The route does not inherit preserveHost.", "")
+		properties[resource.HostMarker] = withDescription(s.Output(true), "The route does not inherit preserveHost.", "")
 	}
 	return properties
 }
@@ -58,16 +58,16 @@ func (s *Set) metadata(kind *resource.Kind) Schema {
 // Stored describes a resource in a response, with types that let a generated client send it back.
 func (s *Set) Stored(kind *resource.Kind) Schema {
 	return s.Define(Name(kind.Name), func() Schema {
-		properties := s.metadata(kind)
+		properties := s.metadataProperties(kind)
 		for _, f := range kind.Fields {
 			switch {
 			case f.Name == "use": // options are stored as written, such as "3" for 3
-				properties[f.Name] = described(Array(AnyObject()), f.Help, "")
+				properties[f.Name] = withDescription(Array(AnyObject()), f.Help, "")
 			case f.Choices != nil, f.Type == "bytes", kind.FieldSchema(f.Name) != nil:
 				s.addField(properties, kind, f)
 			}
 		}
-		return described(s.Struct(kind.New(), properties), kind.Help, "")
+		return withDescription(s.Struct(kind.New(), properties), kind.Help, "")
 	})
 }
 
@@ -75,8 +75,8 @@ func (s *Set) Stored(kind *resource.Kind) Schema {
 func (s *Set) Resource(kind *resource.Kind) Schema {
 	return s.Define(Name(kind.Name)+"Input", func() Schema {
 		properties := Schema{}
-		for name := range s.metadata(kind) {
-			properties[name] = s.hidden(Schema{"description": "Set by the server."})
+		for name := range s.metadataProperties(kind) {
+			properties[name] = s.hideFromCompletions(Schema{"description": "Set by the server."})
 		}
 
 		var required []string
@@ -94,7 +94,7 @@ func (s *Set) Resource(kind *resource.Kind) Schema {
 		}
 
 		if s.forFiles {
-			properties["literal"] = described(s.value("bool"), "Keep {env.NAME} as text, except in secret values.", "")
+			properties["literal"] = withDescription(s.valueSchema("bool"), "Keep {env.NAME} as text, except in secret values.", "")
 		}
 		schema := Object(properties, required...)
 		schema["title"] = kind.Name
@@ -114,9 +114,9 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 	case f.Choices != nil:
 		schema = s.orVariable(Schema{"type": "string", "enum": f.Choices})
 	case f.Type == "bytes", f.Type == "string" && f.Quiet:
-		schema = s.value(f.Type)
+		schema = s.valueSchema(f.Type)
 	case schema == nil:
-		schema = s.withVariables(s.value(f.Type))
+		schema = s.withVariables(s.valueSchema(f.Type))
 	default:
 		schema = s.withVariables(schema)
 	}
@@ -125,14 +125,14 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 	if s.forFiles && kind.Name == "namespace" && (f.Name == "errors" || f.Name == "preserveHost") {
 		schema = AnyOf(schema, Schema{"type": "null"})
 	}
-	properties[f.Name] = described(schema, f.Help, f.Default)
+	properties[f.Name] = withDescription(schema, f.Help, f.Default)
 	if !s.forFiles {
 		return []string{f.Name}
 	}
 
 	names := append([]string{f.Name}, f.Aliases...)
 	for _, alias := range f.Aliases {
-		properties[alias] = s.hidden(described(schema, "See "+f.Name+".", ""))
+		properties[alias] = s.hideFromCompletions(withDescription(schema, "See "+f.Name+".", ""))
 	}
 
 	if f.Type == "bytes" {
@@ -140,14 +140,14 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 			"type": "string", "description": "Path of the source file, relative to this file. Its imports are bundled.",
 		}
 		properties[f.Name+"File"] = file
-		properties[f.Name+"_file"] = s.hidden(maps.Clone(file))
+		properties[f.Name+"_file"] = s.hideFromCompletions(maps.Clone(file))
 		names = append([]string{f.Name + "File", f.Name + "_file"}, names...)
 	}
 	return names
 }
 
-// hidden keeps a property out of an editor's completions.
-func (s *Set) hidden(schema Schema) Schema {
+// hideFromCompletions keeps a property out of an editor's completions.
+func (s *Set) hideFromCompletions(schema Schema) Schema {
 	if s.forFiles {
 		schema["doNotSuggest"] = true
 	}
@@ -166,29 +166,29 @@ func requireEach(names []string) (each []Schema) {
 func (s *Set) DefineSteps() error {
 	policies, err := policyinfo.List()
 	properties := Schema{
-		"module":  described(s.option("string"), "Name of a module whose hooks run as this step.", ""),
-		"options": described(nullable(AnyObject()), "Options for the module.", ""),
-		"when": described(
-			s.option("string"),
+		"module":  withDescription(s.optionSchema("string"), "Name of a module whose hooks run as this step.", ""),
+		"options": withDescription(nullable(AnyObject()), "Options for the module.", ""),
+		"when": withDescription(
+			s.optionSchema("string"),
 			"Run the step only for requests that match this expression, such as method('POST').",
 			"",
 		),
-		"guard": described(
-			AnyOf(s.option("bool"), Schema{"const": "never"}),
+		"guard": withDescription(
+			AnyOf(s.optionSchema("bool"), Schema{"const": "never"}),
 			"Declares that this module, caddy step or plugin admits only the clients that may use the route. "+
 				"never declares that a module is no guard.",
 			"",
 		),
-		"public": described(
-			s.option("bool"), "Lets this step serve clients whom the later guards have not accepted.", "",
+		"public": withDescription(
+			s.optionSchema("bool"), "Lets this step serve clients whom the later guards have not accepted.", "",
 		),
-		"servesRefused": described(
-			s.option("bool"),
+		"servesRefused": withDescription(
+			s.optionSchema("bool"),
 			"Lets this module's errorHandler and responseModifier fetch, and respond with any status, after a refusal.",
 			"",
 		),
-		"origin": described(
-			s.option("bool"),
+		"origin": withDescription(
+			s.optionSchema("bool"),
 			"Runs this Worker in front of the route's service, which its fetch then reaches. Only for the last step.",
 			"",
 		),
@@ -198,7 +198,7 @@ func (s *Set) DefineSteps() error {
 	for _, p := range policies {
 		names = append(names, p.Name)
 		properties[p.Name] = s.Define(Name(p.Name)+"Policy", func() Schema {
-			return described(s.policy(p), p.Help, "")
+			return withDescription(s.policySchema(p), p.Help, "")
 		})
 	}
 
@@ -214,22 +214,22 @@ func (s *Set) DefineSteps() error {
 	return err
 }
 
-// policy returns the schema of a policy's options.
-func (s *Set) policy(p policyinfo.Policy) Schema {
+// policySchema returns the schema of a policy's options.
+func (s *Set) policySchema(p policyinfo.Policy) Schema {
 	if p.TakesString {
-		return s.option("string")
+		return s.optionSchema("string")
 	}
 
 	properties := Schema{}
 	var required []string
 	for _, option := range p.Options {
-		schema := s.option(option.Type)
+		schema := s.optionSchema(option.Type)
 		switch p.Name + "." + option.Name { // the registry does not describe nested options
 		case "llm.models":
 			rate := s.orVariable(Schema{"type": "number"})
 			price := Schema{"input": rate, "output": rate, "cached": rate, "cache_write": rate, "cache_write_1h": rate}
 			entry := Schema{
-				"service": s.option("string"), "model": s.option("string"), "stream_options": s.value("bool"),
+				"service": s.optionSchema("string"), "model": s.optionSchema("string"), "stream_options": s.valueSchema("bool"),
 				"price": Object(price, "input", "output"),
 			}
 			schema["additionalProperties"] = Array(Object(entry))
@@ -240,7 +240,7 @@ func (s *Set) policy(p policyinfo.Policy) Schema {
 			}))
 		}
 
-		properties[option.Name] = described(schema, option.Help, option.Default)
+		properties[option.Name] = withDescription(schema, option.Help, option.Default)
 		if option.Required {
 			required = append(required, option.Name)
 		}
@@ -252,18 +252,19 @@ func (s *Set) policy(p policyinfo.Policy) Schema {
 	return Object(properties, required...)
 }
 
-// option returns the schema for the type of a [policyinfo.Option], which is written in words, such as "list of string".
-func (s *Set) option(typ string) Schema {
+// optionSchema returns the schema for the type of a [policyinfo.Option], which is written in words, such as "list of
+// string".
+func (s *Set) optionSchema(typ string) Schema {
 	if first, second, ok := strings.Cut(typ, ", or "); ok {
-		return AnyOf(s.option(first), s.option(second))
+		return AnyOf(s.optionSchema(first), s.optionSchema(second))
 	}
 	if item, ok := strings.CutPrefix(typ, "list of "); ok {
-		return s.orVariable(Array(s.option(item)))
+		return s.orVariable(Array(s.optionSchema(item)))
 	}
 	if member, ok := strings.CutPrefix(typ, "object of "); ok {
-		return Schema{"type": "object", "additionalProperties": s.option(member)}
+		return Schema{"type": "object", "additionalProperties": s.optionSchema(member)}
 	}
-	return s.orVariable(s.value(typ))
+	return s.orVariable(s.valueSchema(typ))
 }
 
 // withVariables applies [Set.orVariable] to a schema and to all values within it.
@@ -315,8 +316,8 @@ func (s *Set) orVariable(schema Schema) Schema {
 	return either
 }
 
-// value returns the schema for the type of a [resource.Field], or for that of a scalar option.
-func (s *Set) value(typ string) Schema {
+// valueSchema returns the schema for the type of a [resource.Field], or for that of a scalar option.
+func (s *Set) valueSchema(typ string) Schema {
 	switch typ {
 	case "string":
 		if s.forFiles {
@@ -324,7 +325,7 @@ func (s *Set) value(typ string) Schema {
 		}
 		return Schema{"type": "string"}
 	case "strings", "ints":
-		return nullable(Array(s.value(strings.TrimSuffix(typ, "s"))))
+		return nullable(Array(s.valueSchema(strings.TrimSuffix(typ, "s"))))
 	case "int", "integer":
 		return Schema{"type": "integer"}
 	case "bool":

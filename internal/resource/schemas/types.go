@@ -43,11 +43,11 @@ func (s *Set) ref(name string) Schema { return Schema{"$ref": s.prefix + name} }
 
 // Output describes what encoding/json writes for the type of v. Objects allow further properties, because later
 // releases add some.
-func (s *Set) Output(v any) Schema { return s.goType(reflect.TypeOf(v)) }
+func (s *Set) Output(v any) Schema { return s.schemaOfType(reflect.TypeOf(v)) }
 
 // Struct is like [Set.Output] for a struct, but adds or replaces properties.
 func (s *Set) Struct(v any, properties Schema) Schema {
-	schema := s.goStruct(reflect.Indirect(reflect.ValueOf(v)).Type())
+	schema := s.schemaOfStruct(reflect.Indirect(reflect.ValueOf(v)).Type())
 	maps.Copy(schema["properties"].(Schema), properties)
 	return schema
 }
@@ -57,8 +57,9 @@ func (s *Set) Input(v any, properties Schema, required ...string) Schema {
 	return Object(s.Struct(v, properties)["properties"].(Schema), required...)
 }
 
-// goType returns the schema of a Go type's JSON. A named struct becomes a named schema, and the result refers to it.
-func (s *Set) goType(t reflect.Type) Schema {
+// schemaOfType returns the schema of a Go type's JSON. A named struct becomes a named schema, and the result refers to
+// it.
+func (s *Set) schemaOfType(t reflect.Type) Schema {
 	switch t {
 	case reflect.TypeFor[time.Time](), reflect.TypeFor[resource.Time]():
 		return Schema{"type": "string", "format": "date-time"}
@@ -72,7 +73,7 @@ func (s *Set) goType(t reflect.Type) Schema {
 
 	switch kind := t.Kind(); {
 	case kind == reflect.Pointer:
-		return s.goType(t.Elem())
+		return s.schemaOfType(t.Elem())
 	case kind == reflect.String:
 		return Schema{"type": "string"}
 	case kind == reflect.Bool, t == reflect.TypeFor[resource.Toggle]():
@@ -82,22 +83,22 @@ func (s *Set) goType(t reflect.Type) Schema {
 	case kind == reflect.Float32, kind == reflect.Float64:
 		return Schema{"type": "number"}
 	case kind == reflect.Slice, kind == reflect.Array:
-		return Array(s.goType(t.Elem()))
+		return Array(s.schemaOfType(t.Elem()))
 	case kind == reflect.Map:
-		return Schema{"type": "object", "additionalProperties": s.goType(t.Elem())}
+		return Schema{"type": "object", "additionalProperties": s.schemaOfType(t.Elem())}
 	case kind != reflect.Struct:
 		return Schema{}
 	case t.Name() == "", strings.Contains(t.Name(), "["): // an anonymous or generic struct
-		return s.goStruct(t)
+		return s.schemaOfStruct(t)
 	}
 
 	pkg := strings.NewReplacer("adminext", "admin", "adminapi", "").Replace(path.Base(t.PkgPath()))
-	return s.Define(Name(pkg+"-"+t.Name()), func() Schema { return s.goStruct(t) })
+	return s.Define(Name(pkg+"-"+t.Name()), func() Schema { return s.schemaOfStruct(t) })
 }
 
-// goStruct returns the schema of a struct's JSON. A field is required unless it can be omitted, or is promoted from an
-// embedded pointer.
-func (s *Set) goStruct(t reflect.Type) Schema {
+// schemaOfStruct returns the schema of a struct's JSON. A field is required unless it can be omitted, or is promoted
+// from an embedded pointer.
+func (s *Set) schemaOfStruct(t reflect.Type) Schema {
 	properties := Schema{}
 	required := []string{}
 	flattened := [][]int{{}} // the indexes of t and of the embedded structs whose fields are promoted in JSON
@@ -105,14 +106,14 @@ func (s *Set) goStruct(t reflect.Type) Schema {
 	for _, f := range reflect.VisibleFields(t) {
 		name, flags, _ := strings.Cut(f.Tag.Get("json"), ",")
 		parent := f.Index[:len(f.Index)-1]
-		isFlattened := func(index []int) bool { return slices.Equal(index, parent) }
+		isParent := func(index []int) bool { return slices.Equal(index, parent) }
 		switch {
-		case name == "-", !slices.ContainsFunc(flattened, isFlattened):
+		case name == "-", !slices.ContainsFunc(flattened, isParent):
 		case f.Anonymous && name == "":
 			flattened = append(flattened, f.Index)
 		case f.IsExported():
 			name = cmp.Or(name, f.Name)
-			schema := s.goType(f.Type)
+			schema := s.schemaOfType(f.Type)
 			if !strings.Contains(flags, "omit") && t.FieldByIndex(parent).Type.Kind() != reflect.Pointer {
 				required = append(required, name)
 			}
@@ -122,7 +123,7 @@ func (s *Set) goStruct(t reflect.Type) Schema {
 			if flags == "" && mayBeNil {
 				schema = nullable(schema)
 			}
-			properties[name] = described(schema, f.Tag.Get("help"), "")
+			properties[name] = withDescription(schema, f.Tag.Get("help"), "")
 		}
 	}
 	return Schema{"type": "object", "properties": properties, "required": required}
@@ -166,8 +167,9 @@ func nullable(schema Schema) Schema {
 	return schema
 }
 
-// described returns a copy of a schema whose description starts with help and the default value. Both may be empty.
-func described(schema Schema, help, defaultValue string) Schema {
+// withDescription returns a copy of a schema whose description starts with help and the default value. Both may be
+// empty.
+func withDescription(schema Schema, help, defaultValue string) Schema {
 	schema = maps.Clone(schema)
 	if defaultValue != "" {
 		help += " Default: " + defaultValue + "."

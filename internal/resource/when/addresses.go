@@ -24,7 +24,7 @@ func addressTestOf(e ast.Expr) *policyinfo.AddressTest {
 
 	// Args()[0] is the request, and Args()[1] the list of the matcher's arguments.
 	for _, arg := range e.AsCall().Args()[1].AsList().Elements() {
-		text, constant := stringOf(arg)
+		text, constant := stringLiteralOf(arg)
 		if !constant {
 			return nil
 		}

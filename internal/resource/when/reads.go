@@ -81,7 +81,7 @@ func analyze(source string) policyinfo.Reads {
 func (a *analysis) visit(e ast.Expr) {
 	switch e.Kind() {
 	case ast.LiteralKind:
-		text, _ := stringOf(e)
+		text, _ := stringLiteralOf(e)
 		a.MentionsEscapes = a.MentionsEscapes || strings.Contains(text, "%")
 	case ast.CallKind:
 		a.visitCall(e)
@@ -111,21 +111,21 @@ func (a *analysis) visitCall(e ast.Expr) {
 
 	switch function {
 	case operators.Equals, operators.NotEquals:
-		a.compare(args[0], stringsOf(args[1]), true)
-		a.compare(args[1], stringsOf(args[0]), true)
+		a.recordComparison(args[0], stringLiteralsOf(args[1]), true)
+		a.recordComparison(args[1], stringLiteralsOf(args[0]), true)
 	case operators.In:
-		a.compare(args[0], stringsOf(args[1]), true)
+		a.recordComparison(args[0], stringLiteralsOf(args[1]), true)
 		_, isList := PlaceholderOf(args[1]) // as in 'admin' in {http.auth.user.groups}
-		a.compare(args[1], stringsOf(args[0]), !isList)
+		a.recordComparison(args[1], stringLiteralsOf(args[0]), !isList)
 	case "startsWith", "endsWith", "contains",
 		operators.Less, operators.LessEquals, operators.Greater, operators.GreaterEquals:
 		if len(args) == 2 {
-			a.compare(args[0], stringsOf(args[1]), false)
-			a.compare(args[1], stringsOf(args[0]), false)
+			a.recordComparison(args[0], stringLiteralsOf(args[1]), false)
+			a.recordComparison(args[1], stringLiteralsOf(args[0]), false)
 		}
 	case "matches":
 		if len(args) == 2 {
-			a.compare(args[0], shapesOf(stringsOf(args[1])), false)
+			a.recordComparison(args[0], wildcardFormsOf(stringLiteralsOf(args[1])), false)
 		}
 	case operators.LogicalAnd, operators.LogicalOr, operators.LogicalNot, operators.Negate, operators.Conditional,
 		"size", "int", "double":
@@ -146,23 +146,23 @@ func (a *analysis) visitMatcher(name string, args []ast.Expr) {
 	switch name {
 	case "path", "host":
 		for _, arg := range args {
-			a.addComparisons(name, matchers[name], stringsOf(arg), false)
+			a.addComparisons(name, matchers[name], stringLiteralsOf(arg), false)
 		}
 	case "path_regexp":
 		a.SetsCaptures = true
-		a.addComparisons(name, matchers[name], shapesOf(stringsOf(last)), false)
+		a.addComparisons(name, matchers[name], wildcardFormsOf(stringLiteralsOf(last)), false)
 	case "header_regexp":
 		a.SetsCaptures = true
 		a.addName(a.AddHeader, args[max(len(args)-2, 0)]) // the header precedes the expression
 	case "header":
-		a.addKeys(a.AddHeader, last)
+		a.addMapKeys(a.AddHeader, last)
 	case "query":
-		a.addKeys(a.AddQueryParam, last)
+		a.addMapKeys(a.AddQueryParam, last)
 	}
 }
 
-// addKeys records the names in the argument of a matcher such as header({'X-Beta': '1'}).
-func (a *analysis) addKeys(add func(name string), arg ast.Expr) {
+// addMapKeys records the names in the argument of a matcher such as header({'X-Beta': '1'}).
+func (a *analysis) addMapKeys(add func(name string), arg ast.Expr) {
 	a.ComputedNames = a.ComputedNames || arg.Kind() != ast.MapKind
 	for _, entry := range arg.AsMap().Entries() {
 		a.addName(add, entry.AsMapEntry().Key())
@@ -171,16 +171,16 @@ func (a *analysis) addKeys(add func(name string), arg ast.Expr) {
 
 // addName passes e to add if it is a string literal, and otherwise records that a name is computed.
 func (a *analysis) addName(add func(name string), e ast.Expr) {
-	if name, ok := stringOf(e); ok {
+	if name, ok := stringLiteralOf(e); ok {
 		add(name)
 	} else {
 		a.ComputedNames = true
 	}
 }
 
-// compare records that the placeholders in an operand are compared with some strings.
-func (a *analysis) compare(operand ast.Expr, values []string, whole bool) {
-	for _, e := range valuesOf(operand) {
+// recordComparison records that the placeholders in an operand are compared with some strings.
+func (a *analysis) recordComparison(operand ast.Expr, values []string, whole bool) {
+	for _, e := range possibleValuesOf(operand) {
 		if name, ok := PlaceholderOf(e); ok {
 			a.addComparisons(name, policyinfo.PartsOf(name), values, whole)
 		}
@@ -200,9 +200,9 @@ func (a *analysis) addComparisons(input string, parts policyinfo.Parts, values [
 	}
 }
 
-// valuesOf returns the expressions that an operand can stand for: the items of a list, the keys of a map, the branches
-// of a ? b : c, or else the operand itself.
-func valuesOf(e ast.Expr) (values []ast.Expr) {
+// possibleValuesOf returns the expressions that an operand can stand for: the items of a list, the keys of a map, the
+// branches of a ? b : c, or else the operand itself.
+func possibleValuesOf(e ast.Expr) (values []ast.Expr) {
 	var inner []ast.Expr
 	switch {
 	case e.Kind() == ast.ListKind:
@@ -218,22 +218,22 @@ func valuesOf(e ast.Expr) (values []ast.Expr) {
 	}
 
 	for _, item := range inner {
-		values = append(values, valuesOf(item)...)
+		values = append(values, possibleValuesOf(item)...)
 	}
 	return values
 }
 
-// stringsOf returns the string literals that an operand can stand for.
-func stringsOf(operand ast.Expr) (literals []string) {
-	for _, e := range valuesOf(operand) {
-		if text, ok := stringOf(e); ok {
+// stringLiteralsOf returns the string literals that an operand can stand for.
+func stringLiteralsOf(operand ast.Expr) (literals []string) {
+	for _, e := range possibleValuesOf(operand) {
+		if text, ok := stringLiteralOf(e); ok {
 			literals = append(literals, text)
 		}
 	}
 	return literals
 }
 
-func stringOf(e ast.Expr) (string, bool) {
+func stringLiteralOf(e ast.Expr) (string, bool) {
 	text, ok := e.AsLiteral().(types.String)
 	return string(text), ok
 }
@@ -241,7 +241,7 @@ func stringOf(e ast.Expr) (string, bool) {
 // PlaceholderOf returns the full name of the placeholder that a node of a syntax tree reads.
 func PlaceholderOf(e ast.Expr) (fullName string, ok bool) {
 	if call := e.AsCall(); call.FunctionName() == PlaceholderFunc && len(call.Args()) == 2 {
-		return stringOf(call.Args()[1])
+		return stringLiteralOf(call.Args()[1])
 	}
 	return "", false
 }

@@ -92,7 +92,7 @@ func TestManyAlternativesKeepTheirWords(t *testing.T) {
 	for _, c := range Reads("path_regexp('" + pattern.String() + "')").Comparisons {
 		shapes = append(shapes, c.Value)
 	}
-	if len(shapes) > 100*maxProduct {
+	if len(shapes) > 100*maxCombinations {
 		t.Errorf("%d shapes", len(shapes))
 	}
 

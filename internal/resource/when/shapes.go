@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// maxClass is the size up to which a class such as [12] counts as a list of alternatives.
-	maxClass = 8
-	// maxProduct bounds the combinations of alternatives, which would otherwise grow exponentially.
-	maxProduct = 64
+	// maxListedClassSize is the size up to which a class such as [12] counts as a list of alternatives.
+	maxListedClassSize = 8
+	// maxCombinations bounds the combinations of alternatives, which would otherwise grow exponentially.
+	maxCombinations = 64
 )
 
-// shapesOf describes what some regular expressions match, as strings with * in place of whatever varies. The shapes do
-// not depend on how an expression is grouped: both ^/api(/.*)$ and ^/api/(.*)$ have the shape /api/*.
-func shapesOf(patterns []string) []string {
+// wildcardFormsOf describes what some regular expressions match, as strings with * in place of whatever varies. The
+// shapes do not depend on how an expression is grouped: both ^/api(/.*)$ and ^/api/(.*)$ have the shape /api/*.
+func wildcardFormsOf(patterns []string) []string {
 	var s shaper
 	for _, pattern := range patterns {
 		if re, err := syntax.Parse(pattern, syntax.Perl); err == nil { // the matcher itself reports an invalid one
@@ -78,7 +78,7 @@ func (s *shaper) expand(re *syntax.Regexp) []string {
 func (s *shaper) join(first, second []string) (joined []string) {
 	slices.Sort(second)
 	second = slices.Compact(second)
-	if len(first)*len(second) > max(maxProduct, len(first), len(second)) {
+	if len(first)*len(second) > max(maxCombinations, len(first), len(second)) {
 		pieces := s.join(first, []string{"*"})
 		s.finished = append(s.finished, pieces...)
 		first = []string{"*"}
@@ -101,7 +101,7 @@ func classMembers(ranges []rune) (members []string) {
 	for pair := range slices.Chunk(ranges, 2) {
 		for c := pair[0]; c <= pair[1]; c++ {
 			members = append(members, string(c))
-			if len(members) > maxClass {
+			if len(members) > maxListedClassSize {
 				return []string{"*"}
 			}
 		}
