@@ -109,23 +109,26 @@ func (a *analysis) visitCall(e ast.Expr) {
 		return
 	}
 
+	// These say whether all of the input must equal the string.
+	const whole, partial = true, false
+
 	switch function {
 	case operators.Equals, operators.NotEquals:
-		a.recordComparison(args[0], stringLiteralsOf(args[1]), true)
-		a.recordComparison(args[1], stringLiteralsOf(args[0]), true)
+		a.recordComparison(args[0], stringLiteralsOf(args[1]), whole)
+		a.recordComparison(args[1], stringLiteralsOf(args[0]), whole)
 	case operators.In:
-		a.recordComparison(args[0], stringLiteralsOf(args[1]), true)
+		a.recordComparison(args[0], stringLiteralsOf(args[1]), whole)
 		_, isList := PlaceholderOf(args[1]) // as in 'admin' in {http.auth.user.groups}
 		a.recordComparison(args[1], stringLiteralsOf(args[0]), !isList)
 	case "startsWith", "endsWith", "contains",
 		operators.Less, operators.LessEquals, operators.Greater, operators.GreaterEquals:
 		if len(args) == 2 {
-			a.recordComparison(args[0], stringLiteralsOf(args[1]), false)
-			a.recordComparison(args[1], stringLiteralsOf(args[0]), false)
+			a.recordComparison(args[0], stringLiteralsOf(args[1]), partial)
+			a.recordComparison(args[1], stringLiteralsOf(args[0]), partial)
 		}
 	case "matches":
 		if len(args) == 2 {
-			a.recordComparison(args[0], wildcardFormsOf(stringLiteralsOf(args[1])), false)
+			a.recordComparison(args[0], wildcardFormsOf(stringLiteralsOf(args[1])), partial)
 		}
 	case operators.LogicalAnd, operators.LogicalOr, operators.LogicalNot, operators.Negate, operators.Conditional,
 		"size", "int", "double":
@@ -142,15 +145,16 @@ func (a *analysis) visitMatcher(name string, args []ast.Expr) {
 		return // Compile rejects it
 	}
 
+	const whole = false // a matcher's argument is a pattern, which the input need not equal
 	last := args[len(args)-1]
 	switch name {
 	case "path", "host":
 		for _, arg := range args {
-			a.addComparisons(name, matchers[name], stringLiteralsOf(arg), false)
+			a.addComparisons(name, matchers[name], stringLiteralsOf(arg), whole)
 		}
 	case "path_regexp":
 		a.SetsCaptures = true
-		a.addComparisons(name, matchers[name], wildcardFormsOf(stringLiteralsOf(last)), false)
+		a.addComparisons(name, matchers[name], wildcardFormsOf(stringLiteralsOf(last)), whole)
 	case "header_regexp":
 		a.SetsCaptures = true
 		a.addName(a.AddHeader, args[max(len(args)-2, 0)]) // the header precedes the expression
