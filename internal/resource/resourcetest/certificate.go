@@ -51,6 +51,7 @@ func Until(tb testing.TB, key string, end time.Time, names ...string) (cert stri
 	return selfSign(tb, key, end, names)
 }
 
+// selfSign returns a self-signed certificate in PEM for names, with a private key in PEM. It expires at end.
 func selfSign(tb testing.TB, key string, end time.Time, names []string) string {
 	tb.Helper()
 	block, _ := pem.Decode([]byte(key))

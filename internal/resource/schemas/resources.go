@@ -45,6 +45,7 @@ func File() ([]byte, error) {
 
 // metadataProperties returns the properties that the server adds to a resource in responses.
 func (s *Set) metadataProperties(kind *resource.Kind) Schema {
+	// The arguments of Output are only examples of the types.
 	properties := Schema{
 		"project": s.Output(""), "version": s.Output(0),
 		"createdAt": s.Output(time.Time{}), "updatedAt": s.Output(time.Time{}),
@@ -89,6 +90,7 @@ func (s *Set) Resource(kind *resource.Kind) Schema {
 			case len(names) == 1:
 				required = append(required, f.Name)
 			default:
+				// A required field with several spellings needs exactly one of them.
 				alternatives = append(alternatives, Schema{"oneOf": requireEach(names)})
 			}
 		}
@@ -113,7 +115,7 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 		schema = nullable(Array(s.ref("Step")))
 	case f.Choices != nil:
 		schema = s.orVariable(Schema{"type": "string", "enum": f.Choices})
-	case f.Type == "bytes", f.Type == "string" && f.Quiet:
+	case f.Type == "bytes", f.Type == "string" && f.Quiet: // code or a large text takes no variable
 		schema = s.valueSchema(f.Type)
 	case schema == nil:
 		schema = s.withVariables(s.valueSchema(f.Type))
@@ -130,6 +132,7 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 		return []string{f.Name}
 	}
 
+	// Resource files also accept the aliases, and a file's path in place of its content.
 	names := append([]string{f.Name}, f.Aliases...)
 	for _, alias := range f.Aliases {
 		properties[alias] = s.hideFromCompletions(withDescription(schema, "See "+f.Name+".", ""))

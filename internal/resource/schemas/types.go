@@ -92,6 +92,7 @@ func (s *Set) schemaOfType(t reflect.Type) Schema {
 		return s.schemaOfStruct(t)
 	}
 
+	// The schema's name begins with that of the type's package, in which those of the admin API are shortened.
 	pkg := strings.NewReplacer("adminext", "admin", "adminapi", "").Replace(path.Base(t.PkgPath()))
 	return s.Define(Name(pkg+"-"+t.Name()), func() Schema { return s.schemaOfStruct(t) })
 }
@@ -108,7 +109,7 @@ func (s *Set) schemaOfStruct(t reflect.Type) Schema {
 		parent := f.Index[:len(f.Index)-1]
 		isParent := func(index []int) bool { return slices.Equal(index, parent) }
 		switch {
-		case name == "-", !slices.ContainsFunc(flattened, isParent):
+		case name == "-", !slices.ContainsFunc(flattened, isParent): // not encoded, or inside a struct that stays nested
 		case f.Anonymous && name == "":
 			flattened = append(flattened, f.Index)
 		case f.IsExported():

@@ -61,6 +61,7 @@ func analyze(source string) policyinfo.Reads {
 	var a analysis
 	ast.PostOrderVisit(tree.NativeRep().Expr(), ast.NewExprVisitor(a.visit))
 
+	// Sort the comparisons, so that equal conditions have equal results, and duplicates can be removed.
 	slices.SortFunc(a.Comparisons, func(x, y policyinfo.Comparison) int {
 		order := cmp.Or(cmp.Compare(x.Input, y.Input), cmp.Compare(x.Value, y.Value))
 		if order != 0 || x.Whole == y.Whole {
@@ -105,7 +106,7 @@ func (a *analysis) visitCall(e ast.Expr) {
 	if e.AsCall().IsMemberFunction() { // a.matches(b) is matches(a, b)
 		args = append([]ast.Expr{e.AsCall().Target()}, args...)
 	} else if matchers[function] != 0 {
-		a.visitMatcher(function, args[1].AsList().Elements())
+		a.visitMatcher(function, args[1].AsList().Elements()) // args[0] is the request
 		return
 	}
 

@@ -13,8 +13,9 @@ const (
 	maxCombinations = 64
 )
 
-// wildcardFormsOf describes what some regular expressions match, as strings with * in place of whatever varies. The
-// shapes do not depend on how an expression is grouped: both ^/api(/.*)$ and ^/api/(.*)$ have the shape /api/*.
+// wildcardFormsOf describes what some regular expressions match, as "shapes": strings with * in place of whatever
+// varies. The shapes do not depend on how an expression is grouped: both ^/api(/.*)$ and ^/api/(.*)$ have the shape
+// /api/*.
 func wildcardFormsOf(patterns []string) []string {
 	var s shaper
 	for _, pattern := range patterns {
@@ -86,7 +87,7 @@ func (s *shaper) join(first, second []string) (joined []string) {
 
 	for _, head := range first {
 		for _, tail := range second {
-			if strings.HasSuffix(head, "*") {
+			if strings.HasSuffix(head, "*") { // two stars in a row become one
 				tail = strings.TrimPrefix(tail, "*")
 			}
 			joined = append(joined, head+tail)
