@@ -15,7 +15,7 @@ const graceAfterCancel = time.Second
 // interval, and cancels the request when that returns true. Blocked reads and writes then fail too. The handler must
 // call release before it returns.
 func Limit(
-	closing context.Context, w http.ResponseWriter, r *http.Request, interval time.Duration, due func() bool,
+	closing context.Context, w http.ResponseWriter, r *http.Request, interval time.Duration, shouldCancel func() bool,
 ) (limited *http.Request, release func()) {
 	ctx, cancel := context.WithCancel(r.Context())
 	released := make(chan struct{})
@@ -34,7 +34,7 @@ func Limit(
 	stop := context.AfterFunc(closing, func() {
 		defer close(ended)
 		for wait(interval) {
-			if !due() {
+			if !shouldCancel() {
 				continue
 			}
 			cancel()

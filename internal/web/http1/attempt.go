@@ -79,12 +79,12 @@ func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) 
 		switch {
 		case !isLost:
 			return res, err
-		case lost.unsent && c.used && !hasBody(req):
+		case lost.unsent && c.reused && !hasBody(req):
 			continue
 		case lost.unsent:
 			a.Stage = Connected
 		}
-		a.Stale = c.used
+		a.Stale = c.reused
 		return nil, lost.error
 	}
 }
@@ -101,20 +101,20 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 	}
 
 	ctx, cancel := context.WithCancelCause(req.Context()) // the context of the request releases it
-	d := &delegation{
-		body:      a.Body,
-		cancel:    cancel,
-		replays:   isSafe(req.Method) || hasIdempotencyKey(req),
-		transport: t,
-		timeout:   t.ReadTimeout,
-		lease:     t.newLease(req),
+	d := &fallbackTracker{
+		body:          a.Body,
+		cancel:        cancel,
+		resendsIfLost: isSafe(req.Method) || hasIdempotencyKey(req),
+		transport:     t,
+		timeout:       t.ReadTimeout,
+		lease:         t.newLease(req),
 	}
 
 	out := req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn:              d.getConn,
 		GotConn:              d.gotConn,
 		WroteHeaders:         d.wroteHeaders,
-		GotFirstResponseByte: d.gotByte,
+		GotFirstResponseByte: d.gotFirstResponseByte,
 		Got1xxResponse:       a.Interim,
 		WroteRequest:         func(info httptrace.WroteRequestInfo) { d.wroteRequest(ctx, info.Err) },
 	}))
@@ -141,11 +141,11 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 			res.Body = http.NoBody
 			res.ContentLength = 0
 		}
-	case d.stopped == errRefused: //nolint:errorlint // it is not wrapped
+	case d.stopReason == errRefused: //nolint:errorlint // it is not wrapped
 		a.Stage = Connecting
 		a.Refused = true
 		err = errRefused
-	case d.stopped != nil:
+	case d.stopReason != nil:
 		a.Stale = true
 		err = errStale
 	case d.stage == Connected && d.http2 && isInvalidRequest(err):
@@ -162,66 +162,66 @@ func isInvalidRequest(err error) bool {
 }
 
 // reusesHTTP1 reports whether the request has got an HTTP/1 connection that was used before. The caller holds mu.
-func (d *delegation) reusesHTTP1() bool { return d.stage >= Connected && d.reused && !d.http2 }
+func (d *fallbackTracker) reusesHTTP1() bool { return d.stage >= Connected && d.reused && !d.http2 }
 
-// delegation follows a request through [http.Transport], by way of its trace callbacks, in order to stop it from
+// fallbackTracker follows a request through [http.Transport], by way of its trace callbacks, in order to stop it from
 // resending. That transport resends some requests on one idle connection after another, and retries a refused HTTP/2
 // stream for a minute. It has no option to prevent either.
-type delegation struct {
-	body      Rewinder
-	lease     *lease
-	transport *Transport
-	replays   bool // net/http resends the request on HTTP/1.1 even after it has been written
-	cancel    context.CancelCauseFunc
-	timeout   time.Duration // of each read, or 0
+type fallbackTracker struct {
+	body          Rewinder
+	lease         *lease
+	transport     *Transport
+	resendsIfLost bool // net/http resends the request on HTTP/1.1 even after it has been written
+	cancel        context.CancelCauseFunc
+	timeout       time.Duration // of each read, or 0
 
-	mu         sync.Mutex
-	stage      Stage
-	conn       net.Conn
-	reused     bool
-	http2      bool
-	responding bool  // the first byte of a response has arrived
-	declined   bool  // the lease has closed the connection, so nothing reaches the upstream
-	repeated   bool  // the request has had this connection before
-	stopped    error // why net/http was not allowed to resend the request, or nil
+	mu            sync.Mutex
+	stage         Stage
+	conn          net.Conn
+	reused        bool
+	http2         bool
+	responding    bool  // the first byte of a response has arrived
+	declined      bool  // the lease has closed the connection, so nothing reaches the upstream
+	sameConnAgain bool  // the request has had this connection before
+	stopReason    error // why net/http was not allowed to resend the request, or nil
 }
 
-// mayResend is called before net/http sends the request, for the first time or again. If that must not happen, it
-// cancels the request and returns false. The caller holds mu.
-func (d *delegation) mayResend() bool {
+// allowSendOrCancel is called before net/http sends the request, for the first time or again. If that must not happen,
+// it cancels the request and returns false. The caller holds mu.
+func (d *fallbackTracker) allowSendOrCancel() bool {
 	switch {
 	case d.stage != Sent, d.declined:
-	case d.http2 && d.repeated:
-		d.stopped = errRefused
-	case !d.http2 && d.replays:
-		d.stopped = errStale
+	case d.http2 && d.sameConnAgain:
+		d.stopReason = errRefused
+	case !d.http2 && d.resendsIfLost:
+		d.stopReason = errStale
 	}
-	if d.stopped != nil {
-		d.cancel(d.stopped)
+	if d.stopReason != nil {
+		d.cancel(d.stopReason)
 	}
-	return d.stopped == nil
+	return d.stopReason == nil
 }
 
 // rewind is the GetBody of the request.
-func (d *delegation) rewind() (io.ReadCloser, error) {
+func (d *fallbackTracker) rewind() (io.ReadCloser, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.mayResend() {
-		return nil, d.stopped
+	if !d.allowSendOrCancel() {
+		return nil, d.stopReason
 	}
 	return d.body.Rewind()
 }
 
-func (d *delegation) getConn(string) {
+func (d *fallbackTracker) getConn(string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.mayResend() {
+	if d.allowSendOrCancel() {
 		d.stage = Connecting
 	}
 }
 
 // gotConn records the connection that the request has got, or closes it if the request must not be sent again.
-func (d *delegation) gotConn(info httptrace.GotConnInfo) {
+func (d *fallbackTracker) gotConn(info httptrace.GotConnInfo) {
 	if info.WasIdle && d.timeout > 0 { // the pending read began when the connection became idle
 		_ = info.Conn.SetReadDeadline(time.Now().Add(d.timeout))
 	}
@@ -229,7 +229,7 @@ func (d *delegation) gotConn(info httptrace.GotConnInfo) {
 	http2 := d.transport.speaksHTTP2(info.Conn)
 	declined := false
 	if !http2 {
-		declined = d.lease.begin(info)
+		declined = d.lease.beginOrDecline(info)
 	} else if d.body != nil {
 		d.body.Record()
 	}
@@ -237,8 +237,8 @@ func (d *delegation) gotConn(info httptrace.GotConnInfo) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
-	case d.stopped == nil:
-		d.repeated = d.conn == info.Conn
+	case d.stopReason == nil:
+		d.sameConnAgain = d.conn == info.Conn
 		d.declined = declined
 		d.stage = Connected
 		d.conn = info.Conn
@@ -249,7 +249,7 @@ func (d *delegation) gotConn(info httptrace.GotConnInfo) {
 	}
 }
 
-func (d *delegation) wroteHeaders() {
+func (d *fallbackTracker) wroteHeaders() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.stage = Sent
@@ -257,20 +257,20 @@ func (d *delegation) wroteHeaders() {
 
 // wroteRequest delays a write error. An upstream may have rejected the upload before it closed the connection, and
 // net/http discards a response that it has not read by the time of the error.
-func (d *delegation) wroteRequest(ctx context.Context, err error) {
+func (d *fallbackTracker) wroteRequest(ctx context.Context, err error) {
 	d.mu.Lock()
 	wait := err != nil && !d.http2
 	d.mu.Unlock()
 
 	if wait {
 		select {
-		case <-time.After(finishTime):
+		case <-time.After(uploadFinishWait):
 		case <-ctx.Done():
 		}
 	}
 }
 
-func (d *delegation) gotByte() {
+func (d *fallbackTracker) gotFirstResponseByte() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.responding = true

@@ -27,7 +27,7 @@ type conn struct {
 
 	fields []field // of the last request, sorted, without values
 
-	used      bool  // a request has got a response on it
+	reused    bool  // a request has got a response on it
 	failed    bool  // a read has failed, so it cannot be reused
 	readLimit int64 // how many more bytes the response header may have
 	idleSince time.Time
@@ -40,9 +40,10 @@ func newConn(t *Transport, host string, nc net.Conn) *conn {
 	return c
 }
 
-// mayCloseUnannounced reports whether an idle connection has outlasted safeIdle without a limit from its upstream.
+// mayCloseUnannounced reports whether an idle connection has outlasted trustedIdleTime without a limit from its
+// upstream.
 func (c *conn) mayCloseUnannounced() bool {
-	return c.idleLimit == 0 && time.Since(c.idleSince) > safeIdle
+	return c.idleLimit == 0 && time.Since(c.idleSince) > trustedIdleTime
 }
 
 // startTLS performs the TLS handshake. It returns errHTTP2 if the upstream chooses HTTP/2.
@@ -102,12 +103,12 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 		res *http.Response
 		err error
 	)
-	if needsUpload(req) {
+	if needsUploadGoroutine(req) {
 		body.upload = c.startUpload(req)
 		res, err = c.readHeader(body.reader, req, trace)
 		err = body.upload.finishRoundTrip(err)
-	} else if err = c.send(req, trace); err == nil {
-		res, err = c.receive(body.reader, req, trace)
+	} else if err = c.sendInOneWrite(req, trace); err == nil {
+		res, err = c.readHeaderWithTimeout(body.reader, req, trace)
 	}
 
 	if err != nil {
@@ -120,7 +121,7 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 	}
 
 	res.TLS = c.state
-	c.idleLimit = idleLimit(res.Header)
+	c.idleLimit = announcedIdleLimit(res.Header)
 	body.keepAlive = !res.Close && res.StatusCode > 199
 	body.unknownLength = res.ContentLength < 0
 
@@ -136,8 +137,8 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 	return res, nil
 }
 
-// send sends a request in a single write.
-func (c *conn) send(req *http.Request, trace *httptrace.ClientTrace) error {
+// sendInOneWrite sends a request in a single write.
+func (c *conn) sendInOneWrite(req *http.Request, trace *httptrace.ClientTrace) error {
 	buf := c.t.requests.Get().(*bytes.Buffer)
 	defer func() {
 		buf.Reset()
@@ -155,8 +156,8 @@ func (c *conn) send(req *http.Request, trace *httptrace.ClientTrace) error {
 	return wrapBroken(err)
 }
 
-// receive is like readHeader, but limited by the ResponseHeaderTimeout.
-func (c *conn) receive(r *bufio.Reader, req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
+// readHeaderWithTimeout is like readHeader, but limited by the ResponseHeaderTimeout.
+func (c *conn) readHeaderWithTimeout(r *bufio.Reader, req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
 	if limit := c.t.settings.ResponseHeaderTimeout; limit > 0 {
 		timer := time.AfterFunc(limit, c.close)
 		res, err := c.readHeader(r, req, trace)

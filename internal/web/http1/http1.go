@@ -120,7 +120,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if !ok {
 			return nil, err
 		}
-		if !c.used || !lost.resendable(req) {
+		if !c.reused || !lost.resendable(req) {
 			return nil, lost.error
 		}
 	}
@@ -132,7 +132,7 @@ func (t *Transport) roundTripFallback(req *http.Request) (*http.Response, error)
 	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
 		GotConn: func(info httptrace.GotConnInfo) {
 			if !t.speaksHTTP2(info.Conn) {
-				l.begin(info)
+				l.beginOrDecline(info)
 			}
 		},
 	})
@@ -176,7 +176,7 @@ func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, reu
 	if reuse {
 		c = pool.take(req.URL.Host)
 	}
-	if c != nil && avoidsIdleClose(req) && c.mayCloseUnannounced() {
+	if c != nil && needsRecentConn(req) && c.mayCloseUnannounced() {
 		c.close() // the new one takes its place, or the pool would grow with each such request
 		c = nil
 	}
@@ -200,7 +200,7 @@ func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, reu
 	}
 
 	if trace != nil && trace.GotConn != nil {
-		trace.GotConn(httptrace.GotConnInfo{Conn: c.nc, Reused: c.used, WasIdle: c.used})
+		trace.GotConn(httptrace.GotConnInfo{Conn: c.nc, Reused: c.reused, WasIdle: c.reused})
 	}
 	return c, nil
 }

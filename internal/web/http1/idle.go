@@ -67,7 +67,7 @@ func (p *idlePool) put(c *conn) {
 
 // scheduleSweep makes sure that sweep runs in time for an idle connection. The caller holds mu.
 func (p *idlePool) scheduleSweep(c *conn, now time.Time) {
-	delay := p.interval()
+	delay := p.maxSweepDelay()
 	if c.idleLimit > 0 {
 		delay = min(delay, max(c.idleLimit-now.Sub(c.idleSince), minSweepInterval))
 	}
@@ -82,7 +82,7 @@ func (p *idlePool) scheduleSweep(c *conn, now time.Time) {
 	}
 }
 
-func (p *idlePool) interval() time.Duration {
+func (p *idlePool) maxSweepDelay() time.Duration {
 	if p.timeout > 0 {
 		return min(p.timeout, sweepInterval)
 	}

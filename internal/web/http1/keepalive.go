@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// idleLimit returns how long a connection may be idle after a response with "Keep-Alive: timeout=5", or 0 if the
-// response does not say. It leaves a margin, because a request that crosses the upstream's close is lost.
-func idleLimit(h http.Header) time.Duration {
+// announcedIdleLimit returns how long a connection may be idle after a response with "Keep-Alive: timeout=5", or 0 if
+// the response does not say. It leaves a margin, because a request that crosses the upstream's close is lost.
+func announcedIdleLimit(h http.Header) time.Duration {
 	for _, line := range h["Keep-Alive"] {
 		for param := range strings.SplitSeq(line, ",") {
 			name, value, _ := strings.Cut(param, "=")
@@ -44,20 +44,20 @@ type lease struct {
 	conn  net.Conn    // nil until the request has one
 	timer *time.Timer // closes the connection; nil until the response has ended
 
-	wantsRecent bool // the request declines a connection that has outlasted safeIdle
+	wantsRecent bool // the request declines a connection that has outlasted trustedIdleTime
 }
 
 // newLease returns the lease for a request. A request with a body never declines a connection, because net/http may
 // consume a part of the body before it notices that the connection is closed.
 func (t *Transport) newLease(req *http.Request) *lease {
-	return &lease{all: &t.leases, wantsRecent: req.URL != nil && !hasBody(req) && avoidsIdleClose(req)}
+	return &lease{all: &t.leases, wantsRecent: req.URL != nil && !hasBody(req) && needsRecentConn(req)}
 }
 
-// begin records that the request has got an HTTP/1 connection, perhaps its second. It declines one by closing it:
-// net/http then cannot write a byte, and so moves on to another, whatever the method is.
-func (l *lease) begin(info httptrace.GotConnInfo) (declined bool) {
+// beginOrDecline records that the request has got an HTTP/1 connection, perhaps its second. It declines one by closing
+// it: net/http then cannot write a byte, and so moves on to another, whatever the method is.
+func (l *lease) beginOrDecline(info httptrace.GotConnInfo) (declined bool) {
 	announced := l.takeOver(info.Conn)
-	if announced || !l.wantsRecent || info.IdleTime <= safeIdle {
+	if announced || !l.wantsRecent || info.IdleTime <= trustedIdleTime {
 		return false
 	}
 
@@ -71,7 +71,7 @@ func (l *lease) begin(info httptrace.GotConnInfo) (declined bool) {
 
 // takeOver makes l the last lease of a connection, and reports whether the previous response announced an idle limit.
 func (l *lease) takeOver(nc net.Conn) (announced bool) {
-	l.forget()
+	l.release()
 
 	l.all.mu.Lock()
 	defer l.all.mu.Unlock()
@@ -84,8 +84,8 @@ func (l *lease) takeOver(nc net.Conn) (announced bool) {
 	return announced
 }
 
-// forget ends the lease, and reports whether no other request has taken the connection.
-func (l *lease) forget() bool {
+// release ends the lease, and reports whether no other request has taken the connection.
+func (l *lease) release() bool {
 	l.all.mu.Lock()
 	defer l.all.mu.Unlock()
 	isLast := l.all.last[l.conn] == l
@@ -100,12 +100,12 @@ func (l *lease) forget() bool {
 func (l *lease) expireAfter(res *http.Response) {
 	var limit time.Duration
 	if res != nil && res.ProtoMajor == 1 && res.StatusCode != http.StatusSwitchingProtocols {
-		limit = idleLimit(res.Header)
+		limit = announcedIdleLimit(res.Header)
 	}
 
 	switch {
 	case limit == 0:
-		l.forget()
+		l.release()
 	case res.Body == http.NoBody:
 		l.expireIn(limit)
 	default:
@@ -122,7 +122,7 @@ func (l *lease) expireIn(limit time.Duration) {
 	}
 
 	l.timer = time.AfterFunc(limit, func() {
-		if l.forget() {
+		if l.release() {
 			l.conn.Close() //nolint:errcheck // it is idle
 		}
 	})

@@ -32,7 +32,7 @@ func (t *Transport) isOrdinary(req *http.Request) bool {
 	if !isPlainHeader(req.Header) || (!t.settings.DisableCompression && wouldRequestGzip(req)) {
 		return false
 	}
-	if needsUpload(req) && !hasSimpleHeader(req, u.RequestURI(), httptrace.ContextClientTrace(req.Context())) {
+	if needsUploadGoroutine(req) && !hasSimpleHeader(req, u.RequestURI(), httptrace.ContextClientTrace(req.Context())) {
 		return false
 	}
 
@@ -90,8 +90,8 @@ func hasKnownLength(req *http.Request) bool {
 // buffer, so the write ends even if the upstream responds without reading it.
 const SmallBody = 4 << 10
 
-// needsUpload reports whether sending a request could block on its body or on the upstream.
-func needsUpload(req *http.Request) bool {
+// needsUploadGoroutine reports whether sending a request could block on its body or on the upstream.
+func needsUploadGoroutine(req *http.Request) bool {
 	return hasBody(req) && (req.GetBody == nil || req.ContentLength > SmallBody)
 }
 

@@ -20,15 +20,15 @@ func (l lostError) resendable(req *http.Request) bool {
 	return !hasBody(req) && (l.unsent || isSafe(req.Method))
 }
 
-// safeIdle is how long an upstream is trusted to keep an idle connection open if it announces no limit. Short defaults,
-// such as gunicorn's, are two seconds.
-var safeIdle = time.Second //nolint:gochecknoglobals // a test shortens it
+// trustedIdleTime is how long an upstream is trusted to keep an idle connection open if it announces no limit. Short
+// defaults, such as gunicorn's, are two seconds.
+var trustedIdleTime = time.Second //nolint:gochecknoglobals // a test shortens it
 
-// avoidsIdleClose reports whether a request gets a new connection in place of one that has been idle for longer than
-// safeIdle. If the upstream closed that connection just as the request was sent, the request could not be sent again,
-// because a crash looks the same. With TLS this applies only to PUT and DELETE, or most calls to a remote API would
-// wait for a handshake.
-func avoidsIdleClose(req *http.Request) bool {
+// needsRecentConn reports whether a request gets a new connection in place of one that has been idle for longer than
+// trustedIdleTime. If the upstream closed that connection just as the request was sent, the request could not be sent
+// again, because a crash looks the same. With TLS this applies only to PUT and DELETE, or most calls to a remote API
+// would wait for a handshake.
+func needsRecentConn(req *http.Request) bool {
 	if req.URL.Scheme == "https" {
 		return req.Method == http.MethodPut || req.Method == http.MethodDelete
 	}

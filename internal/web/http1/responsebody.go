@@ -83,8 +83,8 @@ func (b *responseBody) finish(err error) error {
 	b.err = err
 
 	c := b.conn
-	stopped := b.stopCancel()
-	complete := err == io.EOF && stopped //nolint:errorlint // readers return it unwrapped
+	notCanceled := b.stopCancel()
+	complete := err == io.EOF && notCanceled //nolint:errorlint // readers return it unwrapped
 	if !complete || !b.leavesReusable(c) {
 		c.close()
 		if err != io.EOF && err != errClosed && b.ctx.Err() != nil { //nolint:errorlint // ours
@@ -95,7 +95,7 @@ func (b *responseBody) finish(err error) error {
 
 	b.reader.Reset(nil)
 	c.t.readers.Put(b.reader)
-	c.used = true
+	c.reused = true
 	c.pool.put(c)
 	return err
 }
@@ -107,7 +107,7 @@ func (b *responseBody) leavesReusable(c *conn) bool {
 		return false
 	}
 	strayBytes := b.reader.Buffered() > 0 || (c.tls != nil && !isTLSDrained(c.tls))
-	return !strayBytes && (b.upload == nil || b.upload.succeeded())
+	return !strayBytes && (b.upload == nil || b.upload.awaitSuccess())
 }
 
 // switchesProtocol reports whether the upstream continues in another protocol. This transport never asks for that, but

@@ -17,8 +17,8 @@ const (
 	uploadBufferSize = 40 << 10
 	// gatherTime is how long an upload waits for its body, so that one write can send it with the header.
 	gatherTime = 2 * time.Millisecond
-	// finishTime is how long a complete response waits for the end of the upload before the connection is closed.
-	finishTime = 50 * time.Millisecond
+	// uploadFinishWait is how long a complete response waits for the end of the upload before the connection is closed.
+	uploadFinishWait = 50 * time.Millisecond
 )
 
 var uploadBuffers = sync.Pool{New: func() any { return new([uploadBufferSize]byte) }}
@@ -102,12 +102,12 @@ func (u *upload) finishRoundTrip(err error) error {
 	return err
 }
 
-// succeeded reports whether the whole request was sent, so that the connection can be reused.
-func (u *upload) succeeded() bool {
+// awaitSuccess reports whether the whole request was sent, so that the connection can be reused.
+func (u *upload) awaitSuccess() bool {
 	select {
 	case <-u.done:
 	default: // the response can overtake the goroutine after its last write
-		timer := time.NewTimer(finishTime)
+		timer := time.NewTimer(uploadFinishWait)
 		defer timer.Stop()
 		select {
 		case <-u.done:
@@ -158,7 +158,7 @@ func (g *gatherer) send(body io.Reader, length int64) (bodyErr, writeErr error) 
 func (g *gatherer) copyBody(body io.Reader, length int64) (err error) {
 	var total int64
 	// Each round first accounts for the n bytes and the error of the previous read, and then reads again.
-	for n := 0; g.add(n); total += int64(n) {
+	for n := 0; g.advance(n); total += int64(n) {
 		if err == nil && total == length { // a body of HTTP/2 can still fail at its end
 			extra, endErr := io.Copy(io.Discard, body)
 			total += extra
@@ -180,9 +180,9 @@ func (g *gatherer) copyBody(body io.Reader, length int64) (err error) {
 	return nil
 }
 
-// add accounts for n bytes that were read into the buffer, and sends it if that is due. It reports whether all writes
-// have succeeded.
-func (g *gatherer) add(n int) bool {
+// advance accounts for n bytes that were read into the buffer, and sends it if that is due. It reports whether all
+// writes have succeeded.
+func (g *gatherer) advance(n int) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.used += n
