@@ -62,8 +62,8 @@ func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) 
 	// The loop runs again only if a reused connection was lost before anything was written to it.
 	for reuse := !a.Fresh; ; reuse = false {
 		a.Stage = Connecting
-		c, err := t.getConn(req, nil, reuse)
-		if err == errHTTP2 { //nolint:errorlint // it is not wrapped
+		c, err := t.getConn(req, nil, reuse) // without a trace
+		if err == errHTTP2 {                 //nolint:errorlint // it is not wrapped
 			t.http2Hosts.Store(req.URL.Host, true)
 			return t.sendFallback(req, a)
 		}
