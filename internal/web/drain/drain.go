@@ -11,9 +11,9 @@ import (
 // graceAfterCancel is how long a handler may still read and write after its request was canceled.
 const graceAfterCancel = time.Second
 
-// Limit returns a copy of r that is canceled when the server shuts down. Once closing is done, it calls due every
-// interval, and cancels the request when that returns true. Blocked reads and writes then fail too. The handler must
-// call release before it returns.
+// Limit returns a copy of r that is canceled when the server shuts down. Once closing is done, it calls shouldCancel
+// every interval, and cancels the request when that returns true. Blocked reads and writes then fail too. The handler
+// must call release before it returns.
 func Limit(
 	closing context.Context, w http.ResponseWriter, r *http.Request, interval time.Duration, shouldCancel func() bool,
 ) (limited *http.Request, release func()) {

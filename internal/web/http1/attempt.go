@@ -79,6 +79,7 @@ func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) 
 		switch {
 		case !isLost:
 			return res, err
+			// Nothing has reached the upstream, so another attempt on a new connection is safe.
 		case lost.unsent && c.reused && !hasBody(req):
 			continue
 		case lost.unsent:
@@ -94,7 +95,8 @@ var (
 	errRefused = errors.New("the upstream has refused the stream")
 )
 
-// sendFallback is Send through the fallback RoundTripper.
+// sendFallback is Send through the fallback RoundTripper. It follows the request with trace callbacks, to stop net/http
+// from resending it and to fill in a.
 func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response, error) {
 	if a.Fresh {
 		t.settings.CloseIdleConnections()
@@ -150,7 +152,7 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 		err = errStale
 	case d.stage == Connected && d.http2 && isInvalidRequest(err):
 		a.Stage = Rejected // HTTP/2 checks a request only when it has a connection
-	case d.reusesHTTP1() && !d.responding && ctx.Err() == nil:
+	case d.reusesHTTP1() && !d.responding && ctx.Err() == nil: // a timeout does not show that the connection was stale
 		a.Stale = netErr == nil || !netErr.Timeout()
 	}
 	return res, err
@@ -189,6 +191,8 @@ type fallbackTracker struct {
 // allowSendOrCancel is called before net/http sends the request, for the first time or again. If that must not happen,
 // it cancels the request and returns false. The caller holds mu.
 func (d *fallbackTracker) allowSendOrCancel() bool {
+	// A request that has not reached the upstream may always be sent. HTTP/2 may retry a refused stream once on each
+	// connection.
 	switch {
 	case d.stage != Sent, d.declined:
 	case d.http2 && d.sameConnAgain:

@@ -40,8 +40,8 @@ func newConn(t *Transport, host string, nc net.Conn) *conn {
 	return c
 }
 
-// mayCloseUnannounced reports whether an idle connection has outlasted trustedIdleTime without a limit from its
-// upstream.
+// mayCloseUnannounced reports whether the upstream may close an idle connection at any moment: it has announced no
+// Keep-Alive timeout, and trustedIdleTime has passed.
 func (c *conn) mayCloseUnannounced() bool {
 	return c.idleLimit == 0 && time.Since(c.idleSince) > trustedIdleTime
 }
@@ -122,9 +122,10 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 
 	res.TLS = c.state
 	c.idleLimit = announcedIdleLimit(res.Header)
-	body.keepAlive = !res.Close && res.StatusCode > 199
+	body.keepAlive = !res.Close && res.StatusCode > 199 // not after a 1xx status such as 101
 	body.unknownLength = res.ContentLength < 0
 
+	// The body's wrapper returns the connection to the pool when it ends. Without a body, that happens now.
 	if switchesProtocol(res) {
 		body.content = body.reader
 		res.Body = &upgradedBody{body}

@@ -156,7 +156,8 @@ func closeBody(req *http.Request) {
 	}
 }
 
-// getConn returns an idle connection if reuse allows it, or dials a new one.
+// getConn returns an idle connection if reuse allows it, or dials a new one. It returns errHTTP2 if the upstream
+// chooses HTTP/2. trace may be nil.
 func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, reuse bool) (*conn, error) {
 	ctx := req.Context()
 	if ctx.Err() != nil {
@@ -176,6 +177,7 @@ func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, reu
 	if reuse {
 		c = pool.take(req.URL.Host)
 	}
+	// A request that could not be resent does not risk a connection that the upstream may be closing.
 	if c != nil && needsRecentConn(req) && c.mayCloseUnannounced() {
 		c.close() // the new one takes its place, or the pool would grow with each such request
 		c = nil

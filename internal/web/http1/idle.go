@@ -38,6 +38,7 @@ func (p *idlePool) take(host string) *conn {
 		p.conns[host] = conns[:len(conns)-1]
 		p.mu.Unlock()
 
+		// quiet is false if the connection is closed or has unread data.
 		if !p.isExpired(c, time.Now()) && c.watch.quiet() {
 			return c
 		}

@@ -30,9 +30,9 @@ func announcedIdleLimit(h http.Header) time.Duration {
 	return 0
 }
 
-// leases applies idleLimit to the connections of net/http, which has only one limit for all. It tracks which request
-// has used each connection last, because net/http can give a connection to the next request before the previous body is
-// closed.
+// leases applies announcedIdleLimit to the connections of net/http, which has only one limit for all. It tracks which
+// request has used each connection last, because net/http can give a connection to the next request before the previous
+// body is closed.
 type leases struct {
 	mu   sync.Mutex
 	last map[net.Conn]*lease
@@ -44,7 +44,7 @@ type lease struct {
 	conn  net.Conn    // nil until the request has one
 	timer *time.Timer // closes the connection; nil until the response has ended
 
-	wantsRecent bool // the request declines a connection that has outlasted trustedIdleTime
+	wantsRecent bool // the request declines a connection that has been idle for more than trustedIdleTime
 }
 
 // newLease returns the lease for a request. A request with a body never declines a connection, because net/http may

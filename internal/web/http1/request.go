@@ -62,6 +62,7 @@ func hasSimpleHeader(req *http.Request, target string, trace *httptrace.ClientTr
 
 // appendHeader appends the bytes that [http.Request.Write] writes for the header of a GET, or of a request with a body.
 func (c *conn) appendHeader(b []byte, req *http.Request, target string) []byte {
+	// As in net/http, a missing User-Agent gets the default, and an empty one is left out.
 	agent := "Go-http-client/1.1"
 	if values, ok := req.Header["User-Agent"]; ok {
 		agent = ""

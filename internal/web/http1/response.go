@@ -72,8 +72,8 @@ func parseStatusCode(status string) int {
 	return code
 }
 
-// parseFields parses the lines of a header, and returns its Content-Length. That is -1 if the header is not of the
-// usual form.
+// parseFields parses the lines of a header, and returns its Content-Length. That is -1 if it has none, or has anything
+// that needs the full parser of net/http, such as a malformed line, chunked encoding or a second Content-Length.
 func parseFields(lines string) (_ http.Header, length int64) {
 	count := strings.Count(lines, "\r\n")
 	header := make(http.Header, count)
@@ -84,7 +84,7 @@ func parseFields(lines string) (_ http.Header, length int64) {
 		var line string
 		line, lines, _ = strings.Cut(lines, "\r\n")
 		name, value, _ := strings.Cut(line, ":")
-		if len(name) == len(line) || !httpguts.ValidHeaderFieldName(name) || !isPrintableASCII(value) {
+		if len(name) == len(line) || !httpguts.ValidHeaderFieldName(name) || !isPrintableASCII(value) { // the first test finds a line without a colon
 			return nil, -1
 		}
 

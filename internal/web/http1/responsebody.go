@@ -87,6 +87,7 @@ func (b *responseBody) finish(err error) error {
 	complete := err == io.EOF && notCanceled //nolint:errorlint // readers return it unwrapped
 	if !complete || !b.leavesReusable(c) {
 		c.close()
+		// A failed read may only be the result of the cancellation, whose cause is then the better error.
 		if err != io.EOF && err != errClosed && b.ctx.Err() != nil { //nolint:errorlint // ours
 			b.err = context.Cause(b.ctx)
 		}

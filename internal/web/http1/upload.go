@@ -54,7 +54,8 @@ func (c *conn) startUpload(req *http.Request) *upload {
 	return u
 }
 
-// end records how the upload has ended.
+// end records how the upload has ended: with an error from reading the body, with one from writing to the upstream, or
+// with neither.
 func (u *upload) end(bodyErr, writeErr error) {
 	switch {
 	case bodyErr != nil:
@@ -96,6 +97,7 @@ func (u *upload) finishRoundTrip(err error) error {
 
 	u.conn.close()
 	<-u.done
+	// The upload's error is the cause, unless it results from the close above.
 	if u.err != nil && !errors.Is(u.err, net.ErrClosed) {
 		return u.err
 	}
@@ -153,7 +155,8 @@ func (g *gatherer) send(body io.Reader, length int64) (bodyErr, writeErr error) 
 	return bodyErr, g.err
 }
 
-// copyBody reads the body into the buffer until it ends or a write fails. It does not hold mu while it reads, so that
+// copyBody reads the body into the buffer until it ends or a write fails. It returns an error if reading fails or the
+// body does not have the given length; the error of a write is in g.err. It does not hold mu while it reads, so that
 // the timer can send what has arrived.
 func (g *gatherer) copyBody(body io.Reader, length int64) (err error) {
 	var total int64
