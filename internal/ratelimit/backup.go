@@ -9,7 +9,7 @@ func (l *Limiter) Backup(add func(record []byte) error) error {
 		return add(append(binary.AppendUvarint(record, uint64(len(message))), message...))
 	}
 
-	if err := l.snapshot(kindSnapshot, allNodes, (*counter).isDurable, addMessage); err != nil {
+	if err := l.encodeSnapshot(kindSnapshot, allNodes, (*counter).isDurable, addMessage); err != nil {
 		return err
 	}
 	return l.totals.encode(addMessage, allParts())
@@ -18,7 +18,7 @@ func (l *Limiter) Backup(add func(record []byte) error) error {
 // Restore merges a record of [Limiter.Backup] into the counts of all nodes. Later counts and resets stay in effect.
 func (l *Limiter) Restore(record []byte) error {
 	defer l.saveAndResendAll()
-	return l.load(record)
+	return l.mergeFile(record)
 }
 
 // saveAndResendAll schedules all counts to be saved and sent to the other nodes.
@@ -31,7 +31,7 @@ func (l *Limiter) saveAndResendAll() {
 func (l *Limiter) resendAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, o := range l.others {
+	for _, o := range l.peers {
 		o.requestSnapshot()
 	}
 }

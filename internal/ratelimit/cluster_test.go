@@ -233,7 +233,7 @@ func FuzzHear(f *testing.F) {
 	})
 
 	f.Add(newMessage(kindLegacy, 1))
-	f.Add(position{"route a rate-limit 1", 1, 1}.append(newMessage(kindPositions, 1), key))
+	f.Add(position{"route a rate-limit 1", 1, 1}.appendTo(newMessage(kindPositions, 1), key))
 	f.Fuzz(func(t *testing.T, message []byte) {
 		l := New()
 		_ = l.Hear("a", message)

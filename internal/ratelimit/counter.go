@@ -178,7 +178,7 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 		c.own.total += cost
 		c.own.add(c.currentPart, cost)
 		used += cost
-		d.Receipt = Receipt{key: c.key, part: c.currentPart, reset: c.resetAt, cost: uint32(cost)}
+		d.Receipt = Receipt{key: c.key, part: c.currentPart, resetAt: c.resetAt, cost: uint32(cost)}
 		if usesBucket {
 			c.setRefillInterval(rule.pace, now)
 			c.takeFromBucket(int64(cost), maxDebtWindows, now)
@@ -222,14 +222,14 @@ func (c *counter) charge(cost uint64, pace int64) Decision {
 	c.own.add(part, cost)
 	c.refillInterval = pace
 	//nolint:gosec // at most MaxLimit
-	return Decision{Pass: true, Receipt: Receipt{key: c.key, part: part, reset: c.resetAt, cost: uint32(cost)}}
+	return Decision{Pass: true, Receipt: Receipt{key: c.key, part: part, resetAt: c.resetAt, cost: uint32(cost)}}
 }
 
 // refund takes back the count of a receipt, and reports whether it was still in the window.
 func (c *counter) refund(r Receipt, now int64) bool {
 	c.advance(now)
 	inWindow := r.part >= c.currentPart-windowParts && r.part <= c.currentPart
-	if r.reset != c.resetAt || !inWindow || *c.own.slot(r.part) < r.cost {
+	if r.resetAt != c.resetAt || !inWindow || *c.own.slot(r.part) < r.cost {
 		return false
 	}
 

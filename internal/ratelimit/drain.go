@@ -10,7 +10,7 @@ func (l *Limiter) SaveOften(done <-chan struct{}) {
 
 	var saved uint64
 	for {
-		if countsVersion := l.version(); countsVersion != saved {
+		if countsVersion := l.changeVersion(); countsVersion != saved {
 			saved = countsVersion
 			l.saveSoon()
 		}

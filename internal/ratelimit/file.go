@@ -35,7 +35,7 @@ func (l *Limiter) Keep(path string, logger func() *zap.Logger) func(context.Cont
 	}
 	err := k.loadUnread()
 	l.fileError.Store(&err)
-	k.saved = l.version()
+	k.savedVersion = l.changeVersion()
 	return k.run
 }
 
@@ -53,8 +53,8 @@ type persister struct {
 	path    string
 	logger  func() *zap.Logger
 
-	unread []string // the files that have not been loaded yet
-	saved  uint64   // the limiter's version at the last save
+	unread       []string // the files that have not been loaded yet
+	savedVersion uint64   // the limiter's version at the last save
 }
 
 // loadUnread loads the files that can be read now, and returns the errors of the others.
@@ -85,7 +85,7 @@ func (l *Limiter) loadCounters(path string, logger func() *zap.Logger) error {
 		return err
 	}
 
-	if err := l.load(saved); err != nil {
+	if err := l.mergeFile(saved); err != nil {
 		logger().Warn(
 			"failed to load rate limit counters; starting from zero", zap.String("file", path), zap.Error(err),
 		)
@@ -110,7 +110,7 @@ func (k *persister) run(ctx context.Context) {
 		}
 
 		stopping := ctx.Err() != nil // read before saving, so that a last save follows if ctx ends meanwhile
-		if due || l.version() != k.saved || (stopping && len(l.saveNow) > 0) {
+		if due || l.changeVersion() != k.savedVersion || (stopping && len(l.saveNow) > 0) {
 			k.save()
 		}
 		if stopping {
@@ -123,9 +123,9 @@ func (k *persister) run(ctx context.Context) {
 func (k *persister) save() {
 	l := k.limiter
 	err := k.loadUnread()
-	version := l.version()
+	version := l.changeVersion()
 	if err == nil {
-		err = l.save(k.path)
+		err = l.saveAll(k.path)
 	}
 
 	failedBefore := l.FileError() != nil
@@ -138,7 +138,7 @@ func (k *persister) save() {
 		return
 	}
 
-	k.saved = version
+	k.savedVersion = version
 	if failedBefore {
 		k.logger().Info("rate limit counters are saved again", event.StateOf("rate limit file"))
 	}
@@ -154,8 +154,8 @@ func (l *Limiter) saveSoon() {
 
 // A file begins with the time when it was saved (see [Limiter.now]). Messages follow, each preceded by its length.
 
-// version returns a number that changes whenever there is something new to save.
-func (l *Limiter) version() (sum uint64) {
+// changeVersion returns a number that changes whenever there is something new to save.
+func (l *Limiter) changeVersion() (sum uint64) {
 	for i := range l.shards {
 		s := &l.shards[i]
 		s.mu.Lock()
@@ -165,7 +165,7 @@ func (l *Limiter) version() (sum uint64) {
 	return sum + l.totals.changes.Load()
 }
 
-func (l *Limiter) save(path string) (err error) {
+func (l *Limiter) saveAll(path string) (err error) {
 	if l.totals.changes.Load() > 0 {
 		err = l.saveTotals(path + totalsSuffix)
 	}
@@ -194,7 +194,7 @@ func (l *Limiter) writeFile(path string, k kind, selected func(*counter) bool) e
 	return atomicfile.Stream(path, atomicfile.Options{}, func(f *os.File) error {
 		w := bufio.NewWriter(f)         // Flush returns the first error
 		_, _ = w.Write(make([]byte, 8)) // room for the time, which is written last
-		_ = l.snapshot(k, allNodes, selected, func(message []byte) error {
+		_ = l.encodeSnapshot(k, allNodes, selected, func(message []byte) error {
 			_, _ = w.Write(binary.AppendUvarint(nil, uint64(len(message))))
 			_, err := w.Write(message)
 			return err
@@ -210,9 +210,10 @@ func (l *Limiter) writeFile(path string, k kind, selected func(*counter) bool) e
 
 var errFile = errors.New("it is damaged")
 
-// load merges the contents of a file. Parts have the same numbers as when it was saved, so that a restart does not make
-// a request count for longer. If the clock has been set back since, the file is treated as if it was saved just now.
-func (l *Limiter) load(saved []byte) error {
+// mergeFile merges the contents of a file. Parts have the same numbers as when it was saved, so that a restart does not
+// make a request count for longer. If the clock has been set back since, the file is treated as if it was saved just
+// now.
+func (l *Limiter) mergeFile(saved []byte) error {
 	m := reader{rest: saved}
 	head := m.bytes(8)
 	if m.failed {

@@ -66,7 +66,7 @@ func TestKeep(t *testing.T) {
 
 			use(l, 5)
 			killed := New()
-			if err := killed.load(saved); err != nil {
+			if err := killed.mergeFile(saved); err != nil {
 				t.Error(err)
 			}
 			if left := use(killed, 1); left != 5 {
@@ -88,7 +88,7 @@ func TestDamaged(t *testing.T) {
 	l, key, rule := New(), NewKey("a"), NewRule(10, 0, time.Hour)
 	path := filepath.Join(t.TempDir(), "limits")
 	l.Take(key, rule)
-	if err := l.save(path); err != nil {
+	if err := l.saveAll(path); err != nil {
 		t.Fatal(err)
 	}
 
@@ -121,7 +121,7 @@ func TestOftenRestarted(t *testing.T) {
 
 			for !l.Take(key, rule).Pass && time.Since(began) < 2*window {
 				time.Sleep(window / 37)
-				if err := l.save(path); err != nil {
+				if err := l.saveAll(path); err != nil {
 					t.Fatal(err)
 				}
 				l = New()
@@ -148,7 +148,7 @@ func TestFailedSaveLeavesNoTemporaryFile(t *testing.T) {
 		l := New()
 		l.SetMixed(mixed)
 		l.Take(NewKey("a"), NewRule(10, 0, 2*time.Hour))
-		if err := l.save(path); err == nil {
+		if err := l.saveAll(path); err == nil {
 			t.Error("the save has not failed")
 		}
 		if files, err := os.ReadDir(dir); err != nil || len(files) != 2 {
@@ -164,7 +164,7 @@ func TestUnreadableFileIsKept(t *testing.T) {
 		key, rule := NewKey("a"), NewRule(10, 0, 2*time.Hour)
 		earlier := New()
 		earlier.Take(key, rule)
-		if err := errors.Join(earlier.save(path+".real"), os.Symlink("limits", path)); err != nil { // a link to itself
+		if err := errors.Join(earlier.saveAll(path+".real"), os.Symlink("limits", path)); err != nil { // a link to itself
 			t.Fatal(err)
 		}
 

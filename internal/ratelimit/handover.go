@@ -18,7 +18,7 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 	for i, name := range names {
 		wg.Go(func() {
 			b := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, name, message) })
-			failures[i] = b.finish(l.totals.encode(b.add, partsOf(l.id)))
+			failures[i] = b.finish(l.totals.encode(b.add, partsOf(l.processID)))
 			if failures[i] == nil {
 				_ = l.handOverRest(b) // without the farewell, the receiver's reports name this node as missing
 			}
@@ -34,22 +34,22 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 
 // handOverRest sends this node's counters, and the totals that it has from its earlier starts and from other nodes.
 func (l *Limiter) handOverRest(b *bundler) error {
-	if err := b.finish(l.encodeCountersOf(l.id, b.add)); err != nil {
+	if err := b.finish(l.encodeCountersOf(l.processID, b.add)); err != nil {
 		return err
 	}
 
 	now := clock.Now()
-	relayed := partsWhere(func(key *totalKey, p *totalPart) bool { return p.node() != l.id && !key.isOld(now) })
+	relayed := partsWhere(func(key *totalKey, p *totalPart) bool { return p.node() != l.processID && !key.isOld(now) })
 	if err := b.finish(l.totals.encode(b.add, relayed)); err != nil || b.level < levelBundles {
 		return err
 	}
-	return b.send(newMessage(kindFarewell, l.id))
+	return b.send(newMessage(kindFarewell, l.processID))
 }
 
 // HasHandedOver reports whether another node has stopped after sending all its totals, and has sent nothing since.
 func (l *Limiter) HasHandedOver(name string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	o := l.others[name]
+	o := l.peers[name]
 	return o != nil && o.stopped
 }

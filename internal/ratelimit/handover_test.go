@@ -53,7 +53,7 @@ func TestHandOver(t *testing.T) {
 			}
 
 			wantTotals(t, l, false, map[string]int64{"ada": nodes})
-			if err := l.Hear("edge", newMessage(kindLegacy, New().id)); err != nil || l.HasHandedOver("edge") {
+			if err := l.Hear("edge", newMessage(kindLegacy, New().processID)); err != nil || l.HasHandedOver("edge") {
 				t.Errorf("a node that has started again counts as stopped: %v", err)
 			}
 		})

@@ -27,15 +27,15 @@ func NewKey(purpose ...string) Key {
 
 // Limiter counts requests by key.
 type Limiter struct {
-	id       uint64    // identifies this start of the node
-	epoch    time.Time // the origin of now: long before any window, and the same after a restart
-	shards   [shardCount]shard
-	sharing  atomic.Bool   // whether there are other nodes to send counts to
-	saveNow  chan struct{} // has a value if the file should be saved now
-	upgrade  upgrade
-	models   modelNames
-	totals   totals
-	unbilled unbilled
+	processID uint64    // identifies this start of the node
+	epoch     time.Time // the origin of now: long before any window, and the same after a restart
+	shards    [shardCount]shard
+	sharing   atomic.Bool   // whether there are other nodes to send counts to
+	saveNow   chan struct{} // has a value if the file should be saved now
+	upgrade   upgrade
+	models    modelNames
+	totals    totals
+	unbilled  unbilled
 
 	reservations reservations
 	formerNames  atomic.Pointer[func() bool]
@@ -43,8 +43,8 @@ type Limiter struct {
 	fileError    atomic.Pointer[error] // see [Limiter.FileError]
 	totalsUnread atomic.Bool           // the file of the totals exists, but cannot be read
 
-	mu     sync.Mutex
-	others map[string]*peer // by name
+	mu    sync.Mutex
+	peers map[string]*peer // by name
 }
 
 // Process has the counters of this process, which stay when its configuration changes.
@@ -54,11 +54,11 @@ var Process = New() //nolint:gochecknoglobals // see above
 func New() *Limiter {
 	now := time.Now()
 	return &Limiter{
-		id:      totalsMark<<randomIDBits | rand.Uint64N(1<<randomIDBits), //nolint:gosec // it only has to be new
-		totals:  totals{seed: maphash.MakeSeed()},
-		epoch:   now.Add(-time.Duration(now.UnixNano()) - 3*MaxWindow),
-		saveNow: make(chan struct{}, 1),
-		others:  map[string]*peer{},
+		processID: totalsMark<<randomIDBits | rand.Uint64N(1<<randomIDBits), //nolint:gosec // it only has to be new
+		totals:    totals{seed: maphash.MakeSeed()},
+		epoch:     now.Add(-time.Duration(now.UnixNano()) - 3*MaxWindow),
+		saveNow:   make(chan struct{}, 1),
+		peers:     map[string]*peer{},
 	}
 }
 
@@ -104,7 +104,7 @@ func (l *Limiter) Decide(claim *Claim) Decision {
 		return newCounter(key, claim.Rule.partLength, expires, now).decide(claim, &also, periodLeft, now)
 	}
 
-	c := s.counter(key, claim.Rule.partLength, expires, claim.Pool, now)
+	c := s.findOrCreateCounter(key, claim.Rule.partLength, expires, claim.Pool, now)
 	d := c.decide(claim, &also, periodLeft, now)
 	if d.Receipt.cost > 0 {
 		l.markChanged(s, c, int64(d.Receipt.cost))
@@ -153,7 +153,7 @@ func (l *Limiter) markChanged(s *shard, c *counter, delta int64) {
 
 // mergeRemote merges an entry of another node's message into its counter. See [counter.mergeRemote].
 func (l *Limiter) mergeRemote(from *header, entry *counterEntry, at, skew int64) {
-	if from.node == l.id {
+	if from.node == l.processID {
 		return
 	}
 
@@ -165,7 +165,7 @@ func (l *Limiter) mergeRemote(from *header, entry *counterEntry, at, skew int64)
 	}
 
 	now := l.now()
-	c := s.counter(entry.key, entry.partLength, entry.expires, entry.pool, now)
+	c := s.findOrCreateCounter(entry.key, entry.partLength, entry.expires, entry.pool, now)
 	if c.isDurable() {
 		s.changes++
 	}

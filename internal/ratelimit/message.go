@@ -99,8 +99,8 @@ func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err 
 	for len(m.rest) > 0 && !m.failed {
 		switch {
 		case from.kind < kindPositions: // the kinds that have counters
-			if t := readCounterEntry(&m, from.kind); !m.failed {
-				l.mergeRemote(&from, &t, at, skew)
+			if entry := readCounterEntry(&m, from.kind); !m.failed {
+				l.mergeRemote(&from, &entry, at, skew)
 			}
 		case from.kind == kindTotalParts:
 			l.readTotal(&m, from.node)
@@ -136,31 +136,31 @@ type counterEntry struct {
 const maxTime = 1 << 62
 
 //nolint:gosec // all numbers are bounded
-func readCounterEntry(m *reader, k kind) (t counterEntry) {
-	copy(t.key[:], m.bytes(len(t.key)))
-	t.partLength = int64(m.numberAtMost(uint64(MaxWindow)/windowParts + 1))
-	t.pace = int64(m.numberAtMost(uint64(t.partLength) * windowParts))
-	t.total = m.numberAtMost(1 << 63)
+func readCounterEntry(m *reader, k kind) (entry counterEntry) {
+	copy(entry.key[:], m.bytes(len(entry.key)))
+	entry.partLength = int64(m.numberAtMost(uint64(MaxWindow)/windowParts + 1))
+	entry.pace = int64(m.numberAtMost(uint64(entry.partLength) * windowParts))
+	entry.total = m.numberAtMost(1 << 63)
 	for age := range m.numberAtMost(keptParts) {
-		t.countByAge[age] = uint32(m.numberAtMost(1<<32 - 1))
+		entry.countByAge[age] = uint32(m.numberAtMost(1<<32 - 1))
 	}
 
-	m.failed = m.failed || t.partLength < int64(MinWindow)/windowParts || t.pace == 0
+	m.failed = m.failed || entry.partLength < int64(MinWindow)/windowParts || entry.pace == 0
 	if k == kindLegacy {
-		t.pool = Users // it may be a paid quota
-		return t
+		entry.pool = Users // it may be a paid quota
+		return entry
 	}
 
-	t.pool = Pool(m.numberAtMost(uint64(Short)))
-	t.expires = int64(m.numberAtMost(maxTime))
-	t.resetAt = int64(m.numberAtMost(maxTime))
+	entry.pool = Pool(m.numberAtMost(uint64(Short)))
+	entry.expires = int64(m.numberAtMost(maxTime))
+	entry.resetAt = int64(m.numberAtMost(maxTime))
 	zigzag := m.numberAtMost(maxTime) // the encoding of binary.AppendVarint
-	t.unsent = int64(zigzag>>1) ^ -int64(zigzag&1)
-	return t
+	entry.unsent = int64(zigzag>>1) ^ -int64(zigzag&1)
+	return entry
 }
 
 //nolint:gosec // times are positive
-func (p position) append(message []byte, limit Key) []byte {
+func (p position) appendTo(message []byte, limit Key) []byte {
 	message = binary.AppendUvarint(append(message, limit[:]...), uint64(p.window))
 	message = binary.AppendUvarint(message, uint64(p.expires))
 	return append(binary.AppendUvarint(message, uint64(len(p.step))), p.step...)

@@ -63,9 +63,9 @@ type shard struct {
 	pools      [poolCount]lruList
 	unsentKeys []Key // the keys whose changes have not been sent to other nodes
 
-	// total is the total with which new counters begin: the highest of any removed counter. So the total that other
-	// nodes receive for a key only grows, even if its counter was removed in between.
-	total uint64
+	// highestRemovedTotal is the total with which new counters begin: the highest of any removed counter. So the total
+	// that other nodes receive for a key only grows, even if its counter was removed in between.
+	highestRemovedTotal uint64
 
 	changes uint64 // counts the changes of durable counters
 }
@@ -75,8 +75,8 @@ type lruList struct {
 	oldest, newest *counter
 	size           int
 	evictions      uint64
-	live           int   // its size after the last sweep
-	swept          int64 // the time of the last sweep
+	sizeAfterSweep int   // its size after the last sweep
+	sweptAt        int64 // the time of the last sweep
 }
 
 func (l *lruList) push(c *counter) {
@@ -105,17 +105,17 @@ func (l *lruList) unlink(c *counter) {
 	l.size--
 }
 
-// counter finds or creates the counter of a key, and makes it the newest of a pool.
-func (s *shard) counter(key Key, length, expires int64, pool Pool, now int64) *counter {
-	if length*windowParts < int64(MinQuota) {
+// findOrCreateCounter finds or creates the counter of a key, and makes it the newest of a pool.
+func (s *shard) findOrCreateCounter(key Key, partLength, expires int64, pool Pool, now int64) *counter {
+	if partLength*windowParts < int64(MinQuota) {
 		pool = Short
-	} else if length*windowParts == int64(ownerWindow) {
+	} else if partLength*windowParts == int64(ownerWindow) {
 		pool = ownerPool
 	}
 
 	c := s.counters[key]
 	// A counter for another kind of window starts over.
-	if c != nil && (c.partLength != length || (c.expires == 0) != (expires == 0)) {
+	if c != nil && (c.partLength != partLength || (c.expires == 0) != (expires == 0)) {
 		s.remove(c)
 		c = nil
 	}
@@ -124,8 +124,8 @@ func (s *shard) counter(key Key, length, expires int64, pool Pool, now int64) *c
 		if s.counters == nil {
 			s.counters = map[Key]*counter{}
 		}
-		c = newCounter(key, length, expires, now)
-		c.own.total = s.total
+		c = newCounter(key, partLength, expires, now)
+		c.own.total = s.highestRemovedTotal
 		s.counters[key] = c
 		s.makeRoom(pool, now)
 	} else {
@@ -140,8 +140,8 @@ func (s *shard) counter(key Key, length, expires int64, pool Pool, now int64) *c
 	return c
 }
 
-func newCounter(key Key, length, expires, now int64) *counter {
-	c := &counter{key: key, partLength: length, expires: expires, refillInterval: 1}
+func newCounter(key Key, partLength, expires, now int64) *counter {
+	c := &counter{key: key, partLength: partLength, expires: expires, refillInterval: 1}
 	c.currentPart = c.partAt(now)
 	return c
 }
@@ -155,14 +155,14 @@ func (s *shard) makeRoom(pool Pool, now int64) {
 	}
 
 	// Idle counters can also be behind one with a longer window, so sweep the whole list now and then.
-	if l.size > 2*l.live || (l.size >= pool.capacity() && now-l.swept > int64(10*time.Second)) {
+	if l.size > 2*l.sizeAfterSweep || (l.size >= pool.capacity() && now-l.sweptAt > int64(10*time.Second)) {
 		for c := l.oldest; c != nil; c = c.newer {
 			if c.isIdle(now) {
 				s.remove(c)
 			}
 		}
-		l.live = l.size
-		l.swept = now
+		l.sizeAfterSweep = l.size
+		l.sweptAt = now
 	}
 
 	if l.size >= pool.capacity() {
@@ -172,7 +172,7 @@ func (s *shard) makeRoom(pool Pool, now int64) {
 }
 
 func (s *shard) remove(c *counter) {
-	s.total = max(s.total, c.own.total)
+	s.highestRemovedTotal = max(s.highestRemovedTotal, c.own.total)
 	s.pools[c.pool].unlink(c)
 	delete(s.counters, c.key)
 }

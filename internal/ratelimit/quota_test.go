@@ -16,7 +16,7 @@ import (
 func restarted(t *testing.T, l *Limiter) *Limiter {
 	t.Helper()
 	path, next := filepath.Join(t.TempDir(), "limits"), New()
-	if err := l.save(path); err != nil {
+	if err := l.saveAll(path); err != nil {
 		t.Fatal(err)
 	}
 	next.Keep(path, zap.NewNop)
@@ -218,7 +218,7 @@ func TestMixed(t *testing.T) {
 		}
 
 		l.encodeChanges(func(message []byte) { _ = check(message) })
-		_, _ = l.everything(check), l.save(path)
+		_, _ = l.everything(check), l.saveAll(path)
 		saved, _ := os.ReadFile(path)
 		_ = check(saved[9:])
 		if len(saved) != 9+int(saved[8]) {

@@ -57,7 +57,7 @@ func TestRelayAfterKill(t *testing.T) {
 				case "restarted":
 					c = New()
 					s.nodes[2].Store(c)
-					a.Hear("c", newMessage(kindLegacy, c.id)) // its exchange with b is already over
+					a.Hear("c", newMessage(kindLegacy, c.processID)) // its exchange with b is already over
 				case "removed":
 					removed.Store(true)
 				case "unreachable":

@@ -12,7 +12,7 @@ func (l *Limiter) Reset(claim *Claim) {
 		key, _, expires := claim.Rule.currentKey(key, now)
 		s := l.shard(key)
 		s.mu.Lock()
-		c := s.counter(key, claim.Rule.partLength, expires, claim.Pool, now)
+		c := s.findOrCreateCounter(key, claim.Rule.partLength, expires, claim.Pool, now)
 		c.clear(max(now, c.resetAt+1))
 		l.markChanged(s, c, 0)
 		s.mu.Unlock()
@@ -21,8 +21,8 @@ func (l *Limiter) Reset(claim *Claim) {
 }
 
 // clear drops all counts for a reset. The own total stays, because it must only grow.
-func (c *counter) clear(reset int64) {
-	c.resetAt = reset
+func (c *counter) clear(resetAt int64) {
+	c.resetAt = resetAt
 	c.fullAt = 0
 	c.unsent = 0
 	c.own = tally{total: c.own.total}
@@ -30,8 +30,8 @@ func (c *counter) clear(reset int64) {
 }
 
 // isResetInForce reports whether some node may still have counts from before a reset.
-func (c *counter) isResetInForce(reset, now int64) bool {
-	return reset != 0 && (c.expires != 0 || now-reset < 2*c.window()+int64(2*time.Hour))
+func (c *counter) isResetInForce(resetAt, now int64) bool {
+	return resetAt != 0 && (c.expires != 0 || now-resetAt < 2*c.window()+int64(2*time.Hour))
 }
 
 // remembersReset reports whether the counter must be kept for its reset. That lasts a day longer than isResetInForce,
@@ -41,10 +41,10 @@ func (c *counter) remembersReset(now int64) bool {
 }
 
 // mergeReset applies the reset of a message if it is new, and reports whether the counts of that message are valid.
-func (c *counter) mergeReset(reset, now int64) bool {
-	if reset > c.resetAt && c.isResetInForce(reset, now) {
-		c.clear(reset)
+func (c *counter) mergeReset(resetAt, now int64) bool {
+	if resetAt > c.resetAt && c.isResetInForce(resetAt, now) {
+		c.clear(resetAt)
 	}
-	c.resetAt = max(c.resetAt, reset)
-	return reset == c.resetAt || !c.isResetInForce(c.resetAt, now)
+	c.resetAt = max(c.resetAt, resetAt)
+	return resetAt == c.resetAt || !c.isResetInForce(c.resetAt, now)
 }

@@ -86,9 +86,9 @@ type Decision struct {
 
 // Receipt records what a claim has counted. The zero value records nothing.
 type Receipt struct {
-	key         Key
-	part, reset int64
-	cost        uint32
+	key           Key
+	part, resetAt int64
+	cost          uint32
 }
 
 // Cost returns the amount that was counted.

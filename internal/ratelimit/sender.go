@@ -11,12 +11,12 @@ import (
 
 // peer is another node of the cluster.
 type peer struct {
-	id      atomic.Uint64 // the ID of its process, or 0 until that has sent a message
-	stopped bool          // whether a farewell has followed its last greeting; guarded by the limiter's mu
-	down    atomic.Bool   // whether the last message to it failed
+	processID atomic.Uint64 // the ID of its process, or 0 until that has sent a message
+	stopped   bool          // whether a farewell has followed its last greeting; guarded by the limiter's mu
+	down      atomic.Bool   // whether the last message to it failed
 
 	updates       chan [][]byte // the messages of each interval
-	relays        chan uint64   // see [Limiter.relay]
+	relays        chan uint64   // see [Limiter.relayCountsOf]
 	needsSnapshot chan struct{} // has a value when it must be sent everything
 
 	ctx    context.Context // ends when the node has left the cluster
@@ -35,9 +35,9 @@ func newPeer() *peer {
 }
 
 // requestSnapshot schedules a full snapshot for the node.
-func (o *peer) requestSnapshot() {
+func (p *peer) requestSnapshot() {
 	select {
-	case o.needsSnapshot <- struct{}{}:
+	case p.needsSnapshot <- struct{}{}:
 	default:
 	}
 }
@@ -66,10 +66,10 @@ type sender struct {
 // send sends one message. After a failure, the node needs a full snapshot.
 func (s sender) send(message []byte) error {
 	k := kind(message[0])
-	id := s.id.Load()
-	lacksTotals := id != 0 && !keepsTotals(id)
+	id := s.processID.Load()
+	receiverLacksTotals := id != 0 && !keepsTotals(id)
 	// Older releases reject these, and get them after the upgrade. From levelSums on, sums are inside bundles.
-	if k == kindTotalSums || (k == kindTotalParts && lacksTotals) {
+	if k == kindTotalSums || (k == kindTotalParts && receiverLacksTotals) {
 		return nil
 	}
 
@@ -80,7 +80,7 @@ func (s sender) send(message []byte) error {
 	// If the node has just become unreachable, its last counts may not have reached all others.
 	if wasDown := s.down.Swap(err != nil); err != nil && !wasDown {
 		s.limiter.mu.Lock()
-		s.limiter.relay(s.peer)
+		s.limiter.relayCountsOf(s.peer)
 		s.limiter.mu.Unlock()
 	}
 	if err != nil {
@@ -133,7 +133,7 @@ func (s sender) sendSnapshots() {
 		case <-s.ctx.Done():
 			return
 		case <-s.needsSnapshot:
-			if err = s.send(newMessage(kindLegacy, s.limiter.id)); err == nil { // a greeting
+			if err = s.send(newMessage(kindLegacy, s.limiter.processID)); err == nil { // a greeting
 				err = s.sendSnapshot(allNodes)
 			}
 		case node := <-s.relays:
@@ -158,7 +158,7 @@ var errNewProcess = errors.New("the receiver has started since the snapshot bega
 
 // sendSnapshot sends the counts of one process, or of [allNodes].
 func (s sender) sendSnapshot(node uint64) error {
-	receiver := s.id.Load()
+	receiver := s.processID.Load()
 	if len(s.needsSnapshot) > 0 {
 		return nil // a full snapshot follows
 	}
@@ -166,7 +166,7 @@ func (s sender) sendSnapshot(node uint64) error {
 	b := s.limiter.newBundler(s.cluster, nil)
 	b.size = maxPiece
 	b.send = func(message []byte) error {
-		if s.id.Load() != receiver {
+		if s.processID.Load() != receiver {
 			return errNewProcess
 		}
 

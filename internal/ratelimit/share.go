@@ -77,19 +77,19 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 func (l *Limiter) syncPeers(names []string) map[string]*peer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for name, o := range l.others {
+	for name, o := range l.peers {
 		if !slices.Contains(names, name) {
 			o.cancel()
-			delete(l.others, name)
-			l.relay(o)
+			delete(l.peers, name)
+			l.relayCountsOf(o)
 		}
 	}
 
 	added := map[string]*peer{}
 	for _, name := range names {
-		if l.others[name] == nil {
+		if l.peers[name] == nil {
 			o := newPeer()
-			l.others[name] = o
+			l.peers[name] = o
 			added[name] = o
 		}
 	}
@@ -113,20 +113,20 @@ func (l *Limiter) queueUpdates() {
 func (l *Limiter) broadcast(messages ...[]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, o := range l.others {
+	for _, o := range l.peers {
 		enqueue(o, o.updates, messages)
 	}
 }
 
-// relay passes on the counts of a process that has ended or become unreachable, because its last messages may have
-// reached only some nodes. l.mu is held.
-func (l *Limiter) relay(gone *peer) {
-	id := gone.id.Load()
+// relayCountsOf passes on the counts of a process that has ended or become unreachable, because its last messages may
+// have reached only some nodes. l.mu is held.
+func (l *Limiter) relayCountsOf(gone *peer) {
+	id := gone.processID.Load()
 	// Without an ID, the process has sent no update. Only updates of the legacy kind do not identify their sender.
 	if id == 0 && !l.Mixed() {
 		return
 	}
-	for _, o := range l.others {
+	for _, o := range l.peers {
 		if o != gone {
 			enqueue(o, o.relays, id)
 		}
@@ -146,7 +146,7 @@ func (l *Limiter) Hear(from string, message []byte) error {
 		l.saveSoon() // the sender's disk may be discarded
 	}
 
-	o := l.others[from]
+	o := l.peers[from]
 	if o == nil {
 		return nil
 	}
@@ -157,10 +157,10 @@ func (l *Limiter) Hear(from string, message []byte) error {
 	}
 
 	// The greeting alone is not enough, because it can arrive before this node knows of the member.
-	namesSender := empty || h.kind == kindUpdate || h.kind == kindBundle
-	if namesSender && o.id.Load() != h.node {
-		l.relay(o)
-		o.id.Store(h.node)
+	identifiesSender := empty || h.kind == kindUpdate || h.kind == kindBundle
+	if identifiesSender && o.processID.Load() != h.node {
+		l.relayCountsOf(o)
+		o.processID.Store(h.node)
 		o.requestSnapshot()
 	}
 	return nil
@@ -168,19 +168,19 @@ func (l *Limiter) Hear(from string, message []byte) error {
 
 // encodeChanges encodes the counters that this node has changed since the last call, and passes the messages to emit.
 func (l *Limiter) encodeChanges(emit func(message []byte)) {
-	k := kindUpdate
+	messageKind := kindUpdate
 	if l.Mixed() {
-		k = kindLegacy
+		messageKind = kindLegacy
 	}
 
-	message := newMessage(k, l.id)
+	message := newMessage(messageKind, l.processID)
 	for i := range l.shards {
 		s := &l.shards[i]
 		s.mu.Lock()
 		for _, key := range s.unsentKeys {
 			if c := s.counters[key]; c != nil && c.queued {
 				c.advance(l.now())
-				if k != kindLegacy || c.fitsLegacy() {
+				if messageKind != kindLegacy || c.fitsLegacy() {
 					message = c.appendTally(message, &c.own)
 				}
 				c.queued = false
@@ -193,7 +193,7 @@ func (l *Limiter) encodeChanges(emit func(message []byte)) {
 
 		if len(message) >= maxMessage || (i == shardCount-1 && len(message) > headerSize) {
 			emit(message)
-			message = newMessage(k, l.id)
+			message = newMessage(messageKind, l.processID)
 		}
 	}
 }

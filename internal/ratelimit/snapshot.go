@@ -16,11 +16,11 @@ func (l *Limiter) encodeCountsOf(node uint64, emit func(message []byte) error) e
 // encodeCountersOf encodes the counters of a process, in the format that the other nodes can read.
 func (l *Limiter) encodeCountersOf(node uint64, emit func(message []byte) error) error {
 	if l.Mixed() {
-		return l.snapshot(kindLegacy, node, (*counter).fitsLegacy, emit)
+		return l.encodeSnapshot(kindLegacy, node, (*counter).fitsLegacy, emit)
 	}
 	now := l.now()
 	upgraded := l.totals.sealing.Load()
-	return l.snapshot(kindSnapshot, node, func(c *counter) bool { return !upgraded || !c.isSettled(now) }, emit)
+	return l.encodeSnapshot(kindSnapshot, node, func(c *counter) bool { return !upgraded || !c.isSettled(now) }, emit)
 }
 
 // isSettled reports whether the counter's period has ended, and the totals have all its counts. Only releases without
@@ -30,9 +30,9 @@ func (c *counter) isSettled(now int64) bool {
 	return ended && !slices.ContainsFunc(c.others, func(o otherTally) bool { return !keepsTotals(o.node) })
 }
 
-// snapshot encodes the counts of the process source, or of [allNodes], in the selected counters. It also drops idle
-// counters. Unless the kind is legacy, it begins with the positions and the names of models.
-func (l *Limiter) snapshot(k kind, source uint64, selected func(*counter) bool, emit func(message []byte) error) error {
+// encodeSnapshot encodes the counts of the process source, or of [allNodes], in the selected counters. It also drops
+// idle counters. Unless the kind is legacy, it begins with the positions and the names of models.
+func (l *Limiter) encodeSnapshot(k kind, source uint64, selected func(*counter) bool, emit func(message []byte) error) error {
 	if k != kindLegacy {
 		for _, message := range append(l.positionMessages(), l.modelMessages()...) {
 			if err := emit(message); err != nil {
@@ -51,14 +51,14 @@ func (l *Limiter) snapshot(k kind, source uint64, selected func(*counter) bool, 
 	}
 
 	for i := range l.shards {
-		l.visit(&l.shards[i], func(c *counter) {
+		l.visitAndDropIdle(&l.shards[i], func(c *counter) {
 			if !selected(c) {
 				return
 			}
 			counted := c.own.sum > 0 || c.refunded
-			if (counted && wanted(l.id)) || c.resetAt != 0 { // any process may have made the reset
+			if (counted && wanted(l.processID)) || c.resetAt != 0 { // any process may have made the reset
 				c.unsentInSnapshot = c.queued
-				add(l.id, c, c.own)
+				add(l.processID, c, c.own)
 			}
 			for j := range c.others {
 				if other := &c.others[j]; other.sum > 0 && wanted(other.node) {
@@ -83,8 +83,8 @@ func (l *Limiter) snapshot(k kind, source uint64, selected func(*counter) bool, 
 	return nil
 }
 
-// visit calls f for the counters of a shard that are not idle, and drops the others.
-func (l *Limiter) visit(s *shard, f func(*counter)) {
+// visitAndDropIdle calls f for the counters of a shard that are not idle, and drops the others.
+func (l *Limiter) visitAndDropIdle(s *shard, f func(*counter)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := l.now()

@@ -343,7 +343,7 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 	}
 	defer s.mu.Unlock()
 
-	part := sum.part(l.id ^ planMask(e.Plan))
+	part := sum.part(l.processID ^ planMask(e.Plan))
 	sum.setTerms(part, now.UnixNano(), allowance{plan: e.Plan, limit: e.Limit, calendar: e.Calendar})
 	part.add(more)
 	t.changes.Add(1)

@@ -40,7 +40,7 @@ func TestTotalsRetention(t *testing.T) {
 			first.AddTotal(quotaEntry(Account{User: "ada"}, calendar), Amounts{Used: 1 << 40})
 			next := calendar.Period(calendar.Period(time.Now(), false).End, false)
 			time.Sleep(time.Until(next.End) - time.Second)
-			if err := first.save(path); err != nil {
+			if err := first.saveAll(path); err != nil {
 				t.Fatal(err)
 			}
 
@@ -105,7 +105,7 @@ func TestTotalsAreShared(t *testing.T) {
 func TestCarryAcrossReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, older, current := New(), New(), New()
-		older.id = 1
+		older.processID = 1
 		claim := Claim{Key: NewKey("q"), Rule: Months().Rule(100), Cost: 5, Pool: Users}
 		use := func(node *Limiter, want int64) {
 			node.Decide(&claim)
@@ -132,7 +132,7 @@ func TestDamagedTotals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first, path := New(), filepath.Join(t.TempDir(), "counts")
 		first.AddTotal(quotaEntry(Account{User: "ada"}, Months()), Amounts{Used: 1500})
-		if err := first.save(path); err != nil {
+		if err := first.saveAll(path); err != nil {
 			t.Fatal(err)
 		}
 

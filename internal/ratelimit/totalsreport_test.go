@@ -30,7 +30,7 @@ func TestPlansSurviveOlderRelay(t *testing.T) {
 
 		relayed := func(s *totalShard, e *totalsEncoder) {
 			for key, sum := range s.all {
-				for _, part := range append(slices.Clone(sum.parts), totalPart{older.id, terms{}, Amounts{Used: 7}}) {
+				for _, part := range append(slices.Clone(sum.parts), totalPart{older.processID, terms{}, Amounts{Used: 7}}) {
 					part.terms = slices.MaxFunc(sum.parts, byTime).terms
 					e.add(key, &part)
 				}
@@ -67,7 +67,7 @@ func TestClosedMonthIsKept(t *testing.T) {
 		for age := 1; age <= 14; age++ {
 			time.Sleep(time.Until(first.AddDate(0, age, 27)))
 			billPlan(l, "silver", 9)
-			if err := l.save(path); err != nil {
+			if err := l.saveAll(path); err != nil {
 				t.Fatal(err)
 			}
 

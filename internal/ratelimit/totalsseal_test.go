@@ -266,7 +266,7 @@ func TestSnapshotOmitsSettledCounters(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l, older, month := sealingLimiter(), New(), Months().Period(time.Now(), false)
-		older.id = 1
+		older.processID = 1
 		for name, process := range map[string]*Limiter{"ada": New(), "bob": older} {
 			process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100), Cost: 1, Pool: Users})
 			process.Backup(l.Restore)

@@ -112,9 +112,9 @@ func (l *Limiter) positionMessages() (messages [][]byte) {
 				continue
 			}
 			if len(messages) == 0 || len(messages[len(messages)-1]) >= maxMessage {
-				messages = append(messages, newMessage(kindPositions, l.id))
+				messages = append(messages, newMessage(kindPositions, l.processID))
 			}
-			messages[len(messages)-1] = p.append(messages[len(messages)-1], limit)
+			messages[len(messages)-1] = p.appendTo(messages[len(messages)-1], limit)
 		}
 	}
 	return messages

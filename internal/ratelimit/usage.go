@@ -145,7 +145,7 @@ func (l *Limiter) useModel(namespace Key, name string) string {
 	if !fresh {
 		p := position{step: name, expires: now + int64(nameLife)}
 		l.addModel(namespace, p)
-		l.broadcast(p.append(newMessage(kindModels, l.id), namespace))
+		l.broadcast(p.appendTo(newMessage(kindModels, l.processID), namespace))
 	}
 	return name
 }
@@ -176,9 +176,9 @@ func (l *Limiter) modelMessages() (messages [][]byte) {
 			continue
 		}
 
-		message := newMessage(kindModels, l.id)
+		message := newMessage(kindModels, l.processID)
 		for name, expires := range names {
-			message = position{step: name, expires: expires}.append(message, namespace)
+			message = position{step: name, expires: expires}.appendTo(message, namespace)
 		}
 		messages = append(messages, message)
 	}

@@ -96,7 +96,7 @@ func TestPreviousPeriod(t *testing.T) {
 			l, key, path := New(), NewKey("a"), filepath.Join(t.TempDir(), "counts")
 			restartAt := func(at time.Time) {
 				time.Sleep(time.Until(at))
-				if err := l.save(path); err != nil {
+				if err := l.saveAll(path); err != nil {
 					t.Fatal(err)
 				}
 				l = New()
@@ -141,7 +141,7 @@ func TestOwners(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := l.save(path); err != nil {
+		if err := l.saveAll(path); err != nil {
 			t.Fatal(err)
 		}
 		restarted.Keep(path, zap.NewNop)
