@@ -19,8 +19,8 @@ import (
 // saveInterval is the time between two saves of the counts.
 const saveInterval = time.Minute
 
-// extraSuffix names a second file. While the cluster is mixed, it has what format 2 cannot read, so that a
-// node can be rolled back.
+// extraSuffix names a second file. While the cluster is mixed, which means that it has older nodes that use format 2,
+// this file has what they cannot read, so that a node can be rolled back.
 const extraSuffix = ".extra"
 
 // Keep loads the counts of long windows and the usage totals from the files at a path, if there are any. The function
@@ -93,7 +93,8 @@ func (l *Limiter) loadCounters(path string, logger func() *zap.Logger) error {
 	return nil
 }
 
-// run saves the counts whenever they have changed, until ctx ends.
+// run saves the counts each minute in which they have changed, and when saveSoon asks for it. It saves once more when
+// ctx ends.
 func (k *persister) run(ctx context.Context) {
 	l := k.limiter
 	ticker := time.NewTicker(saveInterval)
@@ -119,7 +120,8 @@ func (k *persister) run(ctx context.Context) {
 	}
 }
 
-// save saves the counts, and reports the result.
+// save saves the counts, and reports the result. It first loads any file that was unreadable so far, and saves nothing
+// while one still is.
 func (k *persister) save() {
 	l := k.limiter
 	err := k.loadUnread()
@@ -227,12 +229,12 @@ func (l *Limiter) mergeFile(saved []byte) error {
 			return errFile
 		}
 
-		from, err := l.readMessage(message, savedAt, 0)
+		from, err := l.readMessage(message, savedAt, 0) // no skew: the parts were numbered by this node's clock
 		if err != nil {
 			return errFile
 		}
 		if from.kind == kindLegacy {
-			l.upgrade.loaded.Store(true)
+			l.upgrade.loaded.Store(true) // the file is from an older release
 		}
 	}
 	return nil

@@ -10,7 +10,8 @@ import (
 )
 
 // HandOver sends the last counts of a node that stops, after [Limiter.Share] has returned. It waits for all other
-// nodes, because the first to respond may be stopping too. It fails if none has taken this node's totals.
+// nodes, because the first to respond may be stopping too. It fails if none has taken this node's totals: the usage
+// that is billed.
 func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 	names := cluster.Others()
 	failures := make([]error, len(names))
@@ -20,19 +21,21 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 			b := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, name, message) })
 			failures[i] = b.finish(l.totals.encode(b.add, partsOf(l.processID)))
 			if failures[i] == nil {
-				_ = l.handOverRest(b) // without the farewell, the receiver's reports name this node as missing
+				// This ends with a farewell message. Without it, the receiver's reports name this node as missing.
+				_ = l.handOverRest(b)
 			}
 		})
 	}
 	wg.Wait()
 
-	if slices.Contains(failures, nil) {
+	if slices.Contains(failures, nil) { // one node has taken them
 		return nil
 	}
 	return errors.Join(failures...)
 }
 
 // handOverRest sends this node's counters, and the totals that it has from its earlier starts and from other nodes.
+// Then it sends the farewell, if all nodes can read that.
 func (l *Limiter) handOverRest(b *bundler) error {
 	if err := b.finish(l.encodeCountersOf(l.processID, b.add)); err != nil {
 		return err

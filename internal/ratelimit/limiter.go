@@ -85,7 +85,8 @@ func (l *Limiter) shard(key Key) *shard { return &l.shards[key[0]] }
 // Take decides about a request with the cost 1.
 func (l *Limiter) Take(key Key, r Rule) Decision { return l.Decide(&Claim{Key: key, Rule: r, Cost: 1}) }
 
-// Decide admits or rejects a claim.
+// Decide admits or rejects a claim, which asks for an amount of a limit, and counts it if its mode says so. The counts
+// of the claim's other keys (Also) are added, but not changed.
 func (l *Limiter) Decide(claim *Claim) Decision {
 	now := l.now()
 	var also tally
@@ -171,6 +172,7 @@ func (l *Limiter) mergeRemote(from *header, entry *counterEntry, at, skew int64)
 	}
 
 	c.mergeRemote(from, entry, min(at, now), skew, now)
+	// An older release has counted in a calendar period. Its counts must be copied to the totals: see carry.go.
 	if entry.expires != 0 && !keepsTotals(from.node) {
 		l.totals.carryDue.Store(true)
 	}

@@ -23,7 +23,7 @@ const (
 	kindTotalParts                 // usage totals, which releases up to 0.4.0 cannot read
 	kindBundle                     // other messages, each after its length; never stored
 	kindFarewell                   // no entries: the sender has sent all that it has, and stops
-	kindTotalSums                  // a sealed total, which releases up to 0.6.0 cannot read
+	kindTotalSums                  // the final sums of a total of an old month, which releases up to 0.6.0 cannot read
 )
 
 // maxMessage is the approximate maximum size of a message.
@@ -80,15 +80,15 @@ func (c *counter) appendTally(message []byte, t *tally) []byte {
 
 var errMessage = errors.New("cannot decode a rate limit message from another node; it may run a newer version")
 
-// readMessage merges a message that was written at the time at, and returns its header. For skew, see
-// [counter.mergeRemote].
+// readMessage merges a message that was written at the time at, and returns its header. skew is by how many parts of a
+// window the sender's parts may begin before ours.
 func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err error) {
 	if len(message) < headerSize || kind(message[0]) < kindLegacy || kind(message[0]) > kindTotalSums {
 		return from, errMessage
 	}
 
 	from = header{kind: kind(message[0]), node: binary.LittleEndian.Uint64(message[1:])}
-	if from.kind == kindBundle || from.kind == kindFarewell {
+	if from.kind == kindBundle || from.kind == kindFarewell { // a farewell is like an empty bundle
 		return from, unbundle(message, func(inner []byte) error {
 			_, err := l.readMessage(inner, at, skew)
 			return err
@@ -106,7 +106,7 @@ func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err 
 			l.readTotal(&m, from.node)
 		case from.kind == kindTotalSums:
 			l.readSums(&m)
-		default:
+		default: // kindPositions or kindModels
 			key, p := readPosition(&m)
 			if !m.failed && from.kind == kindModels {
 				l.addModel(key, p)
@@ -135,6 +135,8 @@ type counterEntry struct {
 // maxTime bounds the times in messages, so that sums do not overflow.
 const maxTime = 1 << 62
 
+// readCounterEntry decodes the entry that appendTally writes. An invalid one sets m.failed.
+//
 //nolint:gosec // all numbers are bounded
 func readCounterEntry(m *reader, k kind) (entry counterEntry) {
 	copy(entry.key[:], m.bytes(len(entry.key)))
@@ -159,6 +161,8 @@ func readCounterEntry(m *reader, k kind) (entry counterEntry) {
 	return entry
 }
 
+// appendTo appends the entry for a position of a limit to a message.
+//
 //nolint:gosec // times are positive
 func (p position) appendTo(message []byte, limit Key) []byte {
 	message = binary.AppendUvarint(append(message, limit[:]...), uint64(p.window))
@@ -166,6 +170,8 @@ func (p position) appendTo(message []byte, limit Key) []byte {
 	return append(binary.AppendUvarint(message, uint64(len(p.step))), p.step...)
 }
 
+// readPosition decodes the entry that appendTo writes.
+//
 //nolint:gosec // all numbers are bounded
 func readPosition(m *reader) (limit Key, p position) {
 	copy(limit[:], m.bytes(len(limit)))

@@ -8,7 +8,7 @@ import (
 // Pool is a class of counters with its own capacity. A new counter evicts only counters of its pool.
 type Pool uint8
 
-// The poolCount. All but Short are for windows of at least [MinQuota].
+// The pools. All but Short are for windows of at least [MinQuota].
 const (
 	Keys      Pool = iota // by a value of the request, or a key of a module or plugin
 	Users                 // by an authenticated user, or one for all clients
@@ -63,8 +63,8 @@ type shard struct {
 	pools      [poolCount]lruList
 	unsentKeys []Key // the keys whose changes have not been sent to other nodes
 
-	// highestRemovedTotal is the total with which new counters begin: the highest of any removed counter. So the total
-	// that other nodes receive for a key only grows, even if its counter was removed in between.
+	// highestRemovedTotal is the total with which new counters begin. So the total that other nodes receive for a key
+	// only grows, even if its counter was removed in between.
 	highestRemovedTotal uint64
 
 	changes uint64 // counts the changes of durable counters
@@ -75,7 +75,7 @@ type lruList struct {
 	oldest, newest *counter
 	size           int
 	evictions      uint64
-	sizeAfterSweep int   // its size after the last sweep
+	sizeAfterSweep int
 	sweptAt        int64 // the time of the last sweep
 }
 
@@ -105,7 +105,8 @@ func (l *lruList) unlink(c *counter) {
 	l.size--
 }
 
-// findOrCreateCounter finds or creates the counter of a key, and makes it the newest of a pool.
+// findOrCreateCounter returns the counter of a key, and makes it the newest of a pool. expires is 0 for a sliding
+// window. Short windows and the records of owners have their own pools, whatever pool says.
 func (s *shard) findOrCreateCounter(key Key, partLength, expires int64, pool Pool, now int64) *counter {
 	if partLength*windowParts < int64(MinQuota) {
 		pool = Short

@@ -39,8 +39,8 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 		switch r := rs.keys[key]; {
 		case !d.Pass:
 			return nil, &Refusal{Claim: i, Decision: d}
-		case claims[i].Cost == 0:
-		case r != nil && r.amount >= int64(d.Left):
+		case claims[i].Cost == 0: // nothing to reserve
+		case r != nil && r.amount >= int64(d.Left): // other requests have reserved all that is left
 			if r.released == nil {
 				r.released = make(chan struct{})
 			}

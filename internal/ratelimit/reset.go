@@ -14,7 +14,7 @@ func (l *Limiter) Reset(claim *Claim) {
 		s.mu.Lock()
 		c := s.findOrCreateCounter(key, claim.Rule.partLength, expires, claim.Pool, now)
 		c.clear(max(now, c.resetAt+1))
-		l.markChanged(s, c, 0)
+		l.markChanged(s, c, 0) // no count has changed, but the reset must be sent
 		s.mu.Unlock()
 	}
 	l.saveSoon()

@@ -16,7 +16,7 @@ type peer struct {
 	down      atomic.Bool   // whether the last message to it failed
 
 	updates       chan [][]byte // the messages of each interval
-	relays        chan uint64   // see [Limiter.relayCountsOf]
+	relays        chan uint64   // the IDs of other processes whose counts it must be sent
 	needsSnapshot chan struct{} // has a value when it must be sent everything
 
 	ctx    context.Context // ends when the node has left the cluster
@@ -63,7 +63,7 @@ type sender struct {
 	name    string
 }
 
-// send sends one message. After a failure, the node needs a full snapshot.
+// send sends one message, unless the node's release cannot read it. After a failure, the node needs a full snapshot.
 func (s sender) send(message []byte) error {
 	k := kind(message[0])
 	id := s.processID.Load()
@@ -115,7 +115,7 @@ func (s sender) sendUpdates() {
 		_ = b.finish(nil)
 
 		if round.Wait() != nil {
-			for len(s.updates) > 0 { // they are too old for the token buckets
+			for len(s.updates) > 0 { // by now they are too old for the token buckets
 				<-s.updates
 			}
 			s.requestSnapshot()
@@ -163,7 +163,7 @@ func (s sender) sendSnapshot(node uint64) error {
 		return nil // a full snapshot follows
 	}
 
-	b := s.limiter.newBundler(s.cluster, nil)
+	b := s.limiter.newBundler(s.cluster, nil) // its send function is set below, because it refers to b
 	b.size = maxPiece
 	b.send = func(message []byte) error {
 		if s.processID.Load() != receiver {

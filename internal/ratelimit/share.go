@@ -39,7 +39,8 @@ type Cluster interface {
 	Level() int
 }
 
-// Share sends this node's counts to the other nodes, and seals old months, until ctx ends.
+// Share sends this node's counts to the other nodes until ctx ends. It also seals old months: it replaces their totals
+// of each process with one sum.
 func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 	var sending sync.WaitGroup
 	ticker := time.NewTicker(shareInterval)
@@ -122,7 +123,8 @@ func (l *Limiter) broadcast(messages ...[]byte) {
 // have reached only some nodes. l.mu is held.
 func (l *Limiter) relayCountsOf(gone *peer) {
 	id := gone.processID.Load()
-	// Without an ID, the process has sent no update. Only updates of the legacy kind do not identify their sender.
+	// Without an ID, the process has sent no update. That is not certain while there are older nodes, whose updates do
+	// not identify their sender.
 	if id == 0 && !l.Mixed() {
 		return
 	}
@@ -133,8 +135,10 @@ func (l *Limiter) relayCountsOf(gone *peer) {
 	}
 }
 
-// Hear merges a message from another node. If that node has restarted, it knows nothing, so it is sent a full snapshot.
+// Hear merges a message from another node. If that node has restarted, it knows nothing, so it is sent a full snapshot,
+// and the counts of its last process are relayed to the others.
 func (l *Limiter) Hear(from string, message []byte) error {
+	// The message counts as written just now, and the sender's parts of a window may begin one part before ours.
 	h, err := l.readMessage(message, math.MaxInt64, 1)
 	if err != nil {
 		return err
@@ -169,7 +173,7 @@ func (l *Limiter) Hear(from string, message []byte) error {
 // encodeChanges encodes the counters that this node has changed since the last call, and passes the messages to emit.
 func (l *Limiter) encodeChanges(emit func(message []byte)) {
 	messageKind := kindUpdate
-	if l.Mixed() {
+	if l.Mixed() { // the cluster has older nodes
 		messageKind = kindLegacy
 	}
 

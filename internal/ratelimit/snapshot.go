@@ -15,7 +15,7 @@ func (l *Limiter) encodeCountsOf(node uint64, emit func(message []byte) error) e
 
 // encodeCountersOf encodes the counters of a process, in the format that the other nodes can read.
 func (l *Limiter) encodeCountersOf(node uint64, emit func(message []byte) error) error {
-	if l.Mixed() {
+	if l.Mixed() { // the cluster has older nodes
 		return l.encodeSnapshot(kindLegacy, node, (*counter).fitsLegacy, emit)
 	}
 	now := l.now()
@@ -67,6 +67,7 @@ func (l *Limiter) encodeSnapshot(k kind, source uint64, selected func(*counter) 
 			}
 		})
 
+		// After each shard, emit the messages that are large enough. Emit all if too much is buffered, and at the end.
 		buffered := 0
 		for _, message := range messages {
 			buffered += len(message)
