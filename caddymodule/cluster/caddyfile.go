@@ -42,11 +42,11 @@ func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 		"listen": &c.Listen, "advertise": &c.Advertise, "role": &c.Role,
 	}
 
-	var once handlers.Once
+	var seenOptions handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		option := d.Val()
 		if option != "join" {
-			if err := once.Check(d); err != nil {
+			if err := seenOptions.Check(d); err != nil {
 				return nil, err
 			}
 		}
@@ -112,9 +112,9 @@ func unmarshalTLS(d *caddyfile.Dispenser) (*TLS, error) {
 
 	t := new(TLS)
 	options := map[string]*string{"ca": &t.CA, "cert": &t.Cert, "key": &t.Key, "verify_name": &t.VerifyName}
-	var once handlers.Once
+	var seenOptions handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
-		if err := once.Check(d); err != nil {
+		if err := seenOptions.Check(d); err != nil {
 			return nil, err
 		}
 

@@ -149,21 +149,21 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	if err := useToken(cluster, token, &secret); err != nil {
+	if err := applyJoinToken(cluster, token, &secret); err != nil {
 		return nil, err
 	}
-	if err := useSecrets(cluster, secret, previous); err != nil {
+	if err := applySecrets(cluster, secret, previous); err != nil {
 		return nil, err
 	}
-	if err := checkFiles(cluster.Files); err != nil {
+	if err := checkTLSFiles(cluster.Files); err != nil {
 		return nil, err
 	}
 	return cluster, cluster.Check()
 }
 
-// useToken parses the given join token, if any, and takes the cluster name, *secret and additional join addresses
+// applyJoinToken parses the given join token, if any, and takes the cluster name, *secret and additional join addresses
 // from it. It fails if the name or secret option is also set.
-func useToken(cluster *raftstorage.Cluster, given string, secret *string) error {
+func applyJoinToken(cluster *raftstorage.Cluster, given string, secret *string) error {
 	if given == "" {
 		return nil
 	}
@@ -182,8 +182,8 @@ func useToken(cluster *raftstorage.Cluster, given string, secret *string) error 
 	return nil
 }
 
-// useSecrets parses the current and the previous secrets into cluster.
-func useSecrets(cluster *raftstorage.Cluster, current string, previous []string) (err error) {
+// applySecrets parses the current and the previous secrets into cluster.
+func applySecrets(cluster *raftstorage.Cluster, current string, previous []string) (err error) {
 	if current != "" {
 		if cluster.Secret, err = peer.ParseSecret(current); err != nil {
 			return fmt.Errorf("cluster: secret %w", err)
@@ -203,8 +203,8 @@ func useSecrets(cluster *raftstorage.Cluster, current string, previous []string)
 	return nil
 }
 
-// checkFiles loads the certificates, so that caddy validate catches invalid ones.
-func checkFiles(files *peer.Files) error {
+// checkTLSFiles loads the certificates, so that caddy validate catches invalid ones.
+func checkTLSFiles(files *peer.Files) error {
 	if files == nil {
 		return nil
 	}

@@ -27,7 +27,7 @@ const (
 
 // checkCommand validates resource files as a server would.
 func checkCommand() *cobra.Command {
-	var names, env, envfiles []string
+	var paths, env, envfiles []string
 	options := lint.Options{Strictness: lint.Strict}
 	cmd := &cobra.Command{
 		Use: "check [-f <file>…]", Short: "Validate resource files and modules, or a backup", GroupID: cli.GroupAuthors,
@@ -48,19 +48,19 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 -o json lists all with their names and locations.`,
 		Example: "  caddy dgate check\n  caddy dgate check -f gateway.yaml\n  caddy dgate check -f dgate.backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			names = append(names, args...)
-			if len(names) == 0 {
-				names = []string{"."}
+			paths = append(paths, args...)
+			if len(paths) == 0 {
+				paths = []string{"."}
 			}
 			namespace, _ := cmd.Flags().GetString("namespace") // a global flag, so this cannot fail
 
 			var envWarnings lint.Findings
-			err := loadEnv(cmd, envfiles, names[0], func(found lint.Findings) {
+			err := loadEnv(cmd, envfiles, paths[0], func(found lint.Findings) {
 				envWarnings = options.Shown(found)
 				warningPrinter(cmd)(envWarnings)
 			})
 			if err == nil {
-				err = runCheck(cmd, names, env, namespace, options)
+				err = runCheck(cmd, paths, env, namespace, options)
 			}
 			// In 0.4.0, the warnings about an environment file failed apply --strict, but not check.
 			if err == nil && len(envWarnings) > 0 && options.Strictness == lint.StrictAll {
@@ -71,7 +71,7 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 	}
 
 	cmd.Flags().StringArrayVarP(
-		&names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', backup, or -; may be repeated",
+		&paths, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', backup, or -; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(
 		&env, "env", nil,
@@ -91,25 +91,25 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 }
 
 // runCheck validates the named resource files, or a single backup, and prints the findings.
-func runCheck(cmd *cobra.Command, names, env []string, namespace string, options lint.Options) error {
+func runCheck(cmd *cobra.Command, paths, env []string, namespace string, options lint.Options) error {
 	stdin := bufio.NewReader(cmd.InOrStdin())
 	cmd.SetIn(stdin)
 
-	for _, name := range names {
-		switch backup, err := isBackup(name, stdin); {
+	for _, name := range paths {
+		switch fileIsBackup, err := isBackup(name, stdin); {
 		case err != nil:
 			return err
-		case backup && (len(names) > 1 || cmd.Flags().Changed("namespace")):
+		case fileIsBackup && (len(paths) > 1 || cmd.Flags().Changed("namespace")):
 			return fmt.Errorf("%s is a backup, which is checked as a whole: omit other files and -n", name)
-		case backup && cmd.Flags().Changed(settingsFlag):
+		case fileIsBackup && cmd.Flags().Changed(settingsFlag):
 			return fmt.Errorf("%s is a backup, which contains its namespaces: omit --%s", name, settingsFlag)
-		case backup:
+		case fileIsBackup:
 			return checkBackup(cmd, name, env, options)
 		}
 	}
 
-	files, warnings, err := validateFiles(cmd, names, env, namespace)
-	warnings = append(warnings, manifest.Unread(names)...)
+	files, warnings, err := validateFiles(cmd, paths, env, namespace)
+	warnings = append(warnings, manifest.Unread(paths)...)
 	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
 	if err == nil && len(files.Kinds) == 0 && !filesNamed {
 		warningPrinter(cmd)(options.Shown(warnings))
@@ -117,7 +117,7 @@ func runCheck(cmd *cobra.Command, names, env []string, namespace string, options
 	}
 
 	err = printReport(cmd, findingsOf(files.Resources, warnings, err), len(files.Resources), options)
-	if len(files.Projects) > 0 && refersOutside(files.Resources) {
+	if len(files.Projects) > 0 && refersToUnlisted(files.Resources) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "if another project has the missing resources, add its files with -f")
 	}
 	if len(files.Missing) > 0 {
@@ -128,8 +128,8 @@ func runCheck(cmd *cobra.Command, names, env []string, namespace string, options
 	return err
 }
 
-// refersOutside reports whether a resource refers to an unlisted one, other than its namespace.
-func refersOutside(resources manifest.Resources) bool {
+// refersToUnlisted reports whether a resource refers to an unlisted one, other than its namespace.
+func refersToUnlisted(resources manifest.Resources) bool {
 	listed := map[resource.Key]bool{}
 	for _, r := range resources {
 		listed[r.Key()] = true
@@ -181,7 +181,7 @@ func exitErrorFor(all []finding, options lint.Options) error {
 
 // validateFiles reads the files and validates their resources.
 func validateFiles(
-	cmd *cobra.Command, names, env []string, namespace string,
+	cmd *cobra.Command, paths, env []string, namespace string,
 ) (files manifest.Files, warnings lint.Findings, err error) {
 	reader := manifest.Reader{
 		Env:             os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
@@ -193,7 +193,7 @@ func validateFiles(
 		SeveralProjects: true,
 	}
 
-	if files, err = reader.Read(names); err != nil {
+	if files, err = reader.Read(paths); err != nil {
 		return files, nil, err
 	}
 
@@ -206,12 +206,12 @@ func validateFiles(
 	if flag := cmd.Flag(settingsFlag); flag.Changed {
 		settings = []byte(flag.Value.String())
 	}
-	resources, err := withNamespace(files.Resources, namespace, settings)
+	resources, err := withFlagNamespace(files.Resources, namespace, settings)
 	if err != nil {
 		return files, nil, fmt.Errorf("--%s: %w", settingsFlag, err)
 	}
 	if settings != nil { // otherwise, only the server knows the guards of the namespace
-		if err := checkGuards(files, resources[0]); err != nil {
+		if err := checkGuardsAgainstNamespace(files, resources[0]); err != nil {
 			return files, nil, err
 		}
 	}

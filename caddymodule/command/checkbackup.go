@@ -65,7 +65,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 	}
 
 	findings := findingsOf(nil, upgradeWarnings(objs, level), nil)
-	found, err := validateStored(cmd.Context(), objs, env)
+	found, err := validateBackupResources(cmd.Context(), objs, env)
 	findings = append(findings, found...)
 	if err != nil {
 		message := "the remaining resources were not checked: " + err.Error()
@@ -116,9 +116,9 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	return objs, cmp.Or(header.WriterLevel, min(level, state.LevelTokens)), err
 }
 
-// validateStored validates the resources of a backup in batches. Later batches may refer to earlier ones, so a batch is
-// stored even if it has errors. An upgraded node would keep those resources too.
-func validateStored(ctx context.Context, objs []resource.Object, env []string) (findings []finding, err error) {
+// validateBackupResources validates the resources of a backup in batches. Later batches may refer to earlier ones, so a
+// batch is stored even if it has errors. An upgraded node would keep those resources too.
+func validateBackupResources(ctx context.Context, objs []resource.Object, env []string) (findings []finding, err error) {
 	batches, err := divide.Objects(objs)
 	if err != nil {
 		return nil, err

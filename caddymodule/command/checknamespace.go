@@ -13,9 +13,9 @@ import (
 // settingsFlag is the flag of check that describes the namespace of -n.
 const settingsFlag = "namespace-settings"
 
-// withNamespace adds the namespace given with -n, if some resource refers to it but no file defines it. settings has
-// its fields in YAML or JSON, or is nil. Settings that would have no effect are an error.
-func withNamespace(resources manifest.Resources, name string, settings []byte) (manifest.Resources, error) {
+// withFlagNamespace adds the namespace given with -n, if some resource refers to it but no file defines it. settings
+// has its fields in YAML or JSON, or is nil. Settings that would have no effect are an error.
+func withFlagNamespace(resources manifest.Resources, name string, settings []byte) (manifest.Resources, error) {
 	key := resource.Key{Kind: "namespace", Name: cmp.Or(name, resource.DefaultNamespace)}
 	needed := slices.ContainsFunc(resources, func(r manifest.Resource) bool {
 		return slices.ContainsFunc(r.References(), func(ref resource.Reference) bool { return ref.Target == key })
@@ -42,8 +42,9 @@ func withNamespace(resources manifest.Resources, name string, settings []byte) (
 	return append(manifest.Resources{{Object: namespace}}, resources...), err
 }
 
-// checkGuards compares the guards that the files show with those of the namespace that [withNamespace] has put first.
-func checkGuards(files manifest.Files, added manifest.Resource) error {
+// checkGuardsAgainstNamespace compares the guards that the files show with those of the namespace that
+// [withFlagNamespace] has put first.
+func checkGuardsAgainstNamespace(files manifest.Files, added manifest.Resource) error {
 	return files.CheckGuards(func() (*resource.Namespace, error) { return added.Object.(*resource.Namespace), nil })
 }
 

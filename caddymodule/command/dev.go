@@ -64,7 +64,7 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 
 			d := &dev{dir: dir, env: env, screen: newScreen(cmd.OutOrStdout())}
 			var err error
-			if d.site, err = freeAddress(listen, cmd.Flags().Changed("listen")); err != nil {
+			if d.site, err = findFreeAddress(listen, cmd.Flags().Changed("listen")); err != nil {
 				return err
 			}
 
@@ -74,7 +74,7 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 				admin, _ = cmd.Flags().GetString("admin") // a global flag, so this cannot fail
 				admin = strings.TrimPrefix(admin, "http://")
 			}
-			if d.admin, err = freeAddress(admin, isExplicit); err != nil {
+			if d.admin, err = findFreeAddress(admin, isExplicit); err != nil {
 				return err
 			}
 			return d.run(cmd.Context())
@@ -93,9 +93,9 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 	return cmd
 }
 
-// freeAddress returns addr if it is free to listen on. Otherwise it tries the following 100 ports, unless the user
+// findFreeAddress returns addr if it is free to listen on. Otherwise it tries the following 100 ports, unless the user
 // chose addr explicitly.
-func freeAddress(addr string, isExplicit bool) (string, error) {
+func findFreeAddress(addr string, isExplicit bool) (string, error) {
 	host, text, err := net.SplitHostPort(addr)
 	port, portErr := strconv.Atoi(text)
 	if err != nil || portErr != nil {
@@ -126,7 +126,7 @@ type dev struct {
 	site, admin string
 	screen      *screen
 	imported    watch.Set // the files that resources name, and that modules import
-	applied     bool      // whether any version has been applied
+	hasApplied  bool      // whether any version has been applied
 }
 
 // run starts Caddy, and applies the files whenever they change, until the process is interrupted.
@@ -134,7 +134,7 @@ func (d *dev) run(ctx context.Context) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	config, err := d.config()
+	config, err := d.prepareConfig()
 	if err != nil {
 		return err
 	}
@@ -152,9 +152,9 @@ func (d *dev) run(ctx context.Context) error {
 		d.screen.print("manage it with dgate-cli --admin http://" + d.admin)
 	}
 
-	seen := d.stamps()
+	initialStamps := d.fileStamps()
 	d.apply(ctx)
-	watcher := watch.Start(devPollInterval, seen, d.stamps, d.apply)
+	watcher := watch.Start(devPollInterval, initialStamps, d.fileStamps, d.apply)
 
 	<-ctx.Done()
 	d.screen.print("") // start a new line after the terminal's ^C
@@ -162,9 +162,9 @@ func (d *dev) run(ctx context.Context) error {
 	return caddy.Stop()
 }
 
-// config returns the JSON configuration for the development server. It also creates the server's data directory
+// prepareConfig returns the JSON configuration for the development server. It also creates the server's data directory
 // inside d.dir, with a .gitignore file.
-func (d *dev) config() ([]byte, error) {
+func (d *dev) prepareConfig() ([]byte, error) {
 	dataDir, err := filepath.Abs(filepath.Join(d.dir, devDataDir))
 	if err != nil {
 		return nil, err
@@ -173,7 +173,7 @@ func (d *dev) config() ([]byte, error) {
 	if err := os.MkdirAll(dataDir, 0o700); err != nil {
 		return nil, err
 	}
-	err = writeNew(filepath.Join(dataDir, ".gitignore"), []byte("*\n"))
+	err = writeNewFile(filepath.Join(dataDir, ".gitignore"), []byte("*\n"))
 	if err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, err
 	}
@@ -197,8 +197,8 @@ func (d *dev) config() ([]byte, error) {
 	})
 }
 
-// stamps returns the stamps used to detect file changes. They cover the resource files and what those name or import,
-// even outside the directory. Other files are left out, because one of them may be this command's output.
-func (d *dev) stamps() []watch.Stamp {
+// fileStamps returns the stamps used to detect file changes. They cover the resource files and what those name or
+// import, even outside the directory. Other files are left out, because one of them may be this command's output.
+func (d *dev) fileStamps() []watch.Stamp {
 	return append(watch.Below(manifest.Eligible, d.dir), d.imported.Stamps()...)
 }

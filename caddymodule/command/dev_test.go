@@ -29,16 +29,16 @@ func TestDevWatchesOnlyItsInputs(t *testing.T) {
 	for name, want := range map[string]bool{
 		"dev.log": false, "out.txt": false, "r.yaml": true, "new.yml": true, "m.ts": true, "lib.ts": true, "key": true,
 	} {
-		before := d.stamps()
+		before := d.fileStamps()
 		write(name, "x")
-		if got := !slices.Equal(before, d.stamps()); got != want {
+		if got := !slices.Equal(before, d.fileStamps()); got != want {
 			t.Errorf("writing %s applies the files: %t, want %t", name, got, want)
 		}
 	}
 }
 
 func TestAddressResolvesPortZero(t *testing.T) {
-	got, err := freeAddress("127.0.0.1:0", true)
+	got, err := findFreeAddress("127.0.0.1:0", true)
 	if err != nil || got == "127.0.0.1:0" {
 		t.Errorf("got %q, %v; want the port that the system chose", got, err)
 	}

@@ -40,14 +40,14 @@ func (d *dev) apply(ctx context.Context) {
 
 	printGray := func(text string) { fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Gray, text)) }
 	if err != nil {
-		if d.applied {
+		if d.hasApplied {
 			printGray("still serving the last working version")
 		}
 		return
 	}
 
-	isFirstApply := !d.applied
-	d.applied = true
+	isFirstApply := !d.hasApplied
+	d.hasApplied = true
 	summary := "no changes to apply"
 	for i, r := range results.Each {
 		if r.Changed || isFirstApply { // the first time, list everything
@@ -78,7 +78,7 @@ func (d *dev) syncStore(
 		return files, results, nil, err
 	}
 
-	changes, keptWarnings, err := changesTo(db, files)
+	changes, keptWarnings, err := changesToMatchFiles(db, files)
 	if err != nil || len(changes) == 0 {
 		return files, change.Results{Warnings: keptWarnings}, nil, err
 	}
@@ -89,9 +89,9 @@ func (d *dev) syncStore(
 	return files, results, changes, files.Resources.Locate(err)
 }
 
-// changesTo returns the changes that make the store match the files, and warnings about unlisted resources that are
-// kept.
-func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, keptWarnings lint.Findings, err error) {
+// changesToMatchFiles returns the changes that make the store match the files, and warnings about unlisted resources
+// that are kept.
+func changesToMatchFiles(db *state.DB, files manifest.Files) (changes []change.Change, keptWarnings lint.Findings, err error) {
 	listed := map[resource.Key]bool{}
 	for _, r := range files.Resources {
 		listed[r.Key()] = true
@@ -104,7 +104,7 @@ func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, kep
 	if files.Project != "" {
 		removals, keptWarnings, err = change.Prune(db, []string{files.Project}, listed, required.Has)
 	} else {
-		removals, err = unlistedRouting(db, listed)
+		removals, err = removeUnlistedRoutingChanges(db, listed)
 		removals = slices.DeleteFunc(removals, func(c change.Change) bool { return required.Has(c.Target()) })
 	}
 	if err != nil {
@@ -115,13 +115,13 @@ func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, kep
 	if err != nil {
 		return nil, nil, err
 	}
-	renameWarnings, err := leftByRename(db, files.Project, listed)
+	renameWarnings, err := projectRenameWarnings(db, files.Project, listed)
 	return changes, slices.Concat(keptWarnings, requiredWarnings, renameWarnings).Few(), err
 }
 
-// leftByRename warns about the unlisted members of the projects that the files take resources from. Renaming a project
-// leaves such members behind.
-func leftByRename(db *state.DB, project string, listed map[resource.Key]bool) (found lint.Findings, err error) {
+// projectRenameWarnings warns about the unlisted members of the projects that the files take resources from. Renaming a
+// project leaves such members behind.
+func projectRenameWarnings(db *state.DB, project string, listed map[resource.Key]bool) (found lint.Findings, err error) {
 	var formerProjects []string
 	unlisted := map[string][]resource.Key{}
 	err = change.EachMember(db, func(owner string, rec state.Record) {
@@ -142,9 +142,10 @@ func leftByRename(db *state.DB, project string, listed map[resource.Key]bool) (f
 	return found, err
 }
 
-// unlistedRouting is for files without a project. It returns the deletions of the unlisted resources that affect
-// routing. An unlisted namespace is kept, because it may hold documents or secrets, but its routing options are reset.
-func unlistedRouting(db *state.DB, listed map[resource.Key]bool) (changes []change.Change, err error) {
+// removeUnlistedRoutingChanges is for files without a project. It returns the deletions of the unlisted resources that
+// affect routing. An unlisted namespace is kept, because it may hold documents or secrets, but its routing options are
+// reset.
+func removeUnlistedRoutingChanges(db *state.DB, listed map[resource.Key]bool) (changes []change.Change, err error) {
 	err = db.View(func(r *state.Reader) error {
 		for _, kind := range slices.Backward(resource.All) {
 			if !kind.Routed {
@@ -166,7 +167,7 @@ func unlistedRouting(db *state.DB, listed map[resource.Key]bool) (changes []chan
 				if err != nil {
 					return err
 				}
-				if ns, ok := obj.(*resource.Namespace); ok && hasSettings(ns) {
+				if ns, ok := obj.(*resource.Namespace); ok && affectsRequests(ns) {
 					changes = append(changes, change.Change{Object: &resource.Namespace{Name: ns.Name, Tags: ns.Tags}})
 				}
 			}
@@ -176,8 +177,8 @@ func unlistedRouting(db *state.DB, listed map[resource.Key]bool) (changes []chan
 	return changes, err
 }
 
-// hasSettings reports whether a namespace affects its requests.
-func hasSettings(ns *resource.Namespace) bool {
+// affectsRequests reports whether a namespace affects its requests.
+func affectsRequests(ns *resource.Namespace) bool {
 	guards := len(ns.Use) > 0 || cmp.Or(ns.DenyByDefault, ns.StrictPaths, ns.StrictGuards)
 	return guards || ns.Errors != "" || ns.PreserveHost != resource.Unset
 }

@@ -56,7 +56,7 @@ func initCommand() *cobra.Command {
 			}
 
 			note := ""
-			switch err := writeNew(filepath.Join(args[0], ".gitignore"), []byte(gitignore)); {
+			switch err := writeNewFile(filepath.Join(args[0], ".gitignore"), []byte(gitignore)); {
 			case errors.Is(err, fs.ErrExist):
 				entries := strings.Join(strings.Fields(gitignore), ", ")
 				note = "kept the existing .gitignore; it should list " + entries + "\n"
@@ -121,7 +121,7 @@ func writeProject(dir string) (names []string, err error) {
 		return nil, err
 	}
 	for _, name := range names {
-		if err := writeNew(filepath.Join(dir, name), files[name]); err != nil {
+		if err := writeNewFile(filepath.Join(dir, name), files[name]); err != nil {
 			return nil, err
 		}
 	}
@@ -140,8 +140,8 @@ func projectName(dir string) string {
 	return name
 }
 
-// writeNew writes a file, and fails if it exists.
-func writeNew(name string, data []byte) error {
+// writeNewFile writes a file, and fails if it exists.
+func writeNewFile(name string, data []byte) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) //nolint:gosec // the umask is the user's
 	if err != nil {
 		return err

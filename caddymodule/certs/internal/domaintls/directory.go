@@ -235,7 +235,7 @@ func (d *Directory) ElsewhereOn(port int, key resource.Key, names []string) map[
 	t := d.table.Load().forPort(port)
 	elsewhere := map[string]string{}
 	for _, name := range names {
-		if routingDomain := t.owner(canonicalName(name)); routingDomain != nil && routingDomain.Namespace != key.Namespace {
+		if routingDomain := t.routingDomain(canonicalName(name)); routingDomain != nil && routingDomain.Namespace != key.Namespace {
 			elsewhere[name] = routingDomain.Namespace
 		}
 	}
@@ -249,7 +249,7 @@ func (d *Directory) Granted(name string) {
 	if d.servedPatterns.has(name) {
 		return
 	}
-	if pattern, ok := d.table.Load().pattern(name, time.Now()); ok {
+	if pattern, ok := d.table.Load().providingPattern(name, time.Now()); ok {
 		d.servedPatterns.add(pattern)
 	}
 }

@@ -44,8 +44,8 @@ func registeredDomain(name string) string {
 // ScopeOf determines which of the [Scopes] of name an ACME problem applies to. Only rate limits can apply to more than
 // one name. ACME has no field for the scope, so it is inferred from the wording of Let's Encrypt's messages. An
 // unrecognized rate limit is assumed to apply to the registered domain.
-func ScopeOf(name, kind, problem string) string {
-	if kind != RateLimited {
+func ScopeOf(name, problemType, problem string) string {
+	if problemType != RateLimited {
 		return name
 	}
 

@@ -35,8 +35,8 @@ func (e *entry) listsExactly(name string) bool {
 
 // table is the immutable index that handshakes look names up in.
 type table struct {
-	ranked []*entry            // all domains in routing order, highest rank first
-	hosts  func() *hosts.Index // indexes all patterns; built on first use
+	byPriority []*entry            // all domains in routing order, highest rank first
+	hosts      func() *hosts.Index // indexes all patterns; built on first use
 
 	exact         map[string]decision // issuance decisions, by exact name
 	suffixes      map[string]decision // issuance decisions, by the suffix after the *
@@ -76,33 +76,33 @@ func newTables(entries map[resource.Key]*entry) *tables {
 		)
 	})
 
-	scopes := map[int][]*entry{}
+	domainsByPort := map[int][]*entry{}
 	for _, e := range all {
 		for _, port := range e.res.Scopes() {
-			scopes[port] = append(scopes[port], e)
+			domainsByPort[port] = append(domainsByPort[port], e)
 		}
 	}
 
-	t := &tables{table: newTable(scopes[0]), all: all, byPort: map[int]*table{}}
-	delete(scopes, 0)
-	t.ports = slices.Sorted(maps.Keys(scopes))
-	for port, ranked := range scopes {
-		t.byPort[port] = newTable(ranked)
+	t := &tables{table: newTable(domainsByPort[0]), all: all, byPort: map[int]*table{}}
+	delete(domainsByPort, 0)
+	t.ports = slices.Sorted(maps.Keys(domainsByPort))
+	for port, domains := range domainsByPort {
+		t.byPort[port] = newTable(domains)
 	}
 	return t
 }
 
 // newTable indexes the patterns and custom certificates of domains.
-func newTable(ranked []*entry) *table {
+func newTable(byPriority []*entry) *table {
 	t := &table{
-		ranked:        ranked,
-		exact:         make(map[string]decision, len(ranked)),
+		byPriority:    byPriority,
+		exact:         make(map[string]decision, len(byPriority)),
 		suffixes:      map[string]decision{},
 		certsByName:   map[string][]*entry{},
 		certsBySuffix: map[string][]*entry{},
 	}
 
-	for _, e := range t.ranked {
+	for _, e := range t.byPriority {
 		for _, p := range e.patterns {
 			switch {
 			case p.Form == resource.HostExact && !p.HasPort():
@@ -129,7 +129,7 @@ func newTable(ranked []*entry) *table {
 // position in t.ranked.
 func (t *table) buildHostIndex() *hosts.Index {
 	var patterns []hosts.Ranked
-	for rank, e := range t.ranked {
+	for rank, e := range t.byPriority {
 		for _, p := range e.patterns {
 			patterns = append(patterns, hosts.Ranked{HostPattern: p, Rank: rank})
 		}
@@ -137,10 +137,10 @@ func (t *table) buildHostIndex() *hosts.Index {
 	return hosts.NewIndex(patterns)
 }
 
-// owner returns the domain that selects the namespace for requests to host, or nil if no domain matches.
-func (t *table) owner(host string) *resource.Domain {
+// routingDomain returns the domain that selects the namespace for requests to host, or nil if no domain matches.
+func (t *table) routingDomain(host string) *resource.Domain {
 	if rank, ok := t.hosts().Find(host); ok {
-		return t.ranked[rank].res
+		return t.byPriority[rank].res
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (t *table) indexCertificate(e *entry) {
 		t.defaultCert = e.customCert
 	}
 
-	for _, name := range namesOf(e.customCert) {
+	for _, name := range certificateNames(e.customCert) {
 		if rest, ok := strings.CutPrefix(name, "*"); ok {
 			t.certsBySuffix[rest] = append(t.certsBySuffix[rest], e)
 		} else if e.matches(name) {
@@ -178,8 +178,9 @@ func (t *table) indexCertificate(e *entry) {
 	}
 }
 
-// namesOf returns a certificate's DNS names and IP addresses, in the same canonical form as the hosts of requests.
-func namesOf(cert *tls.Certificate) []string {
+// certificateNames returns a certificate's DNS names and IP addresses, in the same canonical form as the hosts of
+// requests.
+func certificateNames(cert *tls.Certificate) []string {
 	var names []string
 	for _, name := range cert.Leaf.DNSNames {
 		names = append(names, strings.ToLower(strings.TrimSuffix(name, ".")))
@@ -208,25 +209,25 @@ func (t *table) decisionFor(name string) (r decision, ok bool) {
 	return decision{}, false
 }
 
-// pattern returns the pattern through which name gets its certificate. For an exact match, this is the name itself. For
-// a wildcard, it is the suffix after the *. ok is false if no domain matches.
-func (t *table) pattern(name string, now time.Time) (pattern string, ok bool) {
-	r, ok := t.decisionFor(name)
+// providingPattern returns the pattern through which name gets its certificate. For an exact match, this is the name
+// itself. For a wildcard, it is the suffix after the *. ok is false if no domain matches.
+func (t *table) providingPattern(name string, now time.Time) (pattern string, ok bool) {
+	decided, ok := t.decisionFor(name)
 	if e := t.customCertDomain(name, now); e != nil {
-		r = decision{entry: e}
+		decided = decision{entry: e}
 		ok = true
 	}
-	if !ok || r.listsExactly(name) {
+	if !ok || decided.listsExactly(name) {
 		return name, ok
 	}
 
-	for _, p := range r.patterns {
+	for _, p := range decided.patterns {
 		if p.Form == resource.HostSuffix && p.Text[0] == '.' && p.Match(name) {
 			return p.Text, true
 		}
 	}
 
-	if dot := strings.IndexByte(name, '.'); r.customCert != nil && dot > 0 { // a wildcard certificate covers one label
+	if dot := strings.IndexByte(name, '.'); decided.customCert != nil && dot > 0 { // a wildcard certificate covers one label
 		return name[dot:], true
 	}
 	return name, true
@@ -236,24 +237,24 @@ func (t *table) pattern(name string, now time.Time) (pattern string, ok bool) {
 // namespace that name is routed to qualify. Usable, currently valid certificates take precedence. In a tie, a
 // certificate for the exact name wins over a wildcard certificate.
 func (t *table) customCertDomain(name string, now time.Time) *entry {
-	exact, valid := t.pick(t.certsByName[name], name, now)
+	exact, valid := t.pickCustomCert(t.certsByName[name], name, now)
 	if valid {
 		return exact
 	}
 
-	var wild *entry
+	var wildcard *entry
 	if dot := strings.IndexByte(name, '.'); dot > 0 {
-		wild, valid = t.pick(t.certsBySuffix[name[dot:]], name, now)
+		wildcard, valid = t.pickCustomCert(t.certsBySuffix[name[dot:]], name, now)
 	}
 	if exact == nil || valid {
-		return wild
+		return wildcard
 	}
 	return exact
 }
 
-// pick returns the domain among candidates whose custom certificate should be served for name, or nil. It prefers
-// the first with a usable, currently valid certificate, and valid reports whether it found one.
-func (t *table) pick(candidates []*entry, name string, now time.Time) (best *entry, valid bool) {
+// pickCustomCert returns the domain among candidates whose custom certificate should be served for name, or nil. It
+// prefers the first with a usable, currently valid certificate, and valid reports whether it found one.
+func (t *table) pickCustomCert(candidates []*entry, name string, now time.Time) (best *entry, valid bool) {
 	for _, e := range candidates {
 		if !e.matches(name) || !t.routesToNamespaceOf(e, name) {
 			continue
@@ -271,6 +272,6 @@ func (t *table) pick(candidates []*entry, name string, now time.Time) (best *ent
 
 // routesToNamespaceOf reports whether requests for name are routed to the namespace of domain e.
 func (t *table) routesToNamespaceOf(e *entry, name string) bool {
-	owner := t.owner(name)
+	owner := t.routingDomain(name)
 	return owner != nil && owner.Namespace == e.res.Namespace
 }
