@@ -141,7 +141,8 @@ func (d *dev) run(ctx context.Context) error {
 
 	caddy.RegisterModule(logWriter{d.screen}) // registered here, so that the module exists only in the dev command
 	caddy.BufferedLog()                       // buffer log entries until the configured log is open
-	if err := caddy.Load(config, true); err != nil {
+	const forceReload = true
+	if err := caddy.Load(config, forceReload); err != nil {
 		return err
 	}
 
