@@ -46,7 +46,7 @@ func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		option := d.Val()
 		if option != "join" {
-			if err := seenOptions.Check(d); err != nil {
+			if err := seenOptions.Check(d); err != nil { // rejects a repeated option
 				return nil, err
 			}
 		}
@@ -105,6 +105,7 @@ func parseOnOff(d *caddyfile.Dispenser) (bool, error) {
 	return false, d.ArgErr()
 }
 
+// unmarshalTLS parses the tls block of the cluster option.
 func unmarshalTLS(d *caddyfile.Dispenser) (*TLS, error) {
 	if d.NextArg() {
 		return nil, d.Errf("tls takes a block with ca, cert and key, not %q", d.Val())
@@ -114,7 +115,7 @@ func unmarshalTLS(d *caddyfile.Dispenser) (*TLS, error) {
 	options := map[string]*string{"ca": &t.CA, "cert": &t.Cert, "key": &t.Key, "verify_name": &t.VerifyName}
 	var seenOptions handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
-		if err := seenOptions.Check(d); err != nil {
+		if err := seenOptions.Check(d); err != nil { // rejects a repeated option
 			return nil, err
 		}
 
@@ -127,7 +128,7 @@ func unmarshalTLS(d *caddyfile.Dispenser) (*TLS, error) {
 		}
 
 		if field != &t.VerifyName { // the other options are file paths
-			*field = handlers.Beside(d, *field)
+			*field = handlers.Beside(d, *field) // relative to the Caddyfile
 		}
 	}
 	return t, nil

@@ -90,7 +90,8 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 	return cmd
 }
 
-// runCheck validates the named resource files, or a single backup, and prints the findings.
+// runCheck validates the resource files at paths, or a single backup, and prints the findings. env names the variables
+// that the files may expand, and namespace is the value of -n.
 func runCheck(cmd *cobra.Command, paths, env []string, namespace string, options lint.Options) error {
 	stdin := bufio.NewReader(cmd.InOrStdin())
 	cmd.SetIn(stdin)
@@ -109,7 +110,7 @@ func runCheck(cmd *cobra.Command, paths, env []string, namespace string, options
 	}
 
 	files, warnings, err := validateFiles(cmd, paths, env, namespace)
-	warnings = append(warnings, manifest.Unread(paths)...)
+	warnings = append(warnings, manifest.Unread(paths)...) // warn of files that were not read
 	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
 	if err == nil && len(files.Kinds) == 0 && !filesNamed {
 		warningPrinter(cmd)(options.Shown(warnings))
@@ -179,7 +180,7 @@ func exitErrorFor(all []finding, options lint.Options) error {
 	return nil
 }
 
-// validateFiles reads the files and validates their resources.
+// validateFiles reads the files at paths and validates their resources against an empty store.
 func validateFiles(
 	cmd *cobra.Command, paths, env []string, namespace string,
 ) (files manifest.Files, warnings lint.Findings, err error) {
@@ -211,7 +212,7 @@ func validateFiles(
 		return files, nil, fmt.Errorf("--%s: %w", settingsFlag, err)
 	}
 	if settings != nil { // otherwise, only the server knows the guards of the namespace
-		if err := checkGuardsAgainstNamespace(files, resources[0]); err != nil {
+		if err := checkGuardsAgainstNamespace(files, resources[0]); err != nil { // the namespace was put first
 			return files, nil, err
 		}
 	}

@@ -61,7 +61,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 
 	objs, level, err := readBackup(in)
 	if err != nil {
-		return printReport(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0, options)
+		return printReport(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0, options) // 0 resources are valid
 	}
 
 	findings := findingsOf(nil, upgradeWarnings(objs, level), nil)
@@ -72,6 +72,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 		findings = append(findings, finding{Level: "error", Message: message})
 	}
 
+	// The backup's feature level tells which release wrote it.
 	if latest := behaviorChanges[len(behaviorChanges)-1]; level < latest.level {
 		// The note is deferred, so that it follows the report.
 		defer fmt.Fprintln(
@@ -83,7 +84,8 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 }
 
 // readBackup returns the resources of a backup in dependency order, without documents and secret values. It also
-// returns a lower bound for the feature level of the release that wrote the backup.
+// returns a lower bound for the feature level of the release that wrote the backup. That number grows whenever a
+// release can store something new.
 func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	byKind := map[string][]resource.Object{}
 	isResourceKind := func(kind string) bool { return !state.Internal(kind) }
@@ -113,6 +115,7 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	for _, kind := range resource.All {
 		objs = append(objs, byKind[kind.Name]...)
 	}
+	// If the header has no level, estimate it from the fields that the resources use.
 	return objs, cmp.Or(header.WriterLevel, min(level, state.LevelTokens)), err
 }
 
@@ -141,7 +144,7 @@ func validateBackupResources(ctx context.Context, objs []resource.Object, env []
 			if ops[i], err = state.Put(obj, state.Condition{}); err != nil {
 				return findings, err
 			}
-			changes[i] = change.Change{Object: obj, Kept: true}
+			changes[i] = change.Change{Object: obj, Kept: true} // Kept accepts redacted secrets
 			// Set a distinct Place for each resource. Otherwise identical errors in different resources would be
 			// merged.
 			listed[i] = manifest.Resource{Object: obj, Place: obj.Key().String()}
@@ -161,7 +164,7 @@ func validateBackupResources(ctx context.Context, objs []resource.Object, env []
 		}
 
 		if n < len(batches)-1 {
-			if _, err := gw.Writer().Store.Propose(ctx, ops...); err != nil {
+			if _, err := gw.Writer().Store.Propose(ctx, ops...); err != nil { // bypasses validation
 				return findings, err
 			}
 		}

@@ -21,6 +21,7 @@ func withFlagNamespace(resources manifest.Resources, name string, settings []byt
 		return slices.ContainsFunc(r.References(), func(ref resource.Reference) bool { return ref.Target == key })
 	})
 	listed := slices.ContainsFunc(resources, func(r manifest.Resource) bool { return r.Key() == key })
+	// A required namespace is one that the files expect to have safe defaults, without listing it.
 	isRequired := resources.Required().Has(key)
 	missing := needed && !listed && !isRequired && key.Name != resource.DefaultNamespace
 
@@ -37,13 +38,13 @@ func withFlagNamespace(resources manifest.Resources, name string, settings []byt
 
 	namespace, err := decodeSettings(key, settings)
 	if err == nil && isRequired {
-		namespace, _ = required.Complete(*namespace.(*resource.Namespace))
+		namespace, _ = required.Complete(*namespace.(*resource.Namespace)) // adds the safe defaults
 	}
 	return append(manifest.Resources{{Object: namespace}}, resources...), err
 }
 
 // checkGuardsAgainstNamespace compares the guards that the files show with those of the namespace that
-// [withFlagNamespace] has put first.
+// [withFlagNamespace] has added.
 func checkGuardsAgainstNamespace(files manifest.Files, added manifest.Resource) error {
 	return files.CheckGuards(func() (*resource.Namespace, error) { return added.Object.(*resource.Namespace), nil })
 }

@@ -3,6 +3,9 @@
 // It adds four commands, whose files begin with their names: check, dev, init and test. findings.go prints errors and
 // warnings, and projectenv.go reads .env files. upgrade.go lists the behavior changes that check reports for a backup,
 // and storedroutes.go and storedcode.go collect what it needs to know about each route.
+//
+// All other commands, and the prompts for confirmation, are in internal/cli and its subpackages. The tests of modules
+// run in caddymodule/moduletest.
 package command
 
 import (

@@ -27,7 +27,7 @@ func (d *dev) apply(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	results.Warnings = append(results.Warnings, manifest.Unread([]string{d.dir})...)
+	results.Warnings = append(results.Warnings, manifest.Unread([]string{d.dir})...) // warn of files that were not read
 
 	d.screen.mu.Lock()
 	defer d.screen.mu.Unlock()
@@ -99,6 +99,7 @@ func changesToMatchFiles(db *state.DB, files manifest.Files) (changes []change.C
 		changes = append(changes, change.Change{Object: r.Object, Adopt: true})
 	}
 
+	// Required namespaces are those that the files need with safe defaults, but do not list. They are never removed.
 	required := files.Resources.Required()
 	var removals []change.Change
 	if files.Project != "" {
@@ -116,11 +117,11 @@ func changesToMatchFiles(db *state.DB, files manifest.Files) (changes []change.C
 		return nil, nil, err
 	}
 	renameWarnings, err := projectRenameWarnings(db, files.Project, listed)
-	return changes, slices.Concat(keptWarnings, requiredWarnings, renameWarnings).Few(), err
+	return changes, slices.Concat(keptWarnings, requiredWarnings, renameWarnings).Few(), err // Few shortens a long list
 }
 
-// projectRenameWarnings warns about the unlisted members of the projects that the files take resources from. Renaming a
-// project leaves such members behind.
+// projectRenameWarnings warns about the unlisted resources of other projects from which the files take over resources.
+// Renaming a project leaves such resources behind.
 func projectRenameWarnings(db *state.DB, project string, listed map[resource.Key]bool) (found lint.Findings, err error) {
 	var formerProjects []string
 	unlisted := map[string][]resource.Key{}
@@ -147,7 +148,7 @@ func projectRenameWarnings(db *state.DB, project string, listed map[resource.Key
 // reset.
 func removeUnlistedRoutingChanges(db *state.DB, listed map[resource.Key]bool) (changes []change.Change, err error) {
 	err = db.View(func(r *state.Reader) error {
-		for _, kind := range slices.Backward(resource.All) {
+		for _, kind := range slices.Backward(resource.All) { // dependents first
 			if !kind.Routed {
 				continue
 			}
@@ -159,7 +160,7 @@ func removeUnlistedRoutingChanges(db *state.DB, listed map[resource.Key]bool) (c
 					continue
 				}
 				if kind.Scope != resource.Global {
-					changes = append(changes, change.Change{Key: record.Key})
+					changes = append(changes, change.Change{Key: record.Key}) // a deletion
 					continue
 				}
 

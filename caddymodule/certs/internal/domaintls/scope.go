@@ -56,7 +56,8 @@ func ScopeOf(name, problemType, problem string) string {
 		return allNamesScope
 	case strings.Contains(text, "exact set"), strings.Contains(text, "failed authorizations"):
 		return name
-		// The message names this host. If the host is itself the registered domain, that says nothing about the scope.
+		// The message names this host. If the host is itself the registered domain (scopes[1]), that says nothing about
+		// the scope.
 	case scopes[1] != "*."+name && mentions(text, name):
 		return name
 	}

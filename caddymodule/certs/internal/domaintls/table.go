@@ -35,15 +35,15 @@ func (e *entry) listsExactly(name string) bool {
 
 // table is the immutable index that handshakes look names up in.
 type table struct {
-	byPriority []*entry            // all domains in routing order, highest rank first
+	byPriority []*entry            // all domains in routing order
 	hosts      func() *hosts.Index // indexes all patterns; built on first use
 
 	exact         map[string]decision // issuance decisions, by exact name
 	suffixes      map[string]decision // issuance decisions, by the suffix after the *
 	suffixLengths []int               // distinct key lengths in suffixes, longest first
 
-	certsByName   map[string][]*entry // domains by the exact names in their certificates, in rank order
-	certsBySuffix map[string][]*entry // domains by the wildcard suffixes in their certificates, in rank order
+	certsByName   map[string][]*entry // domains by the exact names in their certificates, in routing order
+	certsBySuffix map[string][]*entry // domains by their certificates' wildcard suffixes, in routing order
 
 	defaultCert *tls.Certificate // from the first usable domain with defaultCert, or nil
 }
@@ -51,7 +51,7 @@ type table struct {
 // tables holds the table of the domains without ports, and one for each port.
 type tables struct {
 	*table
-	all    []*entry // highest rank first
+	all    []*entry // all domains in routing order
 	ports  []int    // the keys of byPort, sorted
 	byPort map[int]*table
 }
@@ -67,6 +67,7 @@ func (t *tables) forPort(port int) *table {
 	return newTable(nil)
 }
 
+// newTables sorts the domains into routing order, highest priority first, and builds a table for each port.
 func newTables(entries map[resource.Key]*entry) *tables {
 	all := slices.SortedFunc(maps.Values(entries), func(a, b *entry) int {
 		return cmp.Or(
@@ -78,7 +79,7 @@ func newTables(entries map[resource.Key]*entry) *tables {
 
 	domainsByPort := map[int][]*entry{}
 	for _, e := range all {
-		for _, port := range e.res.Scopes() {
+		for _, port := range e.res.Scopes() { // its ports, or 0 if it has none
 			domainsByPort[port] = append(domainsByPort[port], e)
 		}
 	}
@@ -125,8 +126,8 @@ func newTable(byPriority []*entry) *table {
 	return t
 }
 
-// buildHostIndex builds an index of the host patterns of all domains. A lookup in it yields the matching domain's
-// position in t.ranked.
+// buildHostIndex builds an index of the host patterns of all domains. A lookup in it yields the matching domain's rank,
+// which is its position in t.byPriority.
 func (t *table) buildHostIndex() *hosts.Index {
 	var patterns []hosts.Ranked
 	for rank, e := range t.byPriority {
