@@ -59,32 +59,32 @@ func NewSecret() *Secret {
 // reach a node's port can try passphrases offline, so random bytes are better.
 func ParseSecret(text string) (*Secret, error) {
 	text = strings.TrimSpace(text)
-	digits := strings.TrimRight(text, "=")
+	unpadded := strings.TrimRight(text, "=")
 
-	if isHex(digits) {
-		key, err := hex.DecodeString(digits)
+	if isHex(unpadded) {
+		key, err := hex.DecodeString(unpadded)
 		if err == nil && len(key) >= secretSize {
 			return &Secret{text: text, key: key}, nil
 		}
-		if len(digits) >= 48 {
+		if len(unpadded) >= 48 {
 			return nil, fmt.Errorf(
 				"looks like hexadecimal, which must have at least %d digits, and an even number of them; it has %d",
 				2*secretSize,
-				len(digits),
+				len(unpadded),
 			)
 		}
 	}
 
-	if isBase64(digits) {
-		key, err := decodeBase64(digits)
+	if isBase64(unpadded) {
+		key, err := decodeBase64(unpadded)
 		if err == nil && len(key) >= secretSize {
 			return &Secret{text: text, key: key}, nil
 		}
-		if len(digits) >= 36 {
+		if len(unpadded) >= 36 {
 			return nil, fmt.Errorf(
 				"looks like truncated base64: it must encode at least %d bytes (43 characters), but has %d characters. If it is a passphrase, include spaces",
 				secretSize,
-				len(digits),
+				len(unpadded),
 			)
 		}
 	}
@@ -129,16 +129,16 @@ func (s *Secret) Text() string { return s.text }
 // Derive returns the key for one purpose in one cluster, by HKDF-SHA256. The label names the purpose, such as
 // "dgate/kek/v1". For a passphrase, the first call for a cluster takes about a tenth of a second and 64 MiB.
 func (s *Secret) Derive(cluster, label string) [32]byte {
-	key, err := hkdf.Key(sha256.New, s.root(cluster), []byte(cluster), label, 32)
+	key, err := hkdf.Key(sha256.New, s.inputKey(cluster), []byte(cluster), label, 32)
 	if err != nil { // HKDF fails only for output over 8,160 bytes, or for short key material in FIPS mode
 		key = nil
 	}
 	return [32]byte(key) // panics if key is nil, rather than returning a predictable key
 }
 
-// root returns the HKDF input key: the decoded key, or else the passphrase stretched with Argon2id and salted with the
-// cluster name.
-func (s *Secret) root(cluster string) []byte {
+// inputKey returns the HKDF input key: the decoded key, or else the passphrase stretched with Argon2id and salted with
+// the cluster name.
+func (s *Secret) inputKey(cluster string) []byte {
 	if s.key != nil {
 		return s.key
 	}

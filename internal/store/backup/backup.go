@@ -102,24 +102,24 @@ func (s *Scheduler) update(change func(*Status)) {
 
 // Run makes backups until ctx is done.
 func (s *Scheduler) Run(ctx context.Context) {
-	var current series
-	var applied Options
+	var currentSeries series
+	var appliedOptions Options
 	for {
 		var timer <-chan time.Time
 		if options := s.Status().Options; options.Dir != "" {
-			if files := (series{dir: options.Dir, node: s.source.ID()}); files != current {
-				current = files
+			if files := (series{dir: options.Dir, node: s.source.ID()}); files != currentSeries {
+				currentSeries = files
 				s.loadLastBackup(files)
 			}
-			if options != applied {
-				applied = options
-				if err := current.trim(time.Now(), options.Keep); err != nil {
+			if options != appliedOptions {
+				appliedOptions = options
+				if err := currentSeries.trimToKeep(time.Now(), options.Keep); err != nil {
 					s.logger().Warn("cannot delete surplus backups before the next one is written", zap.Error(err))
 				}
 			}
-			timer = time.After(min(s.backUpIfDue(ctx, current, options), maxPause))
-		} else if applied.Dir != "" {
-			applied = options
+			timer = time.After(min(s.backUpIfDue(ctx, currentSeries, options), maxPause))
+		} else if appliedOptions.Dir != "" {
+			appliedOptions = options
 			s.logger().Info("scheduled backups are turned off", event.StateOf(task))
 		}
 
@@ -173,7 +173,7 @@ func (s *Scheduler) backUpIfDue(ctx context.Context, files series, options Optio
 		return readyPause
 	}
 
-	file, err := files.add(began, func(w io.Writer) error { return s.source.Backup(ctx, w) })
+	file, err := files.writeNew(began, func(w io.Writer) error { return s.source.Backup(ctx, w) })
 	if err == nil {
 		s.logger().
 			Info("wrote a backup", zap.String("file", file.Path), zap.Int64("bytes", file.Size), event.StateOf(task))

@@ -68,8 +68,8 @@ func (s series) newest(now time.Time) (File, error) {
 	return File{}, err
 }
 
-// add writes a backup. It gets its name only after it has been synced and read back.
-func (s series) add(now time.Time, write func(io.Writer) error) (file File, err error) {
+// writeNew writes a backup. It gets its name only after it has been synced and read back.
+func (s series) writeNew(now time.Time, write func(io.Writer) error) (file File, err error) {
 	file.Time = now.UTC().Truncate(time.Second)
 	file.Path = filepath.Join(s.dir, s.prefix()+file.Time.Format(nameLayout))
 	temp := filepath.Join(s.dir, "."+s.prefix()+"incomplete") // one name, so that crashes leave one file at most
@@ -102,9 +102,9 @@ func (s series) prune(last File, keep int) error {
 	return err
 }
 
-// trim is prune without a new backup, so that a lower keep frees a full disk. It deletes nothing unless all the files
-// that remain verify.
-func (s series) trim(now time.Time, keep int) error {
+// trimToKeep is prune without a new backup, so that a lower keep frees a full disk. It deletes nothing unless all the
+// files that remain verify.
+func (s series) trimToKeep(now time.Time, keep int) error {
 	files, _ := s.list(now) // add reports an unusable directory
 	if len(files) <= keep {
 		return nil

@@ -44,7 +44,7 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err erro
 		k.mu.RLock()
 		known := k.decrypted[string(dataKeys[name])] != nil // as after a rotation without a restart
 		k.mu.RUnlock()
-		if _, err := unwrap(dataKeys[name], keks, header.SealID, name); err != nil && !known {
+		if _, err := decryptDataKey(dataKeys[name], keks, header.SealID, name); err != nil && !known {
 			named := users[name]
 			slices.Reverse(named) // secrets before the files of the certificate storage
 			if more := len(named) - maxNamed; more > 0 {

@@ -56,28 +56,28 @@ func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
 		KEK:     w.fingerprint[:],
 		Salt:    kek.salt,
 		Nonce:   nonce,
-		Key:     w.Seal(nil, nonce, key, bind("dgate/datakey/v1", cluster, name)),
+		Key:     w.Seal(nil, nonce, key, joinWithLengths("dgate/datakey/v1", cluster, name)),
 	}
 	return &dataKey{AEAD: aead, key: key, stored: stored}, nil
 }
 
-// wrappedBy reports whether kek or one of its variants decrypts the stored key, and returns the cipher that does.
-func (s wrapped) wrappedBy(kek *KEK) (*wrapper, bool) {
+// encryptedBy reports whether kek or one of its variants decrypts the stored key, and returns the cipher that does.
+func (s wrapped) encryptedBy(kek *KEK) (*wrapper, bool) {
 	w, err := kek.wrapper(s.Salt)
 	if err == nil && w != nil && string(w.fingerprint[:]) == string(s.KEK) {
 		return w, true
 	}
 
 	for _, other := range kek.variants {
-		if w, ok := s.wrappedBy(other); ok {
+		if w, ok := s.encryptedBy(other); ok {
 			return w, true
 		}
 	}
 	return nil, false
 }
 
-// unwrap decrypts a stored key. The error is errLocked if no KEK fits.
-func unwrap(data []byte, keks []*KEK, cluster, name string) (*dataKey, error) {
+// decryptDataKey decrypts a stored key. The error is errLocked if no KEK fits.
+func decryptDataKey(data []byte, keks []*KEK, cluster, name string) (*dataKey, error) {
 	var stored wrapped
 	if err := json.Unmarshal(data, &stored); err != nil || stored.Version < 1 {
 		return nil, errDamaged
@@ -87,7 +87,7 @@ func unwrap(data []byte, keks []*KEK, cluster, name string) (*dataKey, error) {
 	}
 
 	for _, kek := range keks {
-		w, ok := stored.wrappedBy(kek)
+		w, ok := stored.encryptedBy(kek)
 		if !ok {
 			continue
 		}
@@ -95,7 +95,7 @@ func unwrap(data []byte, keks []*KEK, cluster, name string) (*dataKey, error) {
 		if len(stored.Nonce) != w.NonceSize() {
 			return nil, errDamaged
 		}
-		key, err := w.Open(nil, stored.Nonce, stored.Key, bind("dgate/datakey/v1", cluster, name))
+		key, err := w.Open(nil, stored.Nonce, stored.Key, joinWithLengths("dgate/datakey/v1", cluster, name))
 		if err != nil || len(key) != keySize {
 			return nil, errDamaged
 		}
@@ -130,4 +130,4 @@ func nextName(records []state.Record) string {
 	return fmt.Sprintf("%08d", last+1)
 }
 
-func storeKey(name string) resource.Key { return resource.Key{Kind: state.DataKey, Name: name} }
+func dataKeyRecordKey(name string) resource.Key { return resource.Key{Kind: state.DataKey, Name: name} }

@@ -60,13 +60,13 @@ type wrapper struct {
 // and must be able to read what it encrypts. For decryption, the forms with and without them are interchangeable.
 func ParseKEK(key string) (*KEK, error) {
 	key = strings.TrimSpace(key)
-	kek, err := parseOneKEK(key)
+	kek, err := parseLiteralKEK(key)
 	if err != nil {
 		return nil, err
 	}
 
 	word := strings.TrimSuffix(text.Word(key), ",") // as between two keys in a Caddyfile
-	if plain, err := parseOneKEK(word); err == nil && word != key {
+	if plain, err := parseLiteralKEK(word); err == nil && word != key {
 		kek.variants = append(kek.variants, plain)
 	}
 	for _, form := range [...]string{
@@ -85,12 +85,12 @@ func fromPowerShell(word string) string {
 	return "\xff\xfe" + strings.ReplaceAll(word+"\r\n", "", "\x00")[1:]
 }
 
-// parseOneKEK is like [ParseKEK], but takes text literally and adds no variants.
-func parseOneKEK(text string) (*KEK, error) {
+// parseLiteralKEK is like [ParseKEK], but takes text literally and adds no variants.
+func parseLiteralKEK(text string) (*KEK, error) {
 	if key := parseKey(text); key != nil {
 		return &KEK{key: key}, nil
 	}
-	if err := checkNearMiss(text); err != nil {
+	if err := checkMistypedKey(text); err != nil {
 		return nil, err
 	}
 
@@ -102,8 +102,8 @@ func parseOneKEK(text string) (*KEK, error) {
 	return &KEK{passphrase: []byte(text), salt: randomBytes(saltSize)}, nil
 }
 
-// checkNearMiss returns an error if text is not a valid key, but was probably meant to be one.
-func checkNearMiss(text string) error {
+// checkMistypedKey returns an error if text is not a valid key, but was probably meant to be one.
+func checkMistypedKey(text string) error {
 	packed := strings.Join(strings.Fields(text), "")
 	if n := len(packed); n >= 60 && n <= 68 && consistsOf(packed, hexDigits) {
 		return fmt.Errorf("looks like a key as hex, but must have 64 digits and no space between them; it has %d", n)

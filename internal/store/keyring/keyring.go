@@ -90,7 +90,7 @@ func (k *Keyring) open(db *state.DB, key resource.Key, field, text string) (stri
 		return "", errDamaged
 	}
 
-	rec, ok, err := db.Get(storeKey(s.dataKey))
+	rec, ok, err := db.Get(dataKeyRecordKey(s.dataKey))
 	if err != nil {
 		return "", err
 	}
@@ -98,7 +98,7 @@ func (k *Keyring) open(db *state.DB, key resource.Key, field, text string) (stri
 		return "", errDamaged
 	}
 
-	dk, err := k.unwrap(db, rec)
+	dk, err := k.decryptCached(db, rec)
 	if err != nil {
 		return "", err
 	}
@@ -110,8 +110,8 @@ func (k *Keyring) open(db *state.DB, key resource.Key, field, text string) (stri
 	return string(plain), nil
 }
 
-// unwrap decrypts a stored data key, and caches the result.
-func (k *Keyring) unwrap(db *state.DB, rec state.Record) (*dataKey, error) {
+// decryptCached decrypts a stored data key, and caches the result.
+func (k *Keyring) decryptCached(db *state.DB, rec state.Record) (*dataKey, error) {
 	k.mu.RLock()
 	dk := k.decrypted[string(rec.Data)]
 	k.mu.RUnlock()
@@ -123,14 +123,14 @@ func (k *Keyring) unwrap(db *state.DB, rec state.Record) (*dataKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	if dk, err = unwrap(rec.Data, keks, db.SealID(), rec.Key.Name); err != nil {
+	if dk, err = decryptDataKey(rec.Data, keks, db.SealID(), rec.Key.Name); err != nil {
 		if Locked(err) && len(keks) == 0 && k.source.File != "" {
 			err = fmt.Errorf("%w (%s does not exist)", err, k.source.File)
 		}
 		return nil, err
 	}
 
-	k.remember(rec.Data, dk)
+	k.cacheDataKey(rec.Data, dk)
 	return dk, nil
 }
 
@@ -144,18 +144,18 @@ func (k *Keyring) Learn(keks []*KEK) error {
 
 	records, err := listDataKeys(db)
 	for _, rec := range records {
-		if _, err := k.unwrap(db, rec); err == nil {
+		if _, err := k.decryptCached(db, rec); err == nil {
 			continue
 		}
-		if dk, err := unwrap(rec.Data, keks, db.SealID(), rec.Key.Name); err == nil {
-			k.remember(rec.Data, dk)
+		if dk, err := decryptDataKey(rec.Data, keks, db.SealID(), rec.Key.Name); err == nil {
+			k.cacheDataKey(rec.Data, dk)
 			k.needsRetry.Store(true)
 		}
 	}
 	return err
 }
 
-func (k *Keyring) remember(data []byte, dk *dataKey) {
+func (k *Keyring) cacheDataKey(data []byte, dk *dataKey) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.decrypted[string(data)] = dk
@@ -181,7 +181,7 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 		var unwrapErr error
 		var locked []string
 		for _, rec := range slices.Backward(records) {
-			dk, err := k.unwrap(db, rec)
+			dk, err := k.decryptCached(db, rec)
 			if err == nil && time.Since(rec.CreatedAt) < maxDataKeyAge {
 				return rec.Key.Name, dk, nil
 			}
@@ -210,7 +210,7 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 // checkUnused returns an error if any stored value is encrypted with one of the locked data keys. A node that cannot
 // read any data key may create its own only if none is.
 func checkUnused(db *state.DB, locked []string, unwrapErr error) error {
-	inUse, err := findUsers(db)
+	inUse, err := findKeyUsers(db)
 	if err != nil {
 		return err
 	}
@@ -242,11 +242,11 @@ func (k *Keyring) createDataKey(ctx context.Context, db *state.DB, name string) 
 	if err != nil {
 		return err
 	}
-	return k.put(ctx, db, name, randomBytes(keySize), nil, keks[0], state.Condition{Mode: state.Absent})
+	return k.storeDataKey(ctx, db, name, randomBytes(keySize), nil, keks[0], state.Condition{Mode: state.Absent})
 }
 
-// put encrypts a data key with kek and stores it. before is its current stored form, or nil for a new key.
-func (k *Keyring) put(
+// storeDataKey encrypts a data key with kek and stores it. before is its current stored form, or nil for a new key.
+func (k *Keyring) storeDataKey(
 	ctx context.Context, db *state.DB, name string, key, before []byte, kek *KEK, cond state.Condition,
 ) error {
 	dk, err := newDataKey(key, kek, db.SealID(), name)
@@ -262,9 +262,9 @@ func (k *Keyring) put(
 		return err
 	}
 
-	outcome, err := k.store.Propose(ctx, state.Op{Key: storeKey(name), Data: data, If: cond})
+	outcome, err := k.store.Propose(ctx, state.Op{Key: dataKeyRecordKey(name), Data: data, If: cond})
 	if err = cmp.Or(err, outcome.Err); err == nil {
-		k.remember(data, dk)
+		k.cacheDataKey(data, dk)
 	}
 	return err
 }
@@ -309,7 +309,7 @@ func (k *Keyring) unlockAll(
 
 // usesOlderKEK reports whether a data key is encrypted with a KEK other than the first.
 func (k *Keyring) usesOlderKEK(dk *dataKey, keks []*KEK) bool {
-	_, ok := dk.stored.wrappedBy(keks[0])
+	_, ok := dk.stored.encryptedBy(keks[0])
 	return !ok
 }
 
@@ -318,9 +318,9 @@ func (k *Keyring) usesOlderKEK(dk *dataKey, keks []*KEK) bool {
 func (k *Keyring) unlock(
 	ctx context.Context, db *state.DB, rec state.Record, needsRewrap func(*dataKey, []*KEK) bool,
 ) (renewed bool, err error) {
-	dk, err := k.unwrap(db, rec)
+	dk, err := k.decryptCached(db, rec)
 	if err != nil {
-		used, usersErr := k.cachedUsers(db)
+		used, usersErr := k.cachedKeyUsers(db)
 		if _, ok := used[rec.Key.Name]; !ok {
 			return false, usersErr
 		}
@@ -338,7 +338,7 @@ func (k *Keyring) unlock(
 		return false, nil
 	}
 
-	err = k.put(ctx, db, rec.Key.Name, dk.key, rec.Data, keks[0], state.Condition{
+	err = k.storeDataKey(ctx, db, rec.Key.Name, dk.key, rec.Data, keks[0], state.Condition{
 		Mode: state.AtVersion, Version: rec.Version,
 	})
 	if err != nil && resource.CodeOf(err) == resource.PreconditionFailed { // another node has re-encrypted it first

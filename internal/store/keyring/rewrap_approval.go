@@ -23,7 +23,7 @@ func (k *Keyring) LockedOutBy(r Rewrap) (bool, error) {
 		return false, err
 	}
 
-	_, beforeErr := unwrap(r.Before, keks, db.SealID(), r.Name)
-	_, afterErr := unwrap(r.After, keks, db.SealID(), r.Name)
+	_, beforeErr := decryptDataKey(r.Before, keks, db.SealID(), r.Name)
+	_, afterErr := decryptDataKey(r.After, keks, db.SealID(), r.Name)
 	return beforeErr == nil && afterErr != nil, nil
 }

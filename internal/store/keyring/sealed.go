@@ -58,11 +58,11 @@ func parseSealed(text string) (sealed, bool) {
 
 // valueAAD returns the associated data that binds an encrypted value to its field, so that it decrypts nowhere else.
 func valueAAD(cluster string, key resource.Key, field string) []byte {
-	return bind("dgate/value/v1", cluster, key.Kind, key.Namespace, key.Name, field)
+	return joinWithLengths("dgate/value/v1", cluster, key.Kind, key.Namespace, key.Name, field)
 }
 
-// bind joins parts with length prefixes, so that different lists never give the same bytes.
-func bind(parts ...string) []byte {
+// joinWithLengths joins parts with length prefixes, so that different lists never give the same bytes.
+func joinWithLengths(parts ...string) []byte {
 	var b []byte
 	for _, p := range parts {
 		b = binary.AppendUvarint(b, uint64(len(p)))

@@ -48,7 +48,7 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 		case k.needsRetry.Load(), resync:
 			renewed, err = k.Unlock(ctx)
 		case waitErr == nil:
-			renewed, err = k.adopt(ctx, db)
+			renewed, err = k.rewrapKeyFileKeys(ctx, db)
 		default:
 			continue // nothing to do
 		}
@@ -87,8 +87,8 @@ func touchesDataKey(c state.Change) bool {
 	return slices.ContainsFunc(c.Keys, func(key resource.Key) bool { return key.Kind == state.DataKey })
 }
 
-// adopt decrypts all data keys, and re-encrypts those that only this node's key file can decrypt.
-func (k *Keyring) adopt(ctx context.Context, db *state.DB) (renewed int, err error) {
+// rewrapKeyFileKeys decrypts all data keys, and re-encrypts those that only this node's key file can decrypt.
+func (k *Keyring) rewrapKeyFileKeys(ctx context.Context, db *state.DB) (renewed int, err error) {
 	records, err := listDataKeys(db)
 	if err != nil {
 		return 0, err
@@ -106,7 +106,7 @@ func (k *Keyring) usesOnlyKeyFile(dk *dataKey, keks []*KEK) bool {
 		return false
 	}
 	for _, kek := range keks[:len(keks)-1] { // the key file's KEK is the last one
-		if _, ok := dk.stored.wrappedBy(kek); ok {
+		if _, ok := dk.stored.encryptedBy(kek); ok {
 			return false
 		}
 	}
@@ -115,7 +115,7 @@ func (k *Keyring) usesOnlyKeyFile(dk *dataKey, keks []*KEK) bool {
 	if err != nil {
 		return false
 	}
-	_, ok := dk.stored.wrappedBy(&KEK{key: fileKey})
+	_, ok := dk.stored.encryptedBy(&KEK{key: fileKey})
 	return ok
 }
 
@@ -133,12 +133,12 @@ func (k *Keyring) Locked() string {
 
 	var problems []error
 	for _, rec := range records {
-		_, err := k.unwrap(db, rec)
+		_, err := k.decryptCached(db, rec)
 		if err == nil {
 			continue
 		}
 
-		used, usersErr := k.cachedUsers(db)
+		used, usersErr := k.cachedKeyUsers(db)
 		if user, ok := used[rec.Key.Name]; ok {
 			problems = append(problems, unreadableError(user, err))
 		} else if usersErr != nil {
@@ -155,15 +155,15 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-// usersAt is the result of [findUsers] at one index of the state.
+// usersAt is the result of [findKeyUsers] at one index of the state.
 type usersAt struct {
 	db    *state.DB
 	index uint64
 	found map[string]resource.Key
 }
 
-// cachedUsers is like [findUsers], but reuses the result until the state changes. Callers must not modify it.
-func (k *Keyring) cachedUsers(db *state.DB) (map[string]resource.Key, error) {
+// cachedKeyUsers is like [findKeyUsers], but reuses the result until the state changes. Callers must not modify it.
+func (k *Keyring) cachedKeyUsers(db *state.DB) (map[string]resource.Key, error) {
 	index := db.Changelog().LatestIndex // read first, so that the result is never older than index
 	k.mu.RLock()
 	last := k.usersCache
@@ -172,7 +172,7 @@ func (k *Keyring) cachedUsers(db *state.DB) (map[string]resource.Key, error) {
 		return last.found, nil
 	}
 
-	found, err := findUsers(db)
+	found, err := findKeyUsers(db)
 	if err != nil {
 		return nil, err
 	}
@@ -183,9 +183,9 @@ func (k *Keyring) cachedUsers(db *state.DB) (map[string]resource.Key, error) {
 	return found, nil
 }
 
-// findUsers maps the name of each data key that is in use to one resource, or one file of the certificate storage, that
-// it encrypts. It reads every record that can have an encrypted value.
-func findUsers(db *state.DB) (map[string]resource.Key, error) {
+// findKeyUsers maps the name of each data key that is in use to one resource, or one file of the certificate storage,
+// that it encrypts. It reads every record that can have an encrypted value.
+func findKeyUsers(db *state.DB) (map[string]resource.Key, error) {
 	found := map[string]resource.Key{}
 	var kinds []string
 	for _, kind := range resource.All {
