@@ -39,7 +39,7 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err erro
 		return nil, err
 	}
 
-	keks, keysErr := k.source.keys(false)
+	keks, keysErr := k.source.keys(existingKeysOnly)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		k.mu.RLock()
 		known := k.decrypted[string(dataKeys[name])] != nil // as after a rotation without a restart

@@ -190,7 +190,7 @@ func newWrapper(root []byte) (*wrapper, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wrapper{aead, [8]byte(fingerprint)}, nil
+	return &wrapper{AEAD: aead, fingerprint: [8]byte(fingerprint)}, nil
 }
 
 func randomBytes(n int) []byte {

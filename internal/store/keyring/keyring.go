@@ -119,7 +119,7 @@ func (k *Keyring) decryptCached(db *state.DB, rec state.Record) (*dataKey, error
 		return dk, nil
 	}
 
-	keks, err := k.source.keys(false)
+	keks, err := k.source.keys(existingKeysOnly)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +237,7 @@ func unreadableError(user resource.Key, unwrapErr error) error {
 // createDataKey generates and stores a data key. It fails with the code precondition_failed if the name is taken.
 func (k *Keyring) createDataKey(ctx context.Context, db *state.DB, name string) error {
 	k.keyFileMu.Lock()
-	keks, err := k.source.keys(true)
+	keks, err := k.source.keys(generateKeyFile)
 	k.keyFileMu.Unlock()
 	if err != nil {
 		return err
@@ -328,7 +328,7 @@ func (k *Keyring) unlock(
 	}
 
 	k.keyFileMu.Lock()
-	keks, err := k.source.keys(true) // the key may be in memory only, after a change of the configuration
+	keks, err := k.source.keys(generateKeyFile) // after a change of the configuration, the key may be in memory only
 	k.keyFileMu.Unlock()
 	if err != nil {
 		return false, err

@@ -18,7 +18,7 @@ func (k *Keyring) LockedOutBy(r Rewrap) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	keks, err := k.source.keys(false)
+	keks, err := k.source.keys(existingKeysOnly)
 	if err != nil {
 		return false, err
 	}

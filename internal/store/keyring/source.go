@@ -25,8 +25,14 @@ type Source struct {
 	File string
 }
 
-// keys lists the KEKs, beginning with the one that encrypts. If generate is true, the list is never empty: the key file
-// is created if necessary.
+// The values of the argument of [Source.keys].
+const (
+	existingKeysOnly = false
+	generateKeyFile  = true
+)
+
+// keys lists the key-encryption keys (KEKs), beginning with the one that encrypts. If generate is true, the list is
+// never empty: the key file is created if necessary.
 func (s Source) keys(generate bool) ([]*KEK, error) {
 	var keks []*KEK
 	if s.Keys != nil {
