@@ -66,7 +66,7 @@ func ParseSecret(text string) (*Secret, error) {
 		if err == nil && len(key) >= secretSize {
 			return &Secret{text: text, key: key}, nil
 		}
-		if len(unpadded) >= 48 {
+		if len(unpadded) >= 48 { // too long to be an accident, so probably a damaged key
 			return nil, fmt.Errorf(
 				"looks like hexadecimal, which must have at least %d digits, and an even number of them; it has %d",
 				2*secretSize,
@@ -80,7 +80,7 @@ func ParseSecret(text string) (*Secret, error) {
 		if err == nil && len(key) >= secretSize {
 			return &Secret{text: text, key: key}, nil
 		}
-		if len(unpadded) >= 36 {
+		if len(unpadded) >= 36 { // likewise
 			return nil, fmt.Errorf(
 				"looks like truncated base64: it must encode at least %d bytes (43 characters), but has %d characters. If it is a passphrase, include spaces",
 				secretSize,

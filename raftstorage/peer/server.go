@@ -56,6 +56,7 @@ type server struct {
 	serving sync.WaitGroup // counts open connections and running requests
 }
 
+// newServer starts the HTTP/2 server that serves p's RPC connections.
 func newServer(p *Port) *server {
 	s := &server{port: p, listener: newChanListener(p.Addr())}
 	s.http = &http.Server{
@@ -101,7 +102,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Unlock()
 	defer s.serving.Done()
 
-	if id := From(r.Context()); id.ServerID == "" {
+	if id := From(r.Context()); id.ServerID == "" { // the certificate names no server
 		id.ServerID = r.Header.Get(ServerIDHeader)
 		r = r.WithContext(context.WithValue(r.Context(), identityKey{}, id))
 	}

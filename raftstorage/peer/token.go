@@ -28,7 +28,7 @@ func ParseToken(text string) (Token, error) {
 	text = strings.TrimSpace(text)
 	prefix, rest, _ := strings.Cut(text, ":")
 	if prefix != tokenPrefix {
-		if strings.HasPrefix(prefix, "dgate") && len(prefix) < 10 {
+		if strings.HasPrefix(prefix, "dgate") && len(prefix) < 10 { // a token of another format version
 			return Token{}, fmt.Errorf("token: its format is %q, this version of DGate reads %q", prefix, tokenPrefix)
 		}
 		return Token{}, fmt.Errorf("token: must begin with %q; `dgate-cli cluster token` prints one", tokenPrefix+":")

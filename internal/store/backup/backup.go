@@ -100,14 +100,14 @@ func (s *Scheduler) update(change func(*Status)) {
 	change(&s.status)
 }
 
-// Run makes backups until ctx is done.
+// Run makes backups until ctx is done. It follows changes of the options, and is idle while no directory is set.
 func (s *Scheduler) Run(ctx context.Context) {
 	var currentSeries series
 	var appliedOptions Options
 	for {
 		var timer <-chan time.Time
 		if options := s.Status().Options; options.Dir != "" {
-			if files := (series{dir: options.Dir, node: s.source.ID()}); files != currentSeries {
+			if files := (series{dir: options.Dir, node: s.source.ID()}); files != currentSeries { // a new directory or node ID
 				currentSeries = files
 				s.loadLastBackup(files)
 			}
@@ -163,7 +163,8 @@ func (s *Scheduler) sourceReady(ctx context.Context) bool {
 	return err == nil
 }
 
-// backUpIfDue makes a backup if one is due, and returns how long to wait.
+// backUpIfDue makes a backup if one is due, deletes the surplus ones, and returns how long to wait. A failure is logged
+// and recorded in the status.
 func (s *Scheduler) backUpIfDue(ctx context.Context, files series, options Options) time.Duration {
 	began := time.Now()
 	if age := began.Sub(s.Status().Last.Time); age >= 0 && age < options.Interval {

@@ -102,10 +102,10 @@ func (s series) prune(last File, keep int) error {
 	return err
 }
 
-// trimToKeep is prune without a new backup, so that a lower keep frees a full disk. It deletes nothing unless all the
-// files that remain verify.
+// trimToKeep is like prune, but runs without a new backup, so that lowering the option keep frees a full disk. It
+// deletes nothing unless all the files that remain verify.
 func (s series) trimToKeep(now time.Time, keep int) error {
-	files, _ := s.list(now) // add reports an unusable directory
+	files, _ := s.list(now) // writeNew reports an unusable directory
 	if len(files) <= keep {
 		return nil
 	}

@@ -17,7 +17,7 @@ import (
 // maxDataKeyAge is the age of a data key after which new values are encrypted with a new one.
 const maxDataKeyAge = 365 * 24 * time.Hour
 
-// wrapped is a data key as it is stored.
+// wrapped is a data key as it is stored: encrypted (wrapped) with a key-encryption key (KEK).
 type wrapped struct {
 	// Version identifies the format: the fields, the ciphers and the cost of deriving a key from a passphrase.
 	Version int `json:"version"`

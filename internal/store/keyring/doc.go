@@ -9,4 +9,13 @@
 // The package does not decide which fields are secret, logs nothing, deletes nothing, and talks
 // to no key service. It does not notice when a record is replaced with an older one of the same
 // resource, and Go gives it no way to wipe keys from memory.
+//
+// # Source files
+//
+//   - keyring.go: encrypting and decrypting values, and creating and re-encrypting data keys
+//   - kek.go, source.go: reading the option encryption_key, and generating the key file if it is not set
+//   - datakey.go, sealed.go: the stored forms of data keys and of values
+//   - watch.go: following key changes in the background, and reporting secrets that cannot be read
+//   - rewrap_approval.go: postponing a rotation until all nodes have the new key
+//   - backup.go: warning of secrets in a backup that this node cannot decrypt
 package keyring

@@ -23,7 +23,8 @@ type Store interface {
 	DB() *state.DB
 }
 
-// Keyring encrypts and decrypts values. Its methods may be called from several goroutines.
+// Keyring encrypts and decrypts values. Values are encrypted with data keys, which are stored encrypted with a
+// key-encryption key (KEK). Its methods may be called from several goroutines.
 type Keyring struct {
 	// Approve, if set before first use, is called before a data key is re-encrypted with another KEK. An error
 	// postpones the change.
@@ -83,7 +84,8 @@ func (k *Keyring) Open(key resource.Key, field, text string) (string, error) {
 	return plain, nil
 }
 
-// open does the work of [Keyring.Open], and returns the bare cause as its error.
+// open decrypts a value with the data key that the value names. Unlike [Keyring.Open], it returns the bare cause as its
+// error.
 func (k *Keyring) open(db *state.DB, key resource.Key, field, text string) (string, error) {
 	s, ok := parseSealed(text)
 	if !ok {
@@ -193,6 +195,8 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 			locked = append(locked, rec.Key.Name)
 		}
 
+		// A new key would hide that this node lacks the cluster's KEK, so create one only if the locked keys are
+		// unused.
 		if len(locked) > 0 {
 			if err := checkUnused(db, locked, unwrapErr); err != nil {
 				return "", nil, err
@@ -287,7 +291,8 @@ func (k *Keyring) Unlock(ctx context.Context) (renewed int, err error) {
 	return renewed, err
 }
 
-// unlockAll calls unlock for each data key. needsRetry reports a failure that a retry may fix.
+// unlockAll calls unlock for each data key. renewed counts those that were re-encrypted. needsRetry reports a failure
+// that a retry may fix.
 func (k *Keyring) unlockAll(
 	ctx context.Context, db *state.DB, records []state.Record, needsRewrap func(*dataKey, []*KEK) bool,
 ) (renewed int, needsRetry bool, err error) {

@@ -45,12 +45,12 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 		var renewed int
 		var err error
 		switch {
-		case k.needsRetry.Load(), resync:
+		case k.needsRetry.Load(), resync: // resync: the whole state was replaced
 			renewed, err = k.Unlock(ctx)
-		case waitErr == nil:
+		case waitErr == nil: // a data key has changed
 			renewed, err = k.rewrapKeyFileKeys(ctx, db)
 		default:
-			continue // nothing to do
+			continue // the wait has timed out, and there is nothing to retry
 		}
 
 		pause = pollInterval
@@ -119,8 +119,8 @@ func (k *Keyring) usesOnlyKeyFile(dk *dataKey, keks []*KEK) bool {
 	return ok
 }
 
-// Locked says which stored resources cannot be read because a KEK is missing, and what to do, or returns "". It is
-// meant for status pages, and is fast as long as nothing is locked.
+// Locked says which stored resources cannot be read because a key-encryption key (KEK) is missing, and what to do, or
+// returns "". It is meant for status pages, and is fast as long as nothing is locked.
 func (k *Keyring) Locked() string {
 	db, err := k.db()
 	if err != nil {
