@@ -33,7 +33,7 @@ var checks = []func(*checker){
 	(*checker).missingServiceWarnings,
 	(*checker).instanceWarnings,
 	(*checker).affinityWarnings,
-	(*checker).draftChanges,
+	(*checker).prepareDrafts,
 	(*checker).checkDenials, // needs the programs
 	(*checker).checkResponders,
 	(*checker).checkLoginHooks,

@@ -66,7 +66,7 @@ func explainNearRoutes(
 		wonByHost := winner != nil && winner.Host != router.AnyHost
 		switch {
 		case pathAndMethodMatch && near.otherHosts && !wonByHost:
-			why = "its hosts are " + abbreviate(near.route.Resource.Hosts)
+			why = "its hosts are " + joinAbbreviated(near.route.Resource.Hosts)
 		case near.otherHosts:
 			continue
 		case condition != "":

@@ -55,7 +55,7 @@ const (
 //
 // Comparing patterns can be very slow, so all searches share a budget. If that runs out and the table has guards, the
 // change gets the warning exposure-unchecked. Separate passes cover rewritten paths (checkRewrites), route conditions
-// on the client (checkCondition) and running canaries (canaryWarnings).
+// on the client (checkClientCondition) and running canaries (canaryWarnings).
 //
 // For example, the route admin has GET /admin/* and key-auth, and a change adds the route stats with GET /admin/stats
 // and no steps. The patterns overlap, stats lacks key-auth, and the routers confirm that GET /admin/stats moves:
@@ -64,12 +64,12 @@ const (
 //
 // There would be no such warning if stats were public, or if its pattern were /*, over which /admin/* takes precedence.
 type exposure struct {
-	before   *gateway.Table
-	after    map[string]*draft // by namespace
-	programs programs
-	budget   overlap.Budget
-	funded   map[*router.Route]bool // routes whose patterns have been added to the budget
-	openings []opening
+	before       *gateway.Table
+	draftsByName map[string]*namespaceDraft // by namespace
+	programs     programs
+	budget       overlap.Budget
+	funded       map[*router.Route]bool // routes whose patterns have been added to the budget
+	openings     []opening
 
 	// unattended is set if nobody reviews the change. The field public then does not acknowledge that a route loses its
 	// own guards, because a single pasted line could both remove the guards and set public.
@@ -93,34 +93,34 @@ type opening struct {
 
 func newExposure(before *gateway.Table, programs programs) *exposure {
 	return &exposure{
-		before:     before,
-		after:      map[string]*draft{},
-		programs:   programs,
-		budget:     baseBudget,
-		funded:     map[*router.Route]bool{},
-		traitCache: traitCache{},
-		loosened:   map[[2]router.Guard][]string{},
+		before:       before,
+		draftsByName: map[string]*namespaceDraft{},
+		programs:     programs,
+		budget:       baseBudget,
+		funded:       map[*router.Route]bool{},
+		traitCache:   traitCache{},
+		loosened:     map[[2]router.Guard][]string{},
 	}
 }
 
-// draftChanges prepares the namespaces as the changes leave them, for the checks that follow.
-func (c *checker) draftChanges() {
+// prepareDrafts prepares the namespaces as the changes leave them, for the checks that follow.
+func (c *checker) prepareDrafts() {
 	c.exposure = newExposure(c.table, c.routePrograms())
 	c.exposure.unattended = change.IsUnattended(c.ctx)
-	c.exposure.readChanges(c.changes, c.routes)
+	c.exposure.addChanges(c.changes, c.routes)
 
 	for _, holder := range c.sharedHolders {
 		isChanged := func(ref resource.Reference) bool { return c.changed[ref.Target] }
 		if slices.ContainsFunc(resource.ModuleUses(holder), isChanged) {
-			c.exposure.readModuleChange(holder)
+			c.exposure.addModuleChange(holder)
 		}
 	}
 }
 
-// drafts returns the namespaces that change and are not deleted, by name.
-func (e *exposure) drafts() (all []*draft) {
-	for _, name := range slices.Sorted(maps.Keys(e.after)) {
-		if d := e.after[name]; d.res != nil {
+// changedDrafts returns the namespaces that change and are not deleted, by name.
+func (e *exposure) changedDrafts() (all []*namespaceDraft) {
+	for _, name := range slices.Sorted(maps.Keys(e.draftsByName)) {
+		if d := e.draftsByName[name]; d.after != nil {
 			all = append(all, d)
 		}
 	}
@@ -136,41 +136,41 @@ func (c *checker) exposureWarnings() {
 	e := c.exposure
 	var lostStrictPaths []string    // the namespaces and hosts to which strictPaths no longer applies
 	var warningSubject resource.Key // set only if lostStrictPaths is a single namespace
-	for _, d := range e.drafts() {
-		e.compareNamespace(d)
+	for _, d := range e.changedDrafts() {
+		e.findOpeningsIn(d)
 		if near := d.neighborhood(); near != nil {
 			c.bypassWarning(d, near)
 			c.subtreeWarnings(d, near)
 		}
 
-		if d.base != nil && losesStrictPaths(d.base, d) {
-			lostStrictPaths = append(lostStrictPaths, "namespace "+d.res.Name)
-			warningSubject = d.res.Key()
+		if d.before != nil && losesStrictPaths(d.before, d) {
+			lostStrictPaths = append(lostStrictPaths, "namespace "+d.after.Name)
+			warningSubject = d.after.Key()
 		}
-		if d.base != nil && len(d.gainLiteralPaths) > 0 && guardsDependOnPath(d.base) {
+		if d.before != nil && len(d.gainLiteralPaths) > 0 && guardsDependOnPath(d.before) {
 			var service resource.Key
 			if len(d.gainLiteralPaths) == 1 {
-				service = resource.Key{Kind: "service", Namespace: d.res.Name, Name: d.gainLiteralPaths[0]}
+				service = resource.Key{Kind: "service", Namespace: d.after.Name, Name: d.gainLiteralPaths[0]}
 			}
 			c.warn(lint.GuardBypass.At(
 				service,
 				"literalPaths",
 				"service %s: with literalPaths, a path such as //a or /a%%2Fb bypasses the guards of other paths, unless the upstream takes it literally",
-				abbreviate(d.gainLiteralPaths),
+				joinAbbreviated(d.gainLiteralPaths),
 			))
 		}
 
-		if d.base != nil && d.base.Resource.StrictGuards && !d.res.StrictGuards {
-			c.warn(lint.StrictGuardsTurnedOff.At(d.res.Key(), "strictGuards",
+		if d.before != nil && d.before.Resource.StrictGuards && !d.after.StrictGuards {
+			c.warn(lint.StrictGuardsTurnedOff.At(d.after.Key(), "strictGuards",
 				"namespace %s: strictGuards is turned off, so steps can respond before guards, "+
-					"and clients can send the identity headers of other services", d.res.Name))
+					"and clients can send the identity headers of other services", d.after.Name))
 		}
-		if d.base != nil && d.base.Resource.DenyByDefault && !d.res.DenyByDefault {
+		if d.before != nil && d.before.Resource.DenyByDefault && !d.after.DenyByDefault {
 			c.warn(lint.DenyTurnedOff.At(
-				d.res.Key(),
+				d.after.Key(),
 				"denyByDefault",
 				"namespace %s: denyByDefault is turned off, so routes without a guard are served even if they are not public",
-				d.res.Name,
+				d.after.Name,
 			))
 		}
 	}
@@ -182,11 +182,11 @@ func (c *checker) exposureWarnings() {
 	namespacesLosingStrictPaths := len(lostStrictPaths)
 	for _, move := range e.hostMoves(c.changes, !c.options.NoDefault) {
 		from := c.table.Namespaces[move.from]
-		to := e.draft(move.to)
-		if from == nil || to.res == nil || !e.budget.Spend(len(from.Routes)) {
+		to := e.draftOf(move.to)
+		if from == nil || to.after == nil || !e.budget.Spend(len(from.Routes)) {
 			continue
 		}
-		e.compareHost(move, from, to)
+		e.findOpeningsOfMove(move, from, to)
 		if losesStrictPaths(from, to) && len(to.allRoutes()) > 0 { // without routes, every spelling gets 404
 			lostStrictPaths = append(lostStrictPaths, "host "+move.examples[0].host)
 		}
@@ -202,7 +202,7 @@ func (c *checker) exposureWarnings() {
 		))
 	}
 
-	c.warn(e.describe()...)
+	c.warn(e.openingWarnings()...)
 
 	if len(lostStrictPaths) > 1 || namespacesLosingStrictPaths == 0 {
 		warningSubject = resource.Key{}
@@ -212,7 +212,7 @@ func (c *checker) exposureWarnings() {
 			warningSubject,
 			"strictPaths",
 			"%s: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard",
-			abbreviate(lostStrictPaths),
+			joinAbbreviated(lostStrictPaths),
 		))
 	}
 
@@ -234,22 +234,22 @@ func hasGuards(t *gateway.Table) bool {
 	return false
 }
 
-// compareNamespace finds the openings within a namespace.
-func (e *exposure) compareNamespace(d *draft) {
+// findOpeningsIn finds the openings within a namespace.
+func (e *exposure) findOpeningsIn(d *namespaceDraft) {
 	e.checkRewrites(d)
-	if d.base == nil {
+	if d.before == nil {
 		return
 	}
 
 	var removed, added []*router.Route
-	for _, name := range d.affected() {
-		from := d.stored(name)
-		to := d.route(name)
-		e.checkCondition(from, to)
+	for _, name := range d.affectedRouteNames() {
+		from := d.routeBefore(name)
+		to := d.routeAfter(name)
+		e.checkClientCondition(from, to)
 		if from != nil && to != nil && router.SameRequests(from.Resource, to.Resource) {
-			how := handover{acknowledged: d.publishes(to) && !e.unattended}
+			how := handover{acknowledged: d.makesPublic(to) && !e.unattended}
 			if lost := e.compareGuards(from, to, how); lost.reasons != nil {
-				e.openRoute(lost, to)
+				e.recordRouteOpening(lost, to)
 			}
 			continue
 		}
@@ -263,18 +263,18 @@ func (e *exposure) compareNamespace(d *draft) {
 	}
 
 	if removed != nil || added != nil {
-		takeovers := e.newTakeovers(d.base, removed, added)
+		takeovers := e.newTakeovers(d.before, removed, added)
 		takeovers.pairWithUnmoved(d, slices.Concat(removed, added))
 		takeovers.confirm(func(host router.HostKey) []router.HostKey { return []router.HostKey{host} })
 	}
 }
 
-// openRoute records an opening of all requests of a route.
-func (e *exposure) openRoute(lost loss, route *router.Route) {
-	paths := func() string { return abbreviate(route.Resource.Paths) }
+// recordRouteOpening records an opening of all requests of a route.
+func (e *exposure) recordRouteOpening(lost loss, route *router.Route) {
+	paths := func() string { return joinAbbreviated(route.Resource.Paths) }
 	e.openings = append(e.openings, opening{
 		loss:    lost,
-		host:    abbreviate(route.Resource.Hosts),
+		host:    joinAbbreviated(route.Resource.Hosts),
 		from:    route,
 		to:      route,
 		methods: route.Resource.Methods,
@@ -287,9 +287,9 @@ func readsClient(p *router.Route) bool {
 	return when.Reads(p.Resource.When).May(policyinfo.Client | policyinfo.User)
 }
 
-// checkCondition records an opening if a route has selected its clients with a condition, such as one on client_ip, and
-// that condition changes. from and to may be nil.
-func (e *exposure) checkCondition(from, to *router.Route) {
+// checkClientCondition records an opening if a route has selected its clients with a condition, such as one on
+// client_ip, and that condition changes. from and to may be nil.
+func (e *exposure) checkClientCondition(from, to *router.Route) {
 	if from == nil || to == nil {
 		return
 	}
@@ -308,12 +308,12 @@ func (e *exposure) checkCondition(from, to *router.Route) {
 
 		var lost loss
 		lost.add(rule, "when", "may admit more clients: "+phrase, false)
-		e.openRoute(lost, to)
+		e.recordRouteOpening(lost, to)
 	}
 }
 
-// compareHost finds the openings of the hosts that move to another namespace.
-func (e *exposure) compareHost(move *hostMove, from *gateway.Namespace, to *draft) {
+// findOpeningsOfMove finds the openings of the hosts that move to another namespace.
+func (e *exposure) findOpeningsOfMove(move *hostMove, from *gateway.Namespace, to *namespaceDraft) {
 	added := to.allRoutes()
 	if len(added) == 0 {
 		return
@@ -332,13 +332,13 @@ func (e *exposure) compareHost(move *hostMove, from *gateway.Namespace, to *draf
 	}
 
 	e.newTakeovers(from, guarded, added).confirm(func(host router.HostKey) []router.HostKey {
-		return move.within(host, &e.budget)
+		return move.movedHostsMatching(host, &e.budget)
 	})
 }
 
 // losesStrictPaths reports whether strictPaths ends where the guards of a request can depend on its path.
-func losesStrictPaths(before *gateway.Namespace, after *draft) bool {
-	return before.Resource.StrictPaths && !after.res.StrictPaths && guardsDependOnPath(before)
+func losesStrictPaths(before *gateway.Namespace, after *namespaceDraft) bool {
+	return before.Resource.StrictPaths && !after.after.StrictPaths && guardsDependOnPath(before)
 }
 
 // guardsDependOnPath reports whether the routes of a namespace differ in their guards, or a guard has a condition.
@@ -354,13 +354,13 @@ func guardsDependOnPath(n *gateway.Namespace) bool {
 	return false
 }
 
-// describe turns the openings into warnings, those that lose a known guard first. It counts those beyond maxOpenings by
-// their rule, so that ignoring one rule does not hide another.
-func (e *exposure) describe() (found lint.Findings) {
+// openingWarnings turns the openings into warnings, those that lose a known guard first. It counts those beyond
+// maxOpenings by their rule, so that ignoring one rule does not hide another.
+func (e *exposure) openingWarnings() (found lint.Findings) {
 	omitted := map[lint.Rule]int{}
-	for _, known := range []bool{true, false} {
+	for _, certain := range []bool{true, false} {
 		for _, o := range e.openings {
-			if o.known != known {
+			if o.hasCertainGuard != certain {
 				continue
 			}
 			for _, r := range o.reasons {
@@ -405,8 +405,8 @@ func (o opening) finding(r reason) lint.Finding {
 	return r.rule.At(o.from.Resource.Key(), r.field, "%s %s (%s)", requests, strings.Join(r.phrases, ", and "), cause)
 }
 
-// abbreviate joins the first few items and counts the rest.
-func abbreviate(items []string) string {
+// joinAbbreviated joins the first few items and counts the rest.
+func joinAbbreviated(items []string) string {
 	const shown = 3
 	if len(items) <= shown {
 		return strings.Join(items, ", ")

@@ -38,15 +38,15 @@ func (c *checker) canaryWarnings() {
 		// table is the routing table as the changes leave it.
 		table := &gateway.Table{Namespaces: maps.Clone(c.table.Namespaces)}
 		var names []string
-		for _, d := range c.exposure.drafts() {
-			if ns := cand.Record.Namespace; ns == "" || ns == d.res.Name {
-				table.Namespaces[d.res.Name] = d.namespace()
-				names = append(names, d.res.Name)
+		for _, d := range c.exposure.changedDrafts() {
+			if ns := cand.Record.Namespace; ns == "" || ns == d.after.Name {
+				table.Namespaces[d.after.Name] = d.asNamespace()
+				names = append(names, d.after.Name)
 			}
 		}
 
-		existing := openedBy(canaryChanges, c.table, names)
-		for _, warning := range openedBy(canaryChanges, table, names) {
+		existing := openingWarningsOf(canaryChanges, c.table, names)
+		for _, warning := range openingWarningsOf(canaryChanges, table, names) {
 			if !slices.Contains(existing, warning) {
 				warning.Message = "in the running canary, " + warning.Message
 				c.warn(warning)
@@ -55,16 +55,16 @@ func (c *checker) canaryWarnings() {
 	}
 }
 
-// openedBy describes the openings that changes cause in some namespaces of a table. It assumes that each module can
-// stop requests.
-func openedBy(changes []change.Change, table *gateway.Table, namespaces []string) lint.Findings {
+// openingWarningsOf describes the openings that changes cause in some namespaces of a table. It assumes that each
+// module can stop requests.
+func openingWarningsOf(changes []change.Change, table *gateway.Table, namespaces []string) lint.Findings {
 	e := uncompiledExposure(changes, table)
 	for _, name := range namespaces {
-		if d := e.after[name]; d != nil && d.res != nil {
-			e.compareNamespace(d)
+		if d := e.draftsByName[name]; d != nil && d.after != nil {
+			e.findOpeningsIn(d)
 		}
 	}
-	return e.describe()
+	return e.openingWarnings()
 }
 
 // uncompiledExposure returns an exposure with drafts of the changes, without compiling their modules.
@@ -78,6 +78,6 @@ func uncompiledExposure(changes []change.Change, table *gateway.Table) *exposure
 			routes[key], _ = ch.Object.(*resource.Route)
 		}
 	}
-	e.readChanges(changes, routes)
+	e.addChanges(changes, routes)
 	return e
 }

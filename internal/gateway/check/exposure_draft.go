@@ -13,10 +13,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// draft is a namespace as a change would leave it. Its routes are prepared on demand, only for routing.
-type draft struct {
-	base         *gateway.Namespace  // nil if the namespace is new
-	res          *resource.Namespace // nil if it is deleted
+// namespaceDraft is a namespace as a change would leave it. Its routes are prepared on demand, only for routing.
+type namespaceDraft struct {
+	before       *gateway.Namespace  // nil if the namespace is new
+	after        *resource.Namespace // nil if it is deleted
 	stepsChanged bool                // its own steps, denyByDefault or strictGuards change
 
 	services         map[string]*resource.Service // those whose steps or identity headers change
@@ -28,36 +28,36 @@ type draft struct {
 	traits  traitCache
 }
 
-// draft returns the draft of a namespace, and creates it on first use.
-func (e *exposure) draft(name string) *draft {
-	d := e.after[name]
+// draftOf returns the draft of a namespace, and creates it on first use.
+func (e *exposure) draftOf(name string) *namespaceDraft {
+	d := e.draftsByName[name]
 	if d == nil {
-		d = &draft{
-			base:     e.before.Namespaces[name],
+		d = &namespaceDraft{
+			before:   e.before.Namespaces[name],
 			services: map[string]*resource.Service{},
 			routes:   map[string]*resource.Route{},
 			drafted:  map[string]*router.Route{},
 			traits:   e.traitCache,
 		}
-		if d.base != nil {
-			d.res = d.base.Resource
+		if d.before != nil {
+			d.after = d.before.Resource
 		}
-		e.after[name] = d
+		e.draftsByName[name] = d
 	}
 	return d
 }
 
-// readChanges makes a draft of each namespace that changes.
-func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]*resource.Route) {
+// addChanges makes a draft of each namespace that changes.
+func (e *exposure) addChanges(changes []change.Change, routes map[resource.Key]*resource.Route) {
 	for _, ch := range changes {
 		switch obj := ch.Object.(type) {
 		case *resource.Namespace:
-			d := e.draft(obj.Name)
-			d.res = obj
-			d.stepsChanged = d.base == nil || !sameGuardSettings(d.base.Resource, obj)
+			d := e.draftOf(obj.Name)
+			d.after = obj
+			d.stepsChanged = d.before == nil || !sameGuardSettings(d.before.Resource, obj)
 		case *resource.Service:
-			d := e.draft(obj.Namespace)
-			old := d.service(obj.Name)
+			d := e.draftOf(obj.Namespace)
+			old := d.serviceAfter(obj.Name)
 			if old != nil && obj.LiteralPaths && !old.LiteralPaths {
 				d.gainLiteralPaths = append(d.gainLiteralPaths, obj.Name)
 			}
@@ -67,15 +67,15 @@ func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]
 		case nil: // a deletion
 			switch ch.Key.Kind {
 			case "namespace":
-				e.draft(ch.Key.Name).res = nil
+				e.draftOf(ch.Key.Name).after = nil
 			case "service": // other services may rely on its identity headers
-				e.draft(ch.Key.Namespace)
+				e.draftOf(ch.Key.Namespace)
 			}
 		}
 	}
 
 	for key, route := range routes {
-		e.draft(key.Namespace).routes[key.Name] = route
+		e.draftOf(key.Namespace).routes[key.Name] = route
 	}
 }
 
@@ -83,42 +83,42 @@ func sameGuardSettings(a, b *resource.Namespace) bool {
 	return bytes.Equal(a.Use, b.Use) && a.DenyByDefault == b.DenyByDefault && a.StrictGuards == b.StrictGuards
 }
 
-// readModuleChange marks the routes that inherit the steps of a namespace or a service, one of whose modules changes.
-func (e *exposure) readModuleChange(holder resource.PolicyHolder) {
+// addModuleChange marks the routes that inherit the steps of a namespace or a service, one of whose modules changes.
+func (e *exposure) addModuleChange(holder resource.PolicyHolder) {
 	if s, ok := holder.(*resource.Service); ok {
-		e.draft(s.Namespace).services[s.Name] = s
+		e.draftOf(s.Namespace).services[s.Name] = s
 	} else {
-		e.draft(holder.Key().Name).stepsChanged = true
+		e.draftOf(holder.Key().Name).stepsChanged = true
 	}
 }
 
-// service returns a service as far as guards are concerned after the change, or nil.
-func (d *draft) service(name string) *resource.Service {
-	if s := d.services[name]; s != nil || d.base == nil || d.base.Services[name] == nil {
+// serviceAfter returns a service as far as guards are concerned after the change, or nil.
+func (d *namespaceDraft) serviceAfter(name string) *resource.Service {
+	if s := d.services[name]; s != nil || d.before == nil || d.before.Services[name] == nil {
 		return s
 	}
-	return d.base.Services[name].Resource
+	return d.before.Services[name].Resource
 }
 
 // inheritsChange reports whether the steps that a route gets from its namespace or service change.
-func (d *draft) inheritsChange(route *resource.Route) bool {
+func (d *namespaceDraft) inheritsChange(route *resource.Route) bool {
 	return d.stepsChanged ||
 		(len(d.services) > 0 && route.HasService(func(name string) bool { return d.services[name] != nil }))
 }
 
-// affected returns the sorted names of the routes whose patterns or guards may change.
-func (d *draft) affected() []string {
+// affectedRouteNames returns the sorted names of the routes whose patterns or guards may change.
+func (d *namespaceDraft) affectedRouteNames() []string {
 	if !d.stepsChanged && len(d.services) == 0 {
 		return slices.Sorted(maps.Keys(d.routes))
 	}
-	return d.names(d.inheritsChange)
+	return d.routeNames(d.inheritsChange)
 }
 
-// names returns the sorted names of the changed routes, and of the stored ones that are selected.
-func (d *draft) names(selected func(*resource.Route) bool) []string {
+// routeNames returns the sorted names of the changed routes, and of the stored ones that are selected.
+func (d *namespaceDraft) routeNames(selected func(*resource.Route) bool) []string {
 	names := slices.Collect(maps.Keys(d.routes))
-	if d.base != nil {
-		for name, p := range d.base.Routes {
+	if d.before != nil {
+		for name, p := range d.before.Routes {
 			if selected(p.Resource) {
 				names = append(names, name)
 			}
@@ -129,24 +129,24 @@ func (d *draft) names(selected func(*resource.Route) bool) []string {
 }
 
 // eachRoute yields the routes that the namespace has after the change, in any order.
-func (d *draft) eachRoute(yield func(*router.Route) bool) {
+func (d *namespaceDraft) eachRoute(yield func(*router.Route) bool) {
 	for name := range d.routes {
-		if p := d.route(name); p != nil && !yield(p) {
+		if p := d.routeAfter(name); p != nil && !yield(p) {
 			return
 		}
 	}
 
-	if d.base == nil {
+	if d.before == nil {
 		return
 	}
-	for name, stored := range d.base.Routes {
+	for name, stored := range d.before.Routes {
 		if _, changed := d.routes[name]; changed {
 			continue
 		}
 
 		route := stored.Route
 		if d.inheritsChange(route.Resource) {
-			route = d.route(name)
+			route = d.routeAfter(name)
 		}
 		if !yield(route) {
 			return
@@ -157,12 +157,12 @@ func (d *draft) eachRoute(yield func(*router.Route) bool) {
 func byName(a, b *router.Route) int { return strings.Compare(a.Resource.Name, b.Resource.Name) }
 
 // allRoutes returns the routes in the order of their names.
-func (d *draft) allRoutes() []*router.Route { return slices.SortedFunc(d.eachRoute, byName) }
+func (d *namespaceDraft) allRoutes() []*router.Route { return slices.SortedFunc(d.eachRoute, byName) }
 
-// exposedBy returns the routes, in the order of their names, with a guard that one of others lacks. Only those can be
-// bypassed through others, and searching their paths is much slower than comparing guards. The time is linear, because
-// the search for a guard ends at the first route without it.
-func exposedBy(others, routes []*router.Route) (exposed []*router.Route) {
+// routesWithGuardsMissingFrom returns the routes, in the order of their names, with a guard that one of others lacks.
+// Only those can be bypassed through others, and searching their paths is much slower than comparing guards. The time
+// is linear, because the search for a guard ends at the first route without it.
+func routesWithGuardsMissingFrom(others, routes []*router.Route) (exposed []*router.Route) {
 	cache := map[router.Guard]bool{}
 	isMissing := func(g router.Guard) bool {
 		missing, ok := cache[g]
@@ -182,9 +182,9 @@ func exposedBy(others, routes []*router.Route) (exposed []*router.Route) {
 	return exposed
 }
 
-// route returns a stored or changed route, or nil if it is deleted.
-func (d *draft) route(name string) *router.Route {
-	stored := d.stored(name)
+// routeAfter returns a stored or changed route, or nil if it is deleted.
+func (d *namespaceDraft) routeAfter(name string) *router.Route {
+	stored := d.routeBefore(name)
 	route, changed := d.routes[name]
 	switch {
 	case d.drafted[name] != nil:
@@ -200,11 +200,11 @@ func (d *draft) route(name string) *router.Route {
 	}
 
 	build := func(route *resource.Route, shareSteps []resource.Step) *router.Route {
-		steps := slices.Concat(d.res.Steps(), route.Steps(), shareSteps)
-		if s := d.service(route.Service); s != nil {
+		steps := slices.Concat(d.after.Steps(), route.Steps(), shareSteps)
+		if s := d.serviceAfter(route.Service); s != nil {
 			steps = append(steps, s.Steps()...)
 		}
-		return draftRoute(route, steps, d.res.DenyByDefault)
+		return draftRoute(route, steps, d.after.DenyByDefault)
 	}
 
 	var shares []*router.Route
@@ -220,17 +220,17 @@ func (d *draft) route(name string) *router.Route {
 }
 
 // expandSplits returns the named routes that are not deleted. A route with a split is replaced by its shares.
-func (d *draft) expandSplits(names []string) (all []*router.Route) {
+func (d *namespaceDraft) expandSplits(names []string) (all []*router.Route) {
 	for _, name := range names {
-		all = append(all, d.route(name).Ways()...)
+		all = append(all, d.routeAfter(name).Ways()...)
 	}
 	return all
 }
 
 // storedCounterpart returns the stored version of a route or share, or nil. If the stored route has a split, it returns
 // the share with the same service, or else the first.
-func (d *draft) storedCounterpart(route *router.Route) *router.Route {
-	if before := predecessors(d.stored(route.Resource.Name), route); before != nil {
+func (d *namespaceDraft) storedCounterpart(route *router.Route) *router.Route {
+	if before := predecessors(d.routeBefore(route.Resource.Name), route); before != nil {
 		return before[0]
 	}
 	return nil
@@ -250,25 +250,25 @@ func predecessors(from, to *router.Route) []*router.Route {
 	return from.Shares
 }
 
-// stored returns a route as it is before the change, or nil.
-func (d *draft) stored(name string) *router.Route {
-	if d.base == nil || d.base.Routes[name] == nil {
+// routeBefore returns a route as it is before the change, or nil.
+func (d *namespaceDraft) routeBefore(name string) *router.Route {
+	if d.before == nil || d.before.Routes[name] == nil {
 		return nil
 	}
-	return d.base.Routes[name].Route
+	return d.before.Routes[name].Route
 }
 
-// publishes reports whether the change sets public on a route of the draft.
-func (d *draft) publishes(p *router.Route) bool {
-	stored := d.stored(p.Resource.Name)
+// makesPublic reports whether the change sets public on a route of the draft.
+func (d *namespaceDraft) makesPublic(p *router.Route) bool {
+	stored := d.routeBefore(p.Resource.Name)
 	return p.Resource.Public && (stored == nil || !stored.Resource.Public)
 }
 
-// namespace returns as much of the draft's compiled form as an analysis needs. Its cost grows with the number of
+// asNamespace returns as much of the draft's compiled form as an analysis needs. Its cost grows with the number of
 // routes.
-func (d *draft) namespace() *gateway.Namespace {
+func (d *namespaceDraft) asNamespace() *gateway.Namespace {
 	n := &gateway.Namespace{
-		Resource: d.res, Routes: map[string]*gateway.Route{}, Services: map[string]*upstream.Service{},
+		Resource: d.after, Routes: map[string]*gateway.Route{}, Services: map[string]*upstream.Service{},
 	}
 
 	routes := map[string]*router.Route{}
@@ -277,8 +277,8 @@ func (d *draft) namespace() *gateway.Namespace {
 		n.Routes[route.Resource.Name] = &gateway.Route{Route: route}
 	}
 
-	if d.base != nil {
-		maps.Copy(n.Services, d.base.Services)
+	if d.before != nil {
+		maps.Copy(n.Services, d.before.Services)
 	}
 	for name, s := range d.services {
 		n.Services[name] = &upstream.Service{Resource: s}

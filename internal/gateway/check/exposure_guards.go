@@ -17,8 +17,8 @@ import (
 
 // loss describes the guards that are removed or weakened.
 type loss struct {
-	reasons []reason // nil if nothing is lost
-	known   bool     // whether a known guard is among them
+	reasons         []reason // nil if nothing is lost
+	hasCertainGuard bool     // whether a known guard is among them
 }
 
 // reason is what is lost under one rule. Each gets its own warning, so that ignoring one rule does not hide another.
@@ -29,7 +29,7 @@ type reason struct {
 }
 
 // add records a phrase under a rule, unless it is there already. known says whether it concerns a known guard.
-func (l *loss) add(rule lint.Rule, field, phrase string, known bool) {
+func (l *loss) add(rule lint.Rule, field, phrase string, certainGuard bool) {
 	i := slices.IndexFunc(l.reasons, func(r reason) bool { return r.rule == rule })
 	if i < 0 {
 		i = len(l.reasons)
@@ -37,7 +37,7 @@ func (l *loss) add(rule lint.Rule, field, phrase string, known bool) {
 	}
 	if r := &l.reasons[i]; !slices.Contains(r.phrases, phrase) {
 		r.phrases = append(r.phrases, phrase)
-		l.known = l.known || known
+		l.hasCertainGuard = l.hasCertainGuard || certainGuard
 	}
 }
 
@@ -47,7 +47,7 @@ type readsParts func(policyinfo.Reads, policyinfo.Parts) bool
 // handover says how requests get from a stored route to a draft's route.
 type handover struct {
 	acknowledged bool // the change declares them public, so guards may be absent, but not weaker
-	vacated      bool // another route gets them because their own is deleted or changed
+	ownRouteGone bool // another route gets them because their own is deleted or changed
 }
 
 // compareGuards compares the guards of a stored route with those of a draft's route. If none is lost, it also compares
@@ -73,22 +73,22 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 
 	for i, g := range from.Guards {
 		rule := lint.GuardWeakened
-		phrase, stillPresent := e.weakening(from, i, to, policyinfo.Reads.Does)
+		phrase, stillPresent := e.findWeakening(from, i, to, policyinfo.Reads.Does)
 		if stillPresent && phrase == "" && when.Reads(g.When).Does(policyinfo.Unknown) {
 			rule = lint.OpaqueCondition
-			phrase, _ = e.weakening(from, i, to, policyinfo.Reads.May)
+			phrase, _ = e.findWeakening(from, i, to, policyinfo.Reads.May)
 		}
 
-		known := e.isCertainGuard(from, g)
+		certainGuard := e.isCertainGuard(from, g)
 		// The empty cases are losses that do not matter.
 		switch {
 		case stillPresent && phrase == "", !stillPresent && how.acknowledged:
-		case !known && isDeclaredNoGuard(to, g.Module):
-		case g.Module != "" && !e.moduleHasGuarded(from, to, g, stillPresent, how):
+		case !certainGuard && isDeclaredNoGuard(to, g.Module):
+		case g.Module != "" && !e.moduleMayHaveGuarded(from, to, g, stillPresent, how):
 		case i == len(from.Guards)-1 && e.editsFixedResponse(from, to):
 		case stillPresent:
-			l.add(rule, "use", "may admit more clients: "+phrase, known)
-		case known:
+			l.add(rule, "use", "may admit more clients: "+phrase, certainGuard)
+		case certainGuard:
 			l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), true)
 		default:
 			l.add(lint.GuardRemoved, "use", "is no longer checked by "+g.String()+", which may be a guard", false)
@@ -112,7 +112,7 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 	}
 
 	if l.reasons == nil && (sameService || from.Resource.Key() == to.Resource.Key()) {
-		if phrase := e.newIdentities(from, to); phrase != "" {
+		if phrase := e.describeNewCredentials(from, to); phrase != "" {
 			l.add(lint.GuardWeakened, "use", phrase, true)
 		}
 	}
@@ -134,13 +134,13 @@ func isDeclaredNoGuard(route *router.Route, module string) bool {
 	return declared
 }
 
-// moduleHasGuarded reports whether the module g of from may have held back requests, so that losing it matters.
+// moduleMayHaveGuarded reports whether the module g of from may have held back requests, so that losing it matters.
 // stillPresent says whether to still has the module.
-func (e *exposure) moduleHasGuarded(from, to *router.Route, g router.Guard, stillPresent bool, how handover) bool {
-	if !how.vacated && e.isDestination(from, g) && responderIndex(to, to.Steps, e.programs.after) >= 0 {
+func (e *exposure) moduleMayHaveGuarded(from, to *router.Route, g router.Guard, stillPresent bool, how handover) bool {
+	if !how.ownRouteGone && e.isDestination(from, g) && firstResponderIndex(to, to.Steps, e.programs.after) >= 0 {
 		return false // the change edits the handler's step, or puts another handler in its place
 	}
-	if interceptsOn(from, e.programs.before(from, g.Module), g) {
+	if canInterceptOn(from, e.programs.before(from, g.Module), g) {
 		return true
 	}
 	entryRemoved := !stillPresent && g.Options == ""
@@ -150,7 +150,7 @@ func (e *exposure) moduleHasGuarded(from, to *router.Route, g router.Guard, stil
 // isDestination reports whether the module g only produces the responses of a stored route. That is assumed of a
 // requestHandler with nothing behind it, if the route is declared public or has another guard.
 func (e *exposure) isDestination(route *router.Route, g router.Guard) bool {
-	i := responderIndex(route, route.Steps, e.programs.before)
+	i := firstResponderIndex(route, route.Steps, e.programs.before)
 	if i < 0 || route.Steps[i].Module != g.Module {
 		return false
 	}
@@ -186,13 +186,13 @@ func (e *exposure) stopsResponding(from, to *router.Route, how handover) bool {
 	old := from.Resource
 	next := to.Resource
 	servedByModule := old.Service == "" && len(old.Modules) > 0
-	takenByGuardedRoute := to.Guarded && !how.vacated && old.Key() != next.Key()
+	takenByGuardedRoute := to.Guarded && !how.ownRouteGone && old.Key() != next.Key()
 	if !servedByModule || takenByGuardedRoute {
 		return false
 	}
 
 	sameHandler := old.Namespace == next.Namespace && len(next.Modules) > 0 && next.Modules[0] == old.Modules[0]
-	if next.Service == "" && (!how.vacated || sameHandler) {
+	if next.Service == "" && (!how.ownRouteGone || sameHandler) {
 		return false
 	}
 
@@ -200,15 +200,15 @@ func (e *exposure) stopsResponding(from, to *router.Route, how handover) bool {
 	return prog == nil || prog.Has(hook.RequestHandler)
 }
 
-// newIdentities describes how the new route accepts credentials that the optional authentication of the old one
-// rejects. It returns "" if there are none.
-func (e *exposure) newIdentities(from, to *router.Route) string {
-	before := e.authenticators(from.Steps)
+// describeNewCredentials describes how the new route accepts credentials that the optional authentication of the old
+// one rejects. It returns "" if there are none.
+func (e *exposure) describeNewCredentials(from, to *router.Route) string {
+	before := e.authenticatingSteps(from.Steps)
 	for _, oldStep := range before {
 		if e.traitsOf(oldStep).Admits {
 			continue
 		}
-		for _, newStep := range e.authenticators(to.Steps) {
+		for _, newStep := range e.authenticatingSteps(to.Steps) {
 			isOldHeader := func(name string) bool {
 				return slices.ContainsFunc(e.traitsOf(oldStep).IdentityHeaders, func(own string) bool {
 					return strings.EqualFold(own, name)
@@ -220,7 +220,7 @@ func (e *exposure) newIdentities(from, to *router.Route) string {
 			}): // an old step accepts at least the same credentials
 			case oldStep.Policy == newStep.Policy:
 				return "may admit more clients: " + oldStep.String() + " differs in " +
-					abbreviate(e.loosenedOptions(oldStep, newStep))
+					joinAbbreviated(e.loosenedOptions(oldStep, newStep))
 			case slices.ContainsFunc(e.traitsOf(newStep).IdentityHeaders, isOldHeader):
 				return "may admit more clients: " + newStep.String() + " now sets an identity header of " +
 					oldStep.String()
@@ -230,8 +230,8 @@ func (e *exposure) newIdentities(from, to *router.Route) string {
 	return ""
 }
 
-// authenticators returns the steps that authenticate clients.
-func (e *exposure) authenticators(steps []resource.Step) (found []router.Guard) {
+// authenticatingSteps returns the steps that authenticate clients.
+func (e *exposure) authenticatingSteps(steps []resource.Step) (found []router.Guard) {
 	for _, step := range steps {
 		if g := asGuard(step); e.traitsOf(g).Identifies {
 			found = append(found, g)
@@ -254,9 +254,9 @@ func (e *exposure) loosenedOptions(before, after router.Guard) []string {
 	return names
 }
 
-// weakening reports whether to still has the i-th guard of from, and why it is weaker there, or "". It never quotes
+// findWeakening reports whether to still has the i-th guard of from, and why it is weaker there, or "". It never quotes
 // options, which can be long or confidential.
-func (e *exposure) weakening(
+func (e *exposure) findWeakening(
 	from *router.Route, i int, to *router.Route, does readsParts,
 ) (why string, stillPresent bool) {
 	oldGuard := from.Guards[i]
@@ -267,7 +267,7 @@ func (e *exposure) weakening(
 		}
 		// A module counts only within the same namespace, and only if it can still stop requests.
 		if oldGuard.Module != "" && (from.Resource.Namespace != to.Resource.Namespace ||
-			!interceptsOn(to, e.programs.after(to, newGuard.Module), newGuard)) {
+			!canInterceptOn(to, e.programs.after(to, newGuard.Module), newGuard)) {
 			continue
 		}
 
@@ -303,7 +303,7 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	}
 
 	if names := e.loosenedOptions(oldGuard, newGuard); names != nil {
-		return oldGuard.String() + " differs in " + abbreviate(names)
+		return oldGuard.String() + " differs in " + joinAbbreviated(names)
 	}
 
 	// Modules and directives can respond before a guard runs.
@@ -323,7 +323,7 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	before = slices.DeleteFunc(slices.Clone(before), func(step resource.Step) bool {
 		return !step.Guard && isDeclaredNoGuard(to, step.Module) // this change may have added the declaration
 	})
-	if !slices.Equal(e.rewriters(from, before, e.programs.before), e.rewriters(to, after, e.programs.after)) {
+	if !slices.Equal(e.rewritingSteps(from, before, e.programs.before), e.rewritingSteps(to, after, e.programs.after)) {
 		return "the request may be rewritten differently before " + oldGuard.String()
 	}
 
@@ -342,13 +342,13 @@ const apartFromIdentity = policyinfo.Method | policyinfo.Host | policyinfo.Path 
 // sameIdentity reports whether a guard of to sees the same identity as before the change. before and after are the
 // steps that precede it. A removed step is ignored, because it gets its own warning.
 func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route, readsUser bool) bool {
-	remaining := e.authenticators(to.Steps)
-	old := slices.DeleteFunc(e.authenticators(before), func(g router.Guard) bool {
+	remaining := e.authenticatingSteps(to.Steps)
+	old := slices.DeleteFunc(e.authenticatingSteps(before), func(g router.Guard) bool {
 		return e.traitsOf(g).Admits &&
 			!slices.ContainsFunc(remaining, func(other router.Guard) bool { return other.Policy == g.Policy })
 	})
 
-	next := e.authenticators(after)
+	next := e.authenticatingSteps(after)
 	if !readsUser { // further authentication only rejects more
 		next = next[max(0, len(next)-len(old)):]
 	}
@@ -371,28 +371,28 @@ func (e *exposure) stepsBefore(route *router.Route, i int) []resource.Step {
 	return route.Steps
 }
 
-// rewriters returns those of a route's steps that can alter what a later condition or module sees.
-func (e *exposure) rewriters(route *router.Route, steps []resource.Step, program programOf) (found []router.Guard) {
+// rewritingSteps returns those of a route's steps that can alter what a later condition or module sees.
+func (e *exposure) rewritingSteps(route *router.Route, steps []resource.Step, program programOf) (found []router.Guard) {
 	for _, step := range steps {
 		if step.NeverGuards {
 			continue
 		}
 		g := asGuard(step)
-		if !e.traitsOf(g).KeepsRequest && (g.Module == "" || intercepts(program(route, g.Module), g)) {
+		if !e.traitsOf(g).KeepsRequest && (g.Module == "" || canIntercept(program(route, g.Module), g)) {
 			found = append(found, g)
 		}
 	}
 	return found
 }
 
-// interceptsOn is like intercepts, but also counts a Worker that runs in front of the route's service.
-func interceptsOn(route *router.Route, prog *js.Program, g router.Guard) bool {
-	return intercepts(prog, g) || (route.Resource.Service != "" && script.RunsInFront(prog))
+// canInterceptOn is like intercepts, but also counts a Worker that runs in front of the route's service.
+func canInterceptOn(route *router.Route, prog *js.Program, g router.Guard) bool {
+	return canIntercept(prog, g) || (route.Resource.Service != "" && script.RunsInFront(prog))
 }
 
-// intercepts reports whether a program, nil if unknown, has a hook that can keep a request from its destination.
+// canIntercept reports whether a program, nil if unknown, has a hook that can keep a request from its destination.
 // The requestHandler of a route's entry module is the destination.
-func intercepts(prog *js.Program, g router.Guard) bool {
+func canIntercept(prog *js.Program, g router.Guard) bool {
 	if prog == nil {
 		return true
 	}

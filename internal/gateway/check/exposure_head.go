@@ -20,12 +20,12 @@ func servesHEADThroughGET(route *router.Route) bool {
 func (t *takeovers) findShadowedHEAD(
 	pair takeover, rival func(path string) *overlap.Set, served func(path string) bool,
 ) (string, bool) {
-	if t.gets == nil {
-		t.gets = new(overlap.Index[endpoint])
+	if t.getEndpoints == nil {
+		t.getEndpoints = new(overlap.Index[endpoint])
 		for _, p := range slices.AppendSeq(slices.Collect(maps.Keys(t.moved)), maps.Values(t.contenders)) {
 			for get := range endpoints(p) {
 				if servesHEADThroughGET(p) {
-					t.gets.Add(get.key(nil), get)
+					t.getEndpoints.Add(get.key(nil), get)
 				}
 			}
 		}
@@ -36,7 +36,7 @@ func (t *takeovers) findShadowedHEAD(
 		narrower = pair.to
 	}
 	paths := overlap.Path(narrower.pattern())
-	gets := t.gets.Overlapping(nil, narrower.key(nil), &t.budget)
+	gets := t.getEndpoints.Overlapping(nil, narrower.key(nil), &t.budget)
 	slices.SortFunc(gets, endpoint.compare)
 
 	for _, get := range gets {

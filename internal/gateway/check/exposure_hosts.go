@@ -29,9 +29,9 @@ type movedHosts struct {
 	from, to resource.HostPattern
 }
 
-// within returns the hosts that move and that match the host key of a route. A wildcard among them stands for the names
-// that no route lists.
-func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []router.HostKey) {
+// movedHostsMatching returns the hosts that move and that match the host key of a route. A wildcard among them stands
+// for the names that no route lists.
+func (m *hostMove) movedHostsMatching(key router.HostKey, budget *overlap.Budget) (found []router.HostKey) {
 	if key.Exact() {
 		if m.movesHost(string(key)) {
 			found = append(found, key)
@@ -96,8 +96,8 @@ func fallbackClaim(namespace string) hostClaim {
 	return hostClaim{namespace, resource.HostPattern{Form: resource.HostAny}}
 }
 
-// mayTake is false if the claim certainly leads none of the other's hosts to a namespace.
-func (c hostClaim) mayTake(other hostClaim) bool {
+// mayTakeHostsOf is false if the claim certainly leads none of the other's hosts to a namespace.
+func (c hostClaim) mayTakeHostsOf(other hostClaim) bool {
 	return c.namespace != "" && (other.pattern.Form != resource.HostExact || c.pattern.Match(other.pattern.Text))
 }
 
@@ -145,18 +145,18 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 		}
 	}
 
-	removed, kept, added := partition(before, changedOnPort)
+	removed, kept, added := partitionDomains(before, changedOnPort)
 	var oldFallback, newFallback string
 	if port == 0 {
 		oldFallback = router.Fallback(e.before.Namespaces, before.Owners, before.PortOwners, withDefault)
-		newFallback = e.newFallback(changed, withDefault)
+		newFallback = e.fallbackAfter(changed, withDefault)
 	}
 
 	if removed == nil && added == nil && oldFallback == newFallback {
 		return nil
 	}
 
-	pairs, after := e.pairHosts(removed, kept, added, fallbackClaim(oldFallback), fallbackClaim(newFallback))
+	pairs, after := e.pairClaims(removed, kept, added, fallbackClaim(oldFallback), fallbackClaim(newFallback))
 	allAfter := sync.OnceValue(func() *router.Domains { return router.RankDomains(slices.Concat(kept, added)) })
 
 	var moves []*hostMove
@@ -165,7 +165,7 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 		from := pair[0]
 		to := pair[1]
 		rival := func(host string) *overlap.Set {
-			return cmp.Or(from.rival(before, oldFallback, host), to.rival(after, newFallback, host))
+			return cmp.Or(from.hostsGoingElsewhere(before, oldFallback, host), to.hostsGoingElsewhere(after, newFallback, host))
 		}
 		host, ok := overlap.Find(overlap.Host(from.pattern), overlap.Host(to.pattern), &e.budget, rival)
 		if !ok {
@@ -181,8 +181,8 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 				before: before,
 				after:  allAfter,
 				movesHost: func(host string) bool {
-					return from.rival(before, oldFallback, host) == nil &&
-						to.rival(allAfter(), newFallback, host) == nil
+					return from.hostsGoingElsewhere(before, oldFallback, host) == nil &&
+						to.hostsGoingElsewhere(allAfter(), newFallback, host) == nil
 				},
 			}
 			byNamespaces[namespaces] = move
@@ -193,9 +193,9 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	return moves
 }
 
-// partition groups domains by what happens to their claims. A domain whose claims change is both removed and added. It
-// modifies changed.
-func partition(d *router.Domains, changed map[resource.Key]*router.Domain) (removed, kept, added []*router.Domain) {
+// partitionDomains groups domains by what happens to their claims. A domain whose claims change is both removed and
+// added. It modifies changed.
+func partitionDomains(d *router.Domains, changed map[resource.Key]*router.Domain) (removed, kept, added []*router.Domain) {
 	for _, old := range d.Ranked {
 		key := old.Resource.Key()
 		if next, ok := changed[key]; ok && (next == nil || !sameClaims(old.Resource, next.Resource)) {
@@ -216,12 +216,12 @@ func sameClaims(a, b *resource.Domain) bool {
 	return a.Priority == b.Priority && slices.Equal(a.Patterns, b.Patterns)
 }
 
-// pairHosts returns the pairs of an old and a new claim that may overlap, and the new domains that decide them.
-func (e *exposure) pairHosts(
+// pairClaims returns the pairs of an old and a new claim that may overlap, and the new domains that decide them.
+func (e *exposure) pairClaims(
 	removed, kept, added []*router.Domain, oldFallback, newFallback hostClaim,
 ) (pairs [][2]hostClaim, after *router.Domains) {
 	addPair := func(from, to hostClaim) {
-		mayMove := from.namespace != to.namespace && from.mayTake(to) && to.mayTake(from)
+		mayMove := from.namespace != to.namespace && from.mayTakeHostsOf(to) && to.mayTakeHostsOf(from)
 		if mayMove && e.budget.Spend(pairCost) {
 			pairs = append(pairs, [2]hostClaim{from, to})
 		}
@@ -270,9 +270,9 @@ func (e *exposure) pairHosts(
 	return pairs, router.RankDomains(slices.Collect(maps.Values(contenders)))
 }
 
-// rival returns nil if a host goes to the namespace of the claim. Otherwise it returns a set of hosts, including this
-// one, that all go elsewhere, so that a search can exclude them together.
-func (c hostClaim) rival(all *router.Domains, fallback, host string) *overlap.Set {
+// hostsGoingElsewhere returns nil if a host goes to the namespace of the claim. Otherwise it returns a set of hosts,
+// including this one, that all go elsewhere, so that a search can exclude them together.
+func (c hostClaim) hostsGoingElsewhere(all *router.Domains, fallback, host string) *overlap.Set {
 	d := all.Find(host)
 	switch {
 	case strings.Trim(host, ".") != host:
@@ -289,8 +289,8 @@ func (c hostClaim) rival(all *router.Domains, fallback, host string) *overlap.Se
 	return overlap.Host(resource.HostPattern{Text: host})
 }
 
-// newFallback names the namespace of hosts without a domain after the change.
-func (e *exposure) newFallback(changed map[resource.Key]*router.Domain, withDefault bool) string {
+// fallbackAfter names the namespace of hosts without a domain after the change.
+func (e *exposure) fallbackAfter(changed map[resource.Key]*router.Domain, withDefault bool) string {
 	owners := map[string]bool{}
 	portOwners := map[string]bool{}
 	add := func(d *resource.Domain) {
@@ -314,9 +314,9 @@ func (e *exposure) newFallback(changed map[resource.Key]*router.Domain, withDefa
 
 	namespaces := map[string]*gateway.Namespace{} // only the keys matter
 	maps.Copy(namespaces, e.before.Namespaces)
-	for name, d := range e.after {
+	for name, d := range e.draftsByName {
 		namespaces[name] = nil
-		if d.res == nil {
+		if d.after == nil {
 			delete(namespaces, name)
 		}
 	}

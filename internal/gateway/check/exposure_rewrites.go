@@ -68,7 +68,7 @@ type guardedPaths struct {
 
 // checkRewrites records an opening for each route whose rewritten paths can now lead to what another route to its
 // service guards: with stripPath, /public/admin/x reaches the upstream as /admin/x.
-func (e *exposure) checkRewrites(d *draft) {
+func (e *exposure) checkRewrites(d *namespaceDraft) {
 	rewrites := func(p *router.Route) bool {
 		return p.RewriteKey != "" && p.Resource.Service != "" && !e.deniesAllRequests(p)
 	}
@@ -78,10 +78,10 @@ func (e *exposure) checkRewrites(d *draft) {
 	}
 
 	mayOpenBypass := func(route *router.Route) bool {
-		opensNewWay := rewrites(route) && (destinationChanges(route) || d.publishes(route))
+		opensNewWay := rewrites(route) && (destinationChanges(route) || d.makesPublic(route))
 		return opensNewWay || d.gainsGuard(route)
 	}
-	if !slices.ContainsFunc(d.expandSplits(d.affected()), mayOpenBypass) {
+	if !slices.ContainsFunc(d.expandSplits(d.affectedRouteNames()), mayOpenBypass) {
 		return
 	}
 
@@ -95,11 +95,11 @@ func (e *exposure) checkRewrites(d *draft) {
 	}
 
 	slices.SortFunc(rewriters, byName)
-	guarded := d.guardedPaths(exposedBy(rewriters, routes))
+	guarded := d.guardedPaths(routesWithGuardsMissingFrom(rewriters, routes))
 
 	for _, route := range rewriters {
 		hasFixedRewrite := route.RewriteKey == route.Resource.Rewrite && !strings.Contains(route.RewriteKey, "{")
-		if d.publishes(route) && hasFixedRewrite {
+		if d.makesPublic(route) && hasFixedRewrite {
 			continue // it declares one path of the upstream public
 		}
 
@@ -110,7 +110,7 @@ func (e *exposure) checkRewrites(d *draft) {
 				return true
 			}
 			wasProtected := stored.Enforces(g) || deniesUnguarded(stored)
-			return d.publishes(route) && wasProtected
+			return d.makesPublic(route) && wasProtected
 		})
 	}
 }
@@ -138,7 +138,7 @@ func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, is
 				var lost loss
 				lost.add(lint.GuardBypass, "", "may admit more clients: its rewritten path can lead to what route "+
 					target.route.Resource.Name+" guards with "+g.guard.String(), false)
-				e.openRoute(lost, route)
+				e.recordRouteOpening(lost, route)
 				return
 			}
 		}
@@ -146,7 +146,7 @@ func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, is
 }
 
 // guardedPaths groups routes by their service and their known guards.
-func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths {
+func (d *namespaceDraft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths {
 	type key struct {
 		service string
 		guard   router.Guard
@@ -182,7 +182,7 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 
 // isNewGuard reports whether a guard of a draft's route protects requests that it did not protect before, whatever its
 // options.
-func (d *draft) isNewGuard(route *router.Route, g router.Guard) bool {
+func (d *namespaceDraft) isNewGuard(route *router.Route, g router.Guard) bool {
 	stored := d.storedCounterpart(route)
 	if stored == nil || !router.SameRequests(stored.Resource, route.Resource) {
 		return true
@@ -195,7 +195,7 @@ func (d *draft) isNewGuard(route *router.Route, g router.Guard) bool {
 }
 
 // gainsGuard reports whether a route of the draft, or one of its shares, has a new guard that is certain.
-func (d *draft) gainsGuard(p *router.Route) bool {
+func (d *namespaceDraft) gainsGuard(p *router.Route) bool {
 	if p.Shares != nil {
 		return slices.ContainsFunc(p.Shares, d.gainsGuard)
 	}

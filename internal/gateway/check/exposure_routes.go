@@ -65,7 +65,7 @@ type takeovers struct {
 	moved          map[*router.Route]bool   // stored routes whose patterns are removed
 	contenders     map[string]*router.Route // new routes that can get the requests in question
 	pairs          []takeover
-	gets           *overlap.Index[endpoint] // the endpoints of GET routes; built by findShadowedHEAD
+	getEndpoints   *overlap.Index[endpoint] // the endpoints of GET routes; built by findShadowedHEAD
 }
 
 // newTakeovers pairs the removed endpoints with the added ones.
@@ -118,7 +118,7 @@ func (e *exposure) fund(route *router.Route) {
 
 // pairWithUnmoved pairs the removed and the added endpoints with those that stay. moved holds the routes of the removed
 // and added ones.
-func (t *takeovers) pairWithUnmoved(d *draft, moved []*router.Route) {
+func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 	t.budget.Grant(len(t.stored.Routes) * patternBudget)
 
 	var key overlap.Key
@@ -144,7 +144,7 @@ func (t *takeovers) pairWithUnmoved(d *draft, moved []*router.Route) {
 				continue
 			}
 
-			next := d.route(route.Resource.Name)
+			next := d.routeAfter(route.Resource.Name)
 			t.contenders[route.Resource.Name] = next
 			if n < removedCount {
 				t.addPair(other, endpoint{route: next, index: entry.Index, host: entry.Host})
@@ -159,7 +159,7 @@ func (t *takeovers) pairWithUnmoved(d *draft, moved []*router.Route) {
 	servesHEAD := func(pair takeover) bool { return pair.from.route.Resource.Answers(http.MethodHead) }
 	if slices.ContainsFunc(t.pairs, servesHEAD) {
 		for _, name := range getRoutes {
-			t.contenders[name] = d.route(name)
+			t.contenders[name] = d.routeAfter(name)
 		}
 	}
 }
@@ -202,7 +202,7 @@ func outranks(a, b resource.Pattern) bool {
 func (t *takeovers) addPair(from, to endpoint) {
 	how := handover{
 		acknowledged: t.isAcknowledged(from, to),
-		vacated:      t.moved[from.route] && from.route.Resource.Key() != to.route.Resource.Key(),
+		ownRouteGone: t.moved[from.route] && from.route.Resource.Key() != to.route.Resource.Key(),
 	}
 	lost := t.compareGuards(from.route, to.route, how)
 	if (lost.reasons != nil || t.anyMove) && t.budget.Spend(pairCost) {
@@ -216,17 +216,17 @@ func (t *takeovers) addPair(from, to endpoint) {
 func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 	old := from.route.Resource
 	next := to.route.Resource
-	switch d := t.after[next.Namespace]; {
+	switch d := t.draftsByName[next.Namespace]; {
 	case !next.Public:
 		return false
 	case old.Namespace != next.Namespace:
-		return d.stored(next.Name) == nil
+		return d.routeBefore(next.Name) == nil
 	case !t.moved[from.route]:
 		return true
 	case t.unattended:
 		return false
 	default:
-		return d.publishes(to.route) &&
+		return d.makesPublic(to.route) &&
 			(old.Name == next.Name || overlap.Path(to.pattern()).Within(overlap.Path(from.pattern()), &t.budget))
 	}
 }

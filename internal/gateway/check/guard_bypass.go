@@ -15,8 +15,8 @@ import (
 // bypassWarning reports the first guard that another spelling of a path avoids after the change, but not before it, on
 // the way to the same upstream. One warning is enough, because strictPaths fixes all of them. Its subject is the
 // namespace, so that accepting it for one route cannot hide the others.
-func (c *checker) bypassWarning(d *draft, near *neighborhood) {
-	if d.res.StrictPaths || (d.base != nil && d.base.Resource.StrictPaths) { // turning it off has its own warning
+func (c *checker) bypassWarning(d *namespaceDraft, near *neighborhood) {
+	if d.after.StrictPaths || (d.before != nil && d.before.Resource.StrictPaths) { // turning it off has its own warning
 		return
 	}
 
@@ -25,10 +25,10 @@ func (c *checker) bypassWarning(d *draft, near *neighborhood) {
 	}
 	for guarded, found := range near.newBypasses(find) {
 		c.warn(lint.GuardBypass.At(
-			d.res.Key(), "strictPaths",
+			d.after.Key(), "strictPaths",
 			"route %s: %s goes to route %s instead, but some upstreams read it as the guarded path: "+
 				"set strictPaths on namespace %s",
-			guarded.route.Resource.Name, found.Path, found.Route, d.res.Name,
+			guarded.route.Resource.Name, found.Path, found.Route, d.after.Name,
 		))
 		break
 	}
@@ -37,18 +37,18 @@ func (c *checker) bypassWarning(d *draft, near *neighborhood) {
 // neighborhood holds the routes of a draft whose paths begin like those of a changed route. Only they can take part in
 // a new bypass.
 type neighborhood struct {
-	draft   *draft
+	draft   *namespaceDraft
 	prefix  string
 	guarded []*router.Route
 	router  *router.Router
 }
 
 // neighborhood returns nil if the change cannot open a way around a guard.
-func (d *draft) neighborhood() *neighborhood {
+func (d *namespaceDraft) neighborhood() *neighborhood {
 	var changed []*router.Route
-	for _, name := range d.affected() {
-		from := d.stored(name)
-		to := d.route(name)
+	for _, name := range d.affectedRouteNames() {
+		from := d.routeBefore(name)
+		to := d.routeAfter(name)
 		if to == nil || !to.Resource.Proxies() {
 			continue
 		}
@@ -65,9 +65,9 @@ func (d *draft) neighborhood() *neighborhood {
 	}
 
 	n := &neighborhood{draft: d, prefix: laxPrefix(commonPrefix(changed))}
-	names := d.affected()
-	if d.base != nil {
-		d.base.Router.VisitPrefix(changed, n.prefix, func(entry *router.Entry) {
+	names := d.affectedRouteNames()
+	if d.before != nil {
+		d.before.Router.VisitPrefix(changed, n.prefix, func(entry *router.Entry) {
 			names = append(names, entry.Route.Resource.Name)
 		})
 	}
@@ -75,12 +75,12 @@ func (d *draft) neighborhood() *neighborhood {
 
 	var near []*router.Route
 	for _, name := range slices.Compact(names) {
-		if p := d.route(name); p != nil && prefixesOverlap(n.prefix, laxPrefix(commonPrefix([]*router.Route{p}))) {
+		if p := d.routeAfter(name); p != nil && prefixesOverlap(n.prefix, laxPrefix(commonPrefix([]*router.Route{p}))) {
 			near = append(near, p)
 		}
 	}
 
-	n.guarded = exposedBy(near, near)
+	n.guarded = routesWithGuardsMissingFrom(near, near)
 	if n.guarded == nil {
 		return nil
 	}
@@ -89,23 +89,23 @@ func (d *draft) neighborhood() *neighborhood {
 }
 
 // laxRouter returns the router of the draft, without strictPaths. It indexes only the affected routes.
-func (d *draft) laxRouter() *router.Router {
+func (d *namespaceDraft) laxRouter() *router.Router {
 	before := map[string]*router.Route{}
 	after := map[string]*router.Route{}
-	for _, name := range d.affected() {
-		if p := d.stored(name); p != nil {
+	for _, name := range d.affectedRouteNames() {
+		if p := d.routeBefore(name); p != nil {
 			before[name] = p
 		}
-		if p := d.route(name); p != nil {
+		if p := d.routeAfter(name); p != nil {
 			after[name] = p
 		}
 	}
 
-	if d.base == nil {
+	if d.before == nil {
 		return routerOf(after)
 	}
-	rt := router.New(after, before, d.base.Router, false)
-	rt.Methods = slices.Concat(d.base.Router.Methods, rt.Methods) // New has seen only the affected routes
+	rt := router.New(after, before, d.before.Router, false)
+	rt.Methods = slices.Concat(d.before.Router.Methods, rt.Methods) // New has seen only the affected routes
 	return rt
 }
 
@@ -120,9 +120,9 @@ func (n *neighborhood) newBypasses(
 	find func(rt *router.Router, p *router.Route, i int) *audit.Bypass,
 ) iter.Seq2[routePath, *audit.Bypass] {
 	existed := func(p *router.Route, path string) bool {
-		old := n.draft.stored(p.Resource.Name)
+		old := n.draft.routeBefore(p.Resource.Name)
 		return old != nil && slices.Contains(old.Resource.Paths, path) &&
-			find(n.draft.base.Router, old, slices.Index(old.Resource.Paths, path)) != nil
+			find(n.draft.before.Router, old, slices.Index(old.Resource.Paths, path)) != nil
 	}
 
 	return func(yield func(routePath, *audit.Bypass) bool) {
@@ -143,7 +143,7 @@ func (n *neighborhood) newBypasses(
 }
 
 // avoidsGuard reports whether other leads to the upstream of route without one of its guards.
-func (d *draft) avoidsGuard(route, other *router.Route) bool {
+func (d *namespaceDraft) avoidsGuard(route, other *router.Route) bool {
 	return route != other && slices.ContainsFunc(route.Ways(), func(share *router.Route) bool {
 		return slices.ContainsFunc(other.Ways(), func(otherShare *router.Route) bool {
 			return d.shareAvoidsGuard(share, otherShare)
@@ -154,9 +154,9 @@ func (d *draft) avoidsGuard(route, other *router.Route) bool {
 func sameService(a, b *router.Route) bool { return a.Resource.Service == b.Resource.Service }
 
 // shareAvoidsGuard is avoidsGuard for two shares, or for routes without a split.
-func (d *draft) shareAvoidsGuard(route, other *router.Route) bool {
-	service := d.service(route.Resource.Service)
-	otherService := d.service(other.Resource.Service)
+func (d *namespaceDraft) shareAvoidsGuard(route, other *router.Route) bool {
+	service := d.serviceAfter(route.Resource.Service)
+	otherService := d.serviceAfter(other.Resource.Service)
 	if service == nil || otherService == nil || d.traits.deniesAllRequests(other) {
 		return false
 	}

@@ -129,15 +129,15 @@ func hasHook(prog *js.Program, index int) bool { return prog != nil && prog.Has(
 func (c *checker) checkDenials() {
 	e := c.exposure
 	warnings := 0
-	for _, d := range e.drafts() {
-		if !d.res.DenyByDefault {
+	for _, d := range e.changedDrafts() {
+		if !d.after.DenyByDefault {
 			continue
 		}
 
-		for _, to := range d.expandSplits(d.affected()) {
+		for _, to := range d.expandSplits(d.affectedRouteNames()) {
 			from := d.storedCounterpart(to)
 			name := to.Resource.Name + shareNote(to)
-			if to.Resource.Service != "" && d.service(to.Resource.Service) == nil { // reported elsewhere
+			if to.Resource.Service != "" && d.serviceAfter(to.Resource.Service) == nil { // reported elsewhere
 				continue
 			}
 			if len(c.errs) > 0 && slices.ContainsFunc(to.Steps, c.isInvalidStep) { // once corrected, it may be a guard

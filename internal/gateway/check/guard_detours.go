@@ -19,7 +19,7 @@ func (c *checker) detourWarnings() {
 		}
 	}
 
-	for _, d := range c.exposure.drafts() {
+	for _, d := range c.exposure.changedDrafts() {
 		if len(d.services) == 0 {
 			continue
 		}
@@ -27,7 +27,7 @@ func (c *checker) detourWarnings() {
 		mayNameService := func(r *resource.Route) bool {
 			return r.Split != nil || bytes.Contains(r.Use, []byte(`"service"`))
 		}
-		for _, route := range d.expandSplits(d.names(mayNameService)) {
+		for _, route := range d.expandSplits(d.routeNames(mayNameService)) {
 			if c.changed[route.Resource.Key()] {
 				continue
 			}
@@ -42,7 +42,7 @@ func (c *checker) detourWarnings() {
 
 // detourWarning reports the protective steps of the service that ref names, unless the holder's steps have them too.
 func (c *checker) detourWarning(holder resource.Key, steps []resource.Step, ref resource.Reference) {
-	service := c.exposure.draft(ref.Target.Namespace).service(ref.Target.Name)
+	service := c.exposure.draftOf(ref.Target.Namespace).serviceAfter(ref.Target.Name)
 	if service == nil {
 		return
 	}

@@ -31,10 +31,10 @@ func (c *checker) lateGuardWarnings() {
 	}
 
 	var found lint.Findings
-	for _, d := range c.exposure.drafts() {
-		for _, route := range d.expandSplits(d.affected()) {
+	for _, d := range c.exposure.changedDrafts() {
+		for _, route := range d.expandSplits(d.affectedRouteNames()) {
 			key := route.Resource.Key()
-			for _, f := range c.exposure.lateGuardFindings(route, d.res, c.exposure.programs.after) {
+			for _, f := range c.exposure.lateGuardFindings(route, d.after, c.exposure.programs.after) {
 				if f.Rule != lint.AvoidableGuard || !route.Resource.Public {
 					found = append(found, f.Rule.At(key, "use", "route %s: %s", key.Name, f.Message))
 				}

@@ -10,7 +10,7 @@ import (
 
 // subtreeWarnings reports the guarded paths such as /admin below which a wider route such as /* begins to lead to the
 // same upstream without the guard. In Kong and nginx, such a path is a prefix.
-func (c *checker) subtreeWarnings(d *draft, near *neighborhood) {
+func (c *checker) subtreeWarnings(d *namespaceDraft, near *neighborhood) {
 	count := 0
 	for guarded, found := range near.newBypasses(d.findOpenSubtree) {
 		count++
@@ -30,7 +30,7 @@ func (c *checker) subtreeWarnings(d *draft, near *neighborhood) {
 }
 
 // findOpenSubtree looks for a path below a route's i-th that a wider route serves without the guards.
-func (d *draft) findOpenSubtree(rt *router.Router, route *router.Route, i int) *audit.Bypass {
+func (d *namespaceDraft) findOpenSubtree(rt *router.Router, route *router.Route, i int) *audit.Bypass {
 	path := strings.TrimSuffix(route.Resource.Paths[i], "/")
 	if path == "" || strings.HasSuffix(path, "*") {
 		return nil

@@ -15,11 +15,11 @@ func (c *checker) llmWarnings() {
 		}
 	}
 
-	for _, d := range c.exposure.drafts() {
-		if d.res == nil || (!d.stepsChanged && len(d.services) == 0) {
+	for _, d := range c.exposure.changedDrafts() {
+		if d.after == nil || (!d.stepsChanged && len(d.services) == 0) {
 			continue
 		}
-		for _, p := range d.expandSplits(d.names(d.inheritsChange)) {
+		for _, p := range d.expandSplits(d.routeNames(d.inheritsChange)) {
 			if !c.changed[p.Resource.Key()] {
 				c.llmRouteWarnings(p.Resource, p.Steps)
 			}

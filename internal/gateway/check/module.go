@@ -205,7 +205,7 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 	if use.Authenticates && !prog.Has(hook.Authenticate) {
 		reject("module", "needs the hook authenticate: export a function of that name from module "+use.Name)
 	}
-	if !use.Authenticates && use.step.Guard && !intercepts(prog, asGuard(use.step)) {
+	if !use.Authenticates && use.step.Guard && !canIntercept(prog, asGuard(use.step)) {
 		fix := "export requestModifier from module " + use.Name + ", or remove guard"
 		if prog.Has(hook.Authenticate) {
 			fix = "remove guard, and " + loginAdvice(use.Name)

@@ -95,16 +95,16 @@ func (c *checker) checkLoginHooks() {
 		return cmp.Or(c.programs[routeEntry{p.Resource.Key(), module}], c.sharedPrograms[key])
 	}
 
-	c.warnOfRoutes(func(d *draft, route *router.Route) (f lint.Finding, found bool) {
+	c.warnOfRoutes(func(d *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
 		key := route.Resource.Key()
 		if module := guardModuleWithSkippedAuth(route, c.exposure.programs.after); module != "" {
 			problem := fmt.Sprintf(
 				"route %s: no step runs the hook authenticate of module %s, not even with guard: true: %s",
 				key.Name, module, loginAdvice(module),
 			)
-			stored := d.stored(key.Name)
+			stored := d.routeBefore(key.Name)
 			isNew := c.changed[key] || stored == nil || guardModuleWithSkippedAuth(stored, c.exposure.programs.before) != module
-			if d.res.StrictGuards && isNew {
+			if d.after.StrictGuards && isNew {
 				c.rejectSteps(key, problem)
 				return f, false
 			}
@@ -136,7 +136,7 @@ func (c *checker) checkLoginHooks() {
 }
 
 // runsAnywhere reports whether a route of the namespace runs a module in the given way.
-func (d *draft) runsAnywhere(run moduleRun) bool {
+func (d *namespaceDraft) runsAnywhere(run moduleRun) bool {
 	if d.runs == nil {
 		d.runs = map[moduleRun]bool{}
 		for p := range d.eachRoute {

@@ -14,8 +14,8 @@ func (g Changes) Diversions(changes []change.Change) (all []Diversion, complete 
 	e := uncompiledExposure(changes, g.Table())
 	e.anyMove = true
 
-	for _, d := range e.drafts() {
-		e.compareNamespace(d)
+	for _, d := range e.changedDrafts() {
+		e.findOpeningsIn(d)
 	}
 
 	for _, o := range e.openings {

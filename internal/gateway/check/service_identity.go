@@ -18,13 +18,13 @@ func (c *checker) identityWarnings() {
 		return
 	}
 
-	for _, d := range c.exposure.drafts() {
+	for _, d := range c.exposure.changedDrafts() {
 		trusted := c.trustedHeadersOf(d)
 		c.warnOfSharedUpstreams(d, trusted)
 		c.warnOfRemovedHeaders(d, trusted)
 		routes := d.routesOfAffectedServices()
 		for _, name := range slices.Sorted(maps.Keys(routes)) {
-			if service := d.service(name); service != nil {
+			if service := d.serviceAfter(name); service != nil {
 				c.warnOfForgeableHeaders(d, service, routes[name], trusted.reserved)
 				c.warnOfReplacedHeaders(d, service, routes[name])
 			}
@@ -34,24 +34,24 @@ func (c *checker) identityWarnings() {
 
 // routesOfAffectedServices returns all routes of each service that has an affected route. The affected ones come
 // first, sorted by name. The others are left out if no step sets an identity header, because no warning is about them.
-func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
+func (d *namespaceDraft) routesOfAffectedServices() map[string][]*router.Route {
 	routes := map[string][]*router.Route{}
 	setsHeaders := false
-	for _, route := range d.expandSplits(d.affected()) {
+	for _, route := range d.expandSplits(d.affectedRouteNames()) {
 		if route.Resource.Service != "" {
 			routes[route.Resource.Service] = append(routes[route.Resource.Service], route)
 			setsHeaders = setsHeaders || len(route.Protections) > len(route.Guards)
 		}
 	}
 
-	if d.base == nil || len(routes) == 0 {
+	if d.before == nil || len(routes) == 0 {
 		return routes
 	}
-	if !setsHeaders && !d.base.Router.SetsIdentityHeaders() {
+	if !setsHeaders && !d.before.Router.SetsIdentityHeaders() {
 		return routes
 	}
 
-	for _, stored := range d.base.Routes {
+	for _, stored := range d.before.Routes {
 		for _, route := range stored.Ways() {
 			if others := routes[route.Resource.Service]; others != nil && !d.affects(stored.Route) {
 				routes[route.Resource.Service] = append(others, route)
@@ -62,14 +62,14 @@ func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
 }
 
 // affects reports whether a route, or the steps that it inherits, change.
-func (d *draft) affects(p *router.Route) bool {
+func (d *namespaceDraft) affects(p *router.Route) bool {
 	_, changed := d.routes[p.Resource.Name]
 	return changed || d.inheritsChange(p.Resource)
 }
 
 // routeToName returns the one of two routes that a warning should name: an affected one, and otherwise the first by
 // name. a may be nil.
-func (d *draft) routeToName(a, b *router.Route) *router.Route {
+func (d *namespaceDraft) routeToName(a, b *router.Route) *router.Route {
 	switch {
 	case a == nil, d.affects(b) && !d.affects(a):
 		return b
@@ -82,12 +82,12 @@ func (d *draft) routeToName(a, b *router.Route) *router.Route {
 // warnOfForgeableHeaders reports the headers that a service has reason to trust, and that clients can send on some
 // route.
 func (c *checker) warnOfForgeableHeaders(
-	d *draft, service *resource.Service, routes []*router.Route, reserved map[string]bool,
+	d *namespaceDraft, service *resource.Service, routes []*router.Route, reserved map[string]bool,
 ) {
 	// setters holds a route that sets each header, or nil for a header that only the service has set.
 	setters := map[string]*router.Route{}
-	if d.base != nil && d.base.Services[service.Name] != nil {
-		for header := range d.base.Services[service.Name].IdentityHeaders {
+	if d.before != nil && d.before.Services[service.Name] != nil {
+		for header := range d.before.Services[service.Name].IdentityHeaders {
 			setters[header] = nil
 		}
 	}
@@ -156,7 +156,7 @@ func (c traitCache) forwardsHeader(p *router.Route, header string) bool {
 
 // warnOfReplacedHeaders reports the first step that sets an identity header of its service without setting the
 // identity.
-func (c *checker) warnOfReplacedHeaders(d *draft, service *resource.Service, routes []*router.Route) {
+func (c *checker) warnOfReplacedHeaders(d *namespaceDraft, service *resource.Service, routes []*router.Route) {
 	owned := resource.IdentityHeadersOf(service)
 	for _, route := range routes {
 		if owned == nil || !d.affects(route) {
@@ -178,5 +178,5 @@ func (c *checker) warnOfReplacedHeaders(d *draft, service *resource.Service, rou
 
 // serviceOwns reports whether a header is in the identityHeaders of the service of a draft's route.
 func (e *exposure) serviceOwns(p *router.Route, header string) bool {
-	return resource.IdentityHeadersOf(e.draft(p.Resource.Namespace).service(p.Resource.Service))[header].Claim != ""
+	return resource.IdentityHeadersOf(e.draftOf(p.Resource.Namespace).serviceAfter(p.Resource.Service))[header].Claim != ""
 }

@@ -26,18 +26,18 @@ type trustedHeaders struct {
 	reserved  map[string]bool              // the headers that strictGuards removes
 }
 
-func (c *checker) trustedHeadersOf(d *draft) trustedHeaders {
+func (c *checker) trustedHeadersOf(d *namespaceDraft) trustedHeaders {
 	th := trustedHeaders{
 		services:  map[string]*resource.Service{},
 		stored:    c.table,
-		namespace: d.res.Name,
+		namespace: d.after.Name,
 		changed:   map[string]bool{},
 		trusted:   map[string]map[string]string{},
 		reserved:  map[string]bool{},
 	}
 
 	for _, ch := range c.changes {
-		if key := ch.Target(); key.Kind == "service" && key.Namespace == d.res.Name {
+		if key := ch.Target(); key.Kind == "service" && key.Namespace == d.after.Name {
 			after, _ := ch.Object.(*resource.Service)
 			// The upstream may still trust the headers of the old version, unless the service moves elsewhere.
 			if after == nil || slices.Equal(addressesOf(after), addressesOf(th.service(key.Name))) {
@@ -49,8 +49,8 @@ func (c *checker) trustedHeadersOf(d *draft) trustedHeaders {
 	}
 
 	all := slices.Collect(maps.Values(th.services))
-	if d.base != nil {
-		for name, s := range d.base.Services {
+	if d.before != nil {
+		for name, s := range d.before.Services {
 			if s.IdentityHeaders != nil && !th.changed[name] {
 				all = append(all, s.Resource)
 			}
@@ -59,7 +59,7 @@ func (c *checker) trustedHeadersOf(d *draft) trustedHeaders {
 
 	for _, s := range all {
 		for header := range th.trust(s) {
-			th.reserved[header] = d.res.StrictGuards
+			th.reserved[header] = d.after.StrictGuards
 		}
 	}
 	return th
@@ -114,15 +114,15 @@ func addressesOf(s *resource.Service) (addresses []string) {
 
 // warnOfSharedUpstreams reports the routes that pass on a client's value of another service's identity header, if that
 // service has the same upstream, or was the route's service until now. It names one route of each service.
-func (c *checker) warnOfSharedUpstreams(d *draft, th trustedHeaders) {
+func (c *checker) warnOfSharedUpstreams(d *namespaceDraft, th trustedHeaders) {
 	if len(th.trusted) == 0 {
 		return
 	}
 
 	reported := map[string]bool{}
-	names := d.affected()
+	names := d.affectedRouteNames()
 	if len(th.changed) > 0 {
-		names = d.names(func(*resource.Route) bool { return true })
+		names = d.routeNames(func(*resource.Route) bool { return true })
 	}
 
 	for _, route := range d.expandSplits(names) {
@@ -137,7 +137,7 @@ func (c *checker) warnOfSharedUpstreams(d *draft, th trustedHeaders) {
 		service := th.service(route.Resource.Service)
 		fix := "add it to identityHeaders of service " + service.Name
 		if _, stillListed := th.reserved[header]; stillListed {
-			fix += ", or set strictGuards on namespace " + d.res.Name
+			fix += ", or set strictGuards on namespace " + d.after.Name
 		}
 		reported[service.Name] = true
 		finding := lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
@@ -149,7 +149,7 @@ func (c *checker) warnOfSharedUpstreams(d *draft, th trustedHeaders) {
 
 // forgeableHeader returns another service's identity header that clients can send on a route, and the service that
 // lists it. It returns "" unless the change concerns the route or one of the services.
-func (th trustedHeaders) forgeableHeader(d *draft, route *router.Route) (header, owner string) {
+func (th trustedHeaders) forgeableHeader(d *namespaceDraft, route *router.Route) (header, owner string) {
 	service := th.service(route.Resource.Service)
 	owners := map[string]string{}
 	if service == nil {
@@ -161,7 +161,7 @@ func (th trustedHeaders) forgeableHeader(d *draft, route *router.Route) (header,
 	}
 
 	if stored := d.storedCounterpart(route); stored != nil && stored.Resource.Service != service.Name {
-		if previous := d.base.Services[stored.Resource.Service]; previous != nil {
+		if previous := d.before.Services[stored.Resource.Service]; previous != nil {
 			for header := range previous.IdentityHeaders {
 				owners[header] = previous.Resource.Name
 			}
@@ -182,8 +182,8 @@ func (th trustedHeaders) forgeableHeader(d *draft, route *router.Route) (header,
 }
 
 // warnOfRemovedHeaders reports, for each header that strictGuards removes, one route whose steps read it.
-func (c *checker) warnOfRemovedHeaders(d *draft, th trustedHeaders) {
-	if !d.res.StrictGuards || len(th.reserved) == 0 {
+func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
+	if !d.after.StrictGuards || len(th.reserved) == 0 {
 		return
 	}
 
@@ -193,13 +193,13 @@ func (c *checker) warnOfRemovedHeaders(d *draft, th trustedHeaders) {
 		maps.Copy(changed, resource.IdentityHeadersOf(s))
 	}
 
-	names := d.affected()
+	names := d.affectedRouteNames()
 	if len(changed) > 0 {
-		names = d.names(func(*resource.Route) bool { return true })
+		names = d.routeNames(func(*resource.Route) bool { return true })
 	}
 
 	for _, name := range names {
-		route := d.route(name)
+		route := d.routeAfter(name)
 		if route == nil {
 			continue
 		}

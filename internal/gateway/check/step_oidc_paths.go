@@ -23,7 +23,7 @@ type loginStep struct {
 
 // loginRouting finds out where the login paths of a draft lead. Many routes inherit one step, so it keeps its results.
 type loginRouting struct {
-	*draft
+	*namespaceDraft
 	steps   map[string]loginStep      // by options
 	routers map[string]*router.Router // by path
 }
@@ -35,13 +35,13 @@ func (c *checker) loginPathWarnings() {
 		return
 	}
 
-	for _, d := range c.exposure.drafts() {
-		hadLogin := d.base != nil && d.base.Router.HasGuard("oidc")
-		if !hadLogin && !slices.ContainsFunc(d.affected(), func(name string) bool { return hasLogin(d.route(name)) }) {
+	for _, d := range c.exposure.changedDrafts() {
+		hadLogin := d.before != nil && d.before.Router.HasGuard("oidc")
+		if !hadLogin && !slices.ContainsFunc(d.affectedRouteNames(), func(name string) bool { return hasLogin(d.routeAfter(name)) }) {
 			continue
 		}
 
-		routing := loginRouting{draft: d, steps: map[string]loginStep{}, routers: map[string]*router.Router{}}
+		routing := loginRouting{namespaceDraft: d, steps: map[string]loginStep{}, routers: map[string]*router.Router{}}
 		// One finding for each path is enough, however many routes have the step.
 		first := map[loginPath]*router.Route{}
 		takers := map[loginPath]*router.Route{}
@@ -126,7 +126,7 @@ func (l loginRouting) misroutedTo(route *router.Route, want loginPath) *router.R
 		if l.affects(route) || l.affects(found.Route) {
 			return found.Route
 		}
-		if before := l.base.Router.Find(probe, http.MethodGet, want.path); before == nil || l.affects(before.Route) {
+		if before := l.before.Router.Find(probe, http.MethodGet, want.path); before == nil || l.affects(before.Route) {
 			return found.Route
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// responderIndex returns the index of the first step that no request gets past, or -1. That is a module with a
+// firstResponderIndex returns the index of the first step that no request gets past, or -1. That is a module with a
 // requestHandler and without a condition.
-func responderIndex(p *router.Route, steps []resource.Step, program programOf) int {
+func firstResponderIndex(p *router.Route, steps []resource.Step, program programOf) int {
 	return slices.IndexFunc(steps, func(step resource.Step) bool {
 		return step.Module != "" && step.When == "" && hasHook(program(p, step.Module), hook.RequestHandler)
 	})
@@ -46,7 +46,7 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 	}
 
 	before := route.Steps[:max(order.lastGuard, 0)]
-	order.alwaysResponds = responderIndex(route, before, program)
+	order.alwaysResponds = firstResponderIndex(route, before, program)
 	order.firstPublic = slices.IndexFunc(before, func(step resource.Step) bool { return step.Public })
 
 	for i, step := range slices.Backward(before) {
@@ -68,7 +68,7 @@ func (c traitCache) mayServe(route *router.Route, step resource.Step, beforeAnyG
 	g := asGuard(step)
 	if step.Module != "" {
 		prog := program(route, step.Module)
-		return intercepts(prog, g) && (!beforeAnyGuard || !hasHook(prog, hook.RequestHandler))
+		return canIntercept(prog, g) && (!beforeAnyGuard || !hasHook(prog, hook.RequestHandler))
 	}
 
 	traits := c.traitsOf(g)
@@ -79,11 +79,11 @@ func (c traitCache) mayServe(route *router.Route, step resource.Step, beforeAnyG
 // checkResponders reports guards that never run, and the routes whose guards need strictGuards.
 func (c *checker) checkResponders() {
 	e := c.exposure
-	c.warnOfRoutes(func(d *draft, route *router.Route) (f lint.Finding, found bool) {
-		order := e.stepOrderOf(route, d.res.StrictGuards, e.programs.after)
+	c.warnOfRoutes(func(d *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
+		order := e.stepOrderOf(route, d.after.StrictGuards, e.programs.after)
 		key := route.Resource.Key()
 		switch {
-		case order.alwaysResponds < 0 && (order.mayRespond < 0 || d.res.StrictGuards):
+		case order.alwaysResponds < 0 && (order.mayRespond < 0 || d.after.StrictGuards):
 		case route.NeedsGuard() && e.denialOf(route, e.programs.after).all: // checkDenials reports that
 		case order.alwaysResponds >= 0:
 			problem := fmt.Sprintf(
@@ -116,14 +116,14 @@ func (c *checker) rejectSteps(key resource.Key, problem string) {
 
 // warnOfRoutes examines the affected routes, unless the changes have errors. examine may also reject a route, so it
 // sees all of them, although only the first warnings are kept.
-func (c *checker) warnOfRoutes(examine func(*draft, *router.Route) (_ lint.Finding, found bool)) {
+func (c *checker) warnOfRoutes(examine func(*namespaceDraft, *router.Route) (_ lint.Finding, found bool)) {
 	if len(c.errs) > 0 {
 		return
 	}
 
 	counts := map[lint.Rule]int{}
-	for _, d := range c.exposure.drafts() {
-		for _, p := range d.expandSplits(d.affected()) {
+	for _, d := range c.exposure.changedDrafts() {
+		for _, p := range d.expandSplits(d.affectedRouteNames()) {
 			if f, found := examine(d, p); found {
 				counts[f.Rule]++
 				if counts[f.Rule] <= maxOpenings {

@@ -92,7 +92,7 @@ func (c *checker) routePrograms() programs {
 			return prog
 		}
 
-		if stored := c.exposure.draft(route.Resource.Namespace).stored(route.Resource.Name); stored != nil {
+		if stored := c.exposure.draftOf(route.Resource.Namespace).routeBefore(route.Resource.Name); stored != nil {
 			return before(stored, module) // neither the route nor the module changes
 		}
 		return nil
