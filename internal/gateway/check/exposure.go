@@ -307,7 +307,7 @@ func (e *exposure) checkClientCondition(from, to *router.Route) {
 		}
 
 		var lost loss
-		lost.add(rule, "when", "may admit more clients: "+phrase, false)
+		lost.add(rule, "when", "may admit more clients: "+phrase, false /* certainGuard */)
 		e.recordRouteOpening(lost, to)
 	}
 }

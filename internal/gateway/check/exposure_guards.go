@@ -89,7 +89,7 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 		case stillPresent:
 			l.add(rule, "use", "may admit more clients: "+phrase, certainGuard)
 		case certainGuard:
-			l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), true)
+			l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), true /* certainGuard */)
 		default:
 			l.add(lint.GuardRemoved, "use", "is no longer checked by "+g.String()+", which may be a guard", false)
 		}

@@ -93,7 +93,7 @@ type hostClaim struct {
 }
 
 func fallbackClaim(namespace string) hostClaim {
-	return hostClaim{namespace, resource.HostPattern{Form: resource.HostAny}}
+	return hostClaim{namespace: namespace, pattern: resource.HostPattern{Form: resource.HostAny}}
 }
 
 // mayTakeHostsOf is false if the claim certainly leads none of the other's hosts to a namespace.
