@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxOpenings is how many openings of a change are listed. The rest are counted.
+	// maxOpenings is how many openings (sets of requests that lose guards) are listed. The rest are counted.
 	maxOpenings = 20
 
 	// A comparison may spend baseBudget, and patternBudget for each pattern involved, which keeps it linear.
@@ -35,8 +35,8 @@ const (
 // An exposure belongs to one check. It only reads the current table, and its results are warnings. It does not compile
 // the new table, but looks at the changed routes and at those that overlap them, in these stages:
 //
-//  1. Draft. Each changed namespace gets a [draft]. A route is affected if it changes, or if its modules do, or the
-//     steps that it inherits from its namespace or service.
+//  1. Draft. Each changed namespace gets a [namespaceDraft]. A route is affected if it changes, or if its modules do,
+//     or the steps that it inherits from its namespace or service.
 //  2. Pair. An affected route that keeps its paths, methods, hosts and condition is paired with its old version. Any
 //     other counts as removed, added or both, and [takeovers] pairs its patterns with those that may overlap them. If
 //     hosts move to another namespace ([hostMove]), the routes of the two namespaces are paired. In each pair, "from"
@@ -138,7 +138,7 @@ func (c *checker) exposureWarnings() {
 	var warningSubject resource.Key // set only if lostStrictPaths is a single namespace
 	for _, d := range e.changedDrafts() {
 		e.findOpeningsIn(d)
-		if near := d.neighborhood(); near != nil {
+		if near := d.neighborhood(); near != nil { // the routes that may compete with the changed ones
 			c.bypassWarning(d, near)
 			c.subtreeWarnings(d, near)
 		}
@@ -234,7 +234,8 @@ func hasGuards(t *gateway.Table) bool {
 	return false
 }
 
-// findOpeningsIn finds the openings within a namespace.
+// findOpeningsIn records the openings within a namespace. It compares each affected route with its old version if both
+// match the same requests, and otherwise with the routes that may take requests from it or lose them to it.
 func (e *exposure) findOpeningsIn(d *namespaceDraft) {
 	e.checkRewrites(d)
 	if d.before == nil {
@@ -265,7 +266,7 @@ func (e *exposure) findOpeningsIn(d *namespaceDraft) {
 	if removed != nil || added != nil {
 		takeovers := e.newTakeovers(d.before, removed, added)
 		takeovers.pairWithUnmoved(d, slices.Concat(removed, added))
-		takeovers.confirm(func(host router.HostKey) []router.HostKey { return []router.HostKey{host} })
+		takeovers.confirm(func(host router.HostKey) []router.HostKey { return []router.HostKey{host} }) // hosts do not move within a namespace
 	}
 }
 
@@ -298,10 +299,11 @@ func (e *exposure) checkClientCondition(from, to *router.Route) {
 	}
 
 	published := to.Resource.Public && !from.Resource.Public && !e.unattended
+	// Making the route public acknowledges that the condition on the client is dropped, but not that it is changed.
 	if !published || readsClient(to) {
 		rule := lint.GuardWeakened
 		phrase := "the route's condition on the client has changed"
-		if !when.Reads(from.Resource.When).Does(policyinfo.Client | policyinfo.User) {
+		if !when.Reads(from.Resource.When).Does(policyinfo.Client | policyinfo.User) { // the condition is too opaque to be sure
 			rule = lint.OpaqueCondition
 			phrase = "the route's condition has changed, and may depend on the client"
 		}
@@ -354,7 +356,7 @@ func guardsDependOnPath(n *gateway.Namespace) bool {
 	return false
 }
 
-// openingWarnings turns the openings into warnings, those that lose a known guard first. It counts those beyond
+// openingWarnings turns the openings into warnings, those that lose a certain guard first. It counts those beyond
 // maxOpenings by their rule, so that ignoring one rule does not hide another.
 func (e *exposure) openingWarnings() (found lint.Findings) {
 	omitted := map[lint.Rule]int{}

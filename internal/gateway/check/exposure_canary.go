@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// canaryWarnings reports the openings that a running canary has only in combination with the changes. The canary serves
-// that combination at once, and may be promoted without a further review.
+// canaryWarnings reports the openings (requests that lose a guard) that a running canary has only in combination with
+// the changes. The canary serves that combination at once, and may be promoted without a further review.
 func (c *checker) canaryWarnings() {
 	var changed map[resource.Key]bool
 	for _, cand := range c.table.Candidates() {
@@ -45,7 +45,7 @@ func (c *checker) canaryWarnings() {
 			}
 		}
 
-		existing := openingWarningsOf(canaryChanges, c.table, names)
+		existing := openingWarningsOf(canaryChanges, c.table, names) // what the canary opens by itself
 		for _, warning := range openingWarningsOf(canaryChanges, table, names) {
 			if !slices.Contains(existing, warning) {
 				warning.Message = "in the running canary, " + warning.Message

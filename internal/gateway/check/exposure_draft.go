@@ -23,7 +23,7 @@ type namespaceDraft struct {
 	routes           map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
 	gainLiteralPaths []string                     // the services that gain literalPaths
 
-	drafted map[string]*router.Route // the results of route, by name
+	drafted map[string]*router.Route // the results of routeAfter, by name
 	runs    map[moduleRun]bool       // see runsAnywhere
 	traits  traitCache
 }
@@ -47,7 +47,8 @@ func (e *exposure) draftOf(name string) *namespaceDraft {
 	return d
 }
 
-// addChanges makes a draft of each namespace that changes.
+// addChanges makes a draft of each namespace that changes. routes has the routes that change or whose modules do, with
+// nil for a deleted one.
 func (e *exposure) addChanges(changes []change.Change, routes map[resource.Key]*resource.Route) {
 	for _, ch := range changes {
 		switch obj := ch.Object.(type) {
@@ -182,7 +183,8 @@ func routesWithGuardsMissingFrom(others, routes []*router.Route) (exposed []*rou
 	return exposed
 }
 
-// routeAfter returns a stored or changed route, or nil if it is deleted.
+// routeAfter returns a route as the change leaves it, with the steps of its namespace and service, or nil if it is
+// deleted.
 func (d *namespaceDraft) routeAfter(name string) *router.Route {
 	stored := d.routeBefore(name)
 	route, changed := d.routes[name]
@@ -207,6 +209,7 @@ func (d *namespaceDraft) routeAfter(name string) *router.Route {
 		return draftRoute(route, steps, d.after.DenyByDefault)
 	}
 
+	// A route with a split divides its requests into shares, each with its own steps and service.
 	var shares []*router.Route
 	for _, share := range route.Shares() {
 		shares = append(shares, build(share.Route, share.Steps()))

@@ -18,7 +18,7 @@ import (
 // loss describes the guards that are removed or weakened.
 type loss struct {
 	reasons         []reason // nil if nothing is lost
-	hasCertainGuard bool     // whether a known guard is among them
+	hasCertainGuard bool     // one of them certainly is a guard, unlike a module that only may be one
 }
 
 // reason is what is lost under one rule. Each gets its own warning, so that ignoring one rule does not hide another.
@@ -28,7 +28,8 @@ type reason struct {
 	phrases []string // each completes a sentence about the requests
 }
 
-// add records a phrase under a rule, unless it is there already. known says whether it concerns a known guard.
+// add records a phrase under a rule, unless it is there already. certainGuard is false for a step that only may be a
+// guard.
 func (l *loss) add(rule lint.Rule, field, phrase string, certainGuard bool) {
 	i := slices.IndexFunc(l.reasons, func(r reason) bool { return r.rule == rule })
 	if i < 0 {
@@ -52,7 +53,7 @@ type handover struct {
 
 // compareGuards compares the guards of a stored route with those of a draft's route. If none is lost, it also compares
 // their authentication: the service still trusts identity headers, which clients could forge once no step sets them.
-// For a split, it returns the first loss of a share.
+// A route with a split has several shares, each with its own steps and service. The first loss of a share is returned.
 func (e *exposure) compareGuards(from, to *router.Route, how handover) (l loss) {
 	for _, next := range to.Ways() {
 		for _, before := range predecessors(from, next) {
@@ -73,6 +74,8 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 
 	for i, g := range from.Guards {
 		rule := lint.GuardWeakened
+		// The first comparison uses what conditions certainly read. If that finds nothing and the condition is opaque,
+		// the second assumes that it reads everything.
 		phrase, stillPresent := e.findWeakening(from, i, to, policyinfo.Reads.Does)
 		if stillPresent && phrase == "" && when.Reads(g.When).Does(policyinfo.Unknown) {
 			rule = lint.OpaqueCondition
@@ -104,7 +107,7 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 	sameService := to.Resource.Service != "" && from.Resource.Service == to.Resource.Service &&
 		from.Resource.Namespace == to.Resource.Namespace
 	if l.reasons == nil && sameService {
-		for _, g := range from.Protections[len(from.Guards):] {
+		for _, g := range from.Protections[len(from.Guards):] { // Protections begins with the guards
 			if !to.Enforces(g) && !e.serviceOwns(to, g.Header()) {
 				l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), false)
 			}
@@ -143,7 +146,7 @@ func (e *exposure) moduleMayHaveGuarded(from, to *router.Route, g router.Guard, 
 	if canInterceptOn(from, e.programs.before(from, g.Module), g) {
 		return true
 	}
-	entryRemoved := !stillPresent && g.Options == ""
+	entryRemoved := !stillPresent && g.Options == "" // only the route's own module has no options
 	return entryRemoved && e.stopsResponding(from, to, how)
 }
 
@@ -205,7 +208,7 @@ func (e *exposure) stopsResponding(from, to *router.Route, how handover) bool {
 func (e *exposure) describeNewCredentials(from, to *router.Route) string {
 	before := e.authenticatingSteps(from.Steps)
 	for _, oldStep := range before {
-		if e.traitsOf(oldStep).Admits {
+		if e.traitsOf(oldStep).Admits { // a guard, which has been compared already
 			continue
 		}
 		for _, newStep := range e.authenticatingSteps(to.Steps) {
@@ -262,7 +265,7 @@ func (e *exposure) findWeakening(
 	oldGuard := from.Guards[i]
 	for j, newGuard := range to.Guards {
 		sameKind := newGuard.Policy == oldGuard.Policy && newGuard.Module == oldGuard.Module
-		if !sameKind || (oldGuard.Known && !newGuard.Known) {
+		if !sameKind || (oldGuard.Known && !newGuard.Known) { // Known is false for a step that only may be a guard
 			continue
 		}
 		// A module counts only within the same namespace, and only if it can still stop requests.
@@ -354,6 +357,7 @@ func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route,
 	}
 
 	return slices.EqualFunc(old, next, func(a, b router.Guard) bool {
+		// The step may lose its condition, but not gain or change one.
 		return a.Policy == b.Policy && cmp.Or(b.When, a.When) == a.When
 	})
 }
@@ -385,7 +389,7 @@ func (e *exposure) rewritingSteps(route *router.Route, steps []resource.Step, pr
 	return found
 }
 
-// canInterceptOn is like intercepts, but also counts a Worker that runs in front of the route's service.
+// canInterceptOn is like canIntercept, but also counts a Worker that runs in front of the route's service.
 func canInterceptOn(route *router.Route, prog *js.Program, g router.Guard) bool {
 	return canIntercept(prog, g) || (route.Resource.Service != "" && script.RunsInFront(prog))
 }

@@ -14,13 +14,15 @@ func servesHEADThroughGET(route *router.Route) bool {
 	return route.Resource.Answers(http.MethodGet) && !route.Resource.Answers(http.MethodHead)
 }
 
-// findShadowedHEAD continues a search that has excluded all paths of a GET route because it got a HEAD request. That
-// route gets no HEAD where another GET route shadows it, so the paths of each such GET route are searched. It returns
-// an example path, if there is one.
+// findShadowedHEAD looks for a path on which a HEAD request moves between the routes of a pair. A GET route also serves
+// HEAD, so the caller's search has excluded all paths of one that got such a request. But it gets no HEAD where another
+// GET route takes precedence, so the paths of those GET routes are searched here.
+//
+// rival returns nil for a path that moves, and otherwise a set of paths to exclude from the search.
 func (t *takeovers) findShadowedHEAD(
 	pair takeover, rival func(path string) *overlap.Set, served func(path string) bool,
 ) (string, bool) {
-	if t.getEndpoints == nil {
+	if t.getEndpoints == nil { // built on first use
 		t.getEndpoints = new(overlap.Index[endpoint])
 		for _, p := range slices.AppendSeq(slices.Collect(maps.Keys(t.moved)), maps.Values(t.contenders)) {
 			for get := range endpoints(p) {

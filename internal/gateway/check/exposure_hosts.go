@@ -103,7 +103,7 @@ func (c hostClaim) mayTakeHostsOf(other hostClaim) bool {
 
 // hostMoves returns one move for each pair of namespaces between which the changes move hosts. It works like
 // [takeovers]: it pairs overlapping claims, of which at least one changes, and looks for a host that confirms each
-// pair.
+// pair. withDefault lets the default namespace serve the hosts that no domain matches.
 func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves []*hostMove) {
 	changed := map[resource.Key]*router.Domain{} // nil if deleted
 	relevant := false
@@ -140,12 +140,13 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	before := e.before.Domains.On(port)
 	changedOnPort := maps.Clone(changed)
 	for key, d := range changedOnPort {
-		if d != nil && !slices.Contains(d.Resource.Scopes(), port) {
+		if d != nil && !slices.Contains(d.Resource.Scopes(), port) { // Scopes are its ports, or 0
 			changedOnPort[key] = nil
 		}
 	}
 
 	removed, kept, added := partitionDomains(before, changedOnPort)
+	// The fallback namespace gets the hosts that no domain matches. Ports have none.
 	var oldFallback, newFallback string
 	if port == 0 {
 		oldFallback = router.Fallback(e.before.Namespaces, before.Owners, before.PortOwners, withDefault)
@@ -164,6 +165,7 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	for _, pair := range pairs {
 		from := pair[0]
 		to := pair[1]
+		// The search excludes hosts until it finds one that went to from, and now goes to to.
 		rival := func(host string) *overlap.Set {
 			return cmp.Or(from.hostsGoingElsewhere(before, oldFallback, host), to.hostsGoingElsewhere(after, newFallback, host))
 		}
@@ -216,7 +218,8 @@ func sameClaims(a, b *resource.Domain) bool {
 	return a.Priority == b.Priority && slices.Equal(a.Patterns, b.Patterns)
 }
 
-// pairClaims returns the pairs of an old and a new claim that may overlap, and the new domains that decide them.
+// pairClaims returns the pairs of an old and a new claim that may overlap. after has the domains that can compete for
+// their hosts after the change.
 func (e *exposure) pairClaims(
 	removed, kept, added []*router.Domain, oldFallback, newFallback hostClaim,
 ) (pairs [][2]hostClaim, after *router.Domains) {
