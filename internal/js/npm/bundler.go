@@ -29,21 +29,21 @@ type bundler struct {
 	tsconfig    string // the nearest tsconfig.json above the file, or ""
 	extra       string // code to append to the file
 
-	keepLinks         bool // see [locate]
+	preserveSymlinks  bool // see [bundleDirectory]
 	changedByTSConfig bool // the tsconfig.json changes how the file itself is compiled
-	syntaxOnly        bool // the last build failed because the file itself does not parse
+	failedToParse     bool // the last build failed because the file itself does not parse
 
 	// Esbuild resolves and loads files concurrently.
-	resolved   atomic.Bool // an import was resolved, so the file parses
-	required   sync.Map    // import paths of the stored modules that are loaded with require()
-	watched    sync.Map    // the directories whose configuration files were passed to Watch
-	sourceMaps sync.Map    // maps the path of each file compiled with tsconfig to its *sourcemap.Map
+	resolvedAnImport atomic.Bool // an import was resolved, so the file parses
+	required         sync.Map    // import paths of the stored modules that are loaded with require()
+	watched          sync.Map    // the directories whose configuration files were passed to Watch
+	sourceMaps       sync.Map    // maps the path of each file compiled with tsconfig to its *sourcemap.Map
 }
 
 func newBundler(f File) *bundler {
 	b := &bundler{File: f, resolveDir: filepath.Dir(f.Path)}
-	b.dir, b.keepLinks = locate(f.Path)
-	if b.keepLinks {
+	b.dir, b.preserveSymlinks = bundleDirectory(f.Path)
+	if b.preserveSymlinks {
 		b.resolveDir = b.dir
 	}
 
@@ -56,11 +56,11 @@ func newBundler(f File) *bundler {
 // build appends the extra code to the file's source and bundles the result.
 func (b *bundler) build(extra string) (*output, error) {
 	b.extra = extra
-	b.watch(b.Path)
+	b.recordAndWatch(b.Path)
 
 	opts := buildOptions()
 	opts.AbsWorkingDir = b.dir
-	opts.PreserveSymlinks = b.keepLinks
+	opts.PreserveSymlinks = b.preserveSymlinks
 	opts.Outfile = "module.js"
 	opts.EntryPoints = []string{b.Path}
 	opts.Plugins = []api.Plugin{{Name: "dgate", Setup: b.setup}}
@@ -68,7 +68,7 @@ func (b *bundler) build(extra string) (*output, error) {
 	result := api.Build(opts)
 	if len(result.Errors) > 0 {
 		first := result.Errors[0]
-		b.syntaxOnly = first.Location != nil && first.Location.File == filepath.Base(b.Path) && !b.resolved.Load()
+		b.failedToParse = first.Location != nil && first.Location.File == filepath.Base(b.Path) && !b.resolvedAnImport.Load()
 		return nil, b.convertErrors(result.Errors)
 	}
 
@@ -119,9 +119,9 @@ func (b *bundler) setup(build api.PluginBuild) {
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsMissing}, loadMissing)
 }
 
-// watch passes a file to Watch, along with the configuration files that affect it. For an installed package, it watches
-// only the package.json.
-func (b *bundler) watch(file string) {
+// recordAndWatch passes a file to Watch, along with the configuration files that affect it. For an installed package,
+// it watches only the package.json.
+func (b *bundler) recordAndWatch(file string) {
 	b.inputs.addSource(file)
 	if b.Watch == nil {
 		return

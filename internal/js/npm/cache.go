@@ -30,7 +30,7 @@ type Cache struct {
 	Digests bool
 
 	earlier, used map[string]*cached // bundles inherited through Next, and those used since; keyed by file name in Dir
-	seen          observer
+	checker       inputChecker
 }
 
 // cached is a cache entry: a bundle and its inputs. On disk, it is stored as one line of JSON followed by the code.
@@ -66,8 +66,8 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 	name := fmt.Sprintf("%x", sha256.Sum256(key))
 
 	entry := c.find(name)
-	if entry == nil || !entry.Inputs.unchanged(f, &c.seen) {
-		entry = &cached{Inputs: recordInputs(&f, &c.seen)}
+	if entry == nil || !entry.Inputs.unchanged(f, &c.checker) {
+		entry = &cached{Inputs: recordInputs(&f, &c.checker)}
 		code, ok, err := f.bundle()
 		if ok {
 			sum := sha256.Sum256(code)

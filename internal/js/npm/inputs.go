@@ -23,7 +23,7 @@ type inputs struct {
 	Modules map[string]bool `json:"modules"`
 
 	mu         sync.Mutex
-	seen       *observer
+	checker    *inputChecker
 	incomplete bool // the base of a tsconfig.json could not be found, so the bundle must not be cached
 }
 
@@ -32,10 +32,10 @@ type importKey string
 
 const importFormat = "%d %q %q"
 
-// observer caches file digests and resolved imports, so that each input is checked once.
-type observer struct{ results sync.Map }
+// inputChecker caches file digests and resolved imports, so that each input is checked once.
+type inputChecker struct{ results sync.Map }
 
-func (o *observer) memoize(key any, compute func() string) string {
+func (o *inputChecker) memoize(key any, compute func() string) string {
 	result, ok := o.results.Load(key)
 	if !ok {
 		result, _ = o.results.LoadOrStore(key, compute())
@@ -44,7 +44,7 @@ func (o *observer) memoize(key any, compute func() string) string {
 }
 
 // digest returns a hash of the file's content, or "" if the file cannot be read.
-func (o *observer) digest(path string) string {
+func (o *inputChecker) digest(path string) string {
 	return o.memoize(path, func() string {
 		data, err := os.ReadFile(path)
 		if err != nil {
@@ -55,7 +55,7 @@ func (o *observer) digest(path string) string {
 }
 
 // resolve returns the path to which esbuild resolves an import, or "".
-func (o *observer) resolve(build api.PluginBuild, key importKey) string {
+func (o *inputChecker) resolve(build api.PluginBuild, key importKey) string {
 	return o.memoize(key, func() string {
 		var path string
 		opts := api.ResolveOptions{PluginData: skipPlugin}
@@ -66,8 +66,8 @@ func (o *observer) resolve(build api.PluginBuild, key importKey) string {
 }
 
 // recordInputs returns a new inputs, and modifies f so that bundling f records its dependencies there.
-func recordInputs(f *File, seen *observer) *inputs {
-	in := &inputs{Files: map[string]string{}, Imports: map[importKey]string{}, Modules: map[string]bool{}, seen: seen}
+func recordInputs(f *File, checker *inputChecker) *inputs {
+	in := &inputs{Files: map[string]string{}, Imports: map[importKey]string{}, Modules: map[string]bool{}, checker: checker}
 	module := f.Module
 	f.inputs = in
 	f.Module = func(path string) bool {
@@ -90,7 +90,7 @@ func (in *inputs) addFile(path string) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	_, known := in.Files[path]
-	in.Files[path] = in.seen.digest(path)
+	in.Files[path] = in.checker.digest(path)
 	return !known
 }
 
@@ -119,7 +119,7 @@ var (
 // addConfig records the tsconfig.json at path and the files that it extends. It reports whether path exists.
 func (in *inputs) addConfig(path string) bool {
 	isNew := in.addFile(path)
-	exists := in.seen.digest(path) != ""
+	exists := in.checker.digest(path) != ""
 	if !isNew || !exists {
 		return exists
 	}
@@ -127,16 +127,16 @@ func (in *inputs) addConfig(path string) bool {
 	data, _ := os.ReadFile(path) // if the file was just deleted, its recorded digest invalidates the bundle
 	path, _ = filepath.EvalSymlinks(path)
 	all := extendsProperty.FindAllStringSubmatch(string(data), -1)
-	complete := len(all) == strings.Count(string(data), `"extends"`)
+	foundAllBases := len(all) == strings.Count(string(data), `"extends"`)
 	for _, list := range all {
 		for _, base := range quotedString.FindAllStringSubmatch(list[1], -1) {
-			complete = in.addBase(filepath.Dir(path), base[1]) && complete
+			foundAllBases = in.addBase(filepath.Dir(path), base[1]) && foundAllBases
 		}
 	}
 
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.incomplete = in.incomplete || !complete
+	in.incomplete = in.incomplete || !foundAllBases
 	return true
 }
 
@@ -170,7 +170,7 @@ func (in *inputs) addImport(build api.PluginBuild, args api.OnResolveArgs) {
 	}
 
 	key := importKey(fmt.Sprintf(importFormat, args.Kind, args.ResolveDir, args.Path))
-	path := in.seen.resolve(build, key)
+	path := in.checker.resolve(build, key)
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.Imports[key] = path
@@ -178,35 +178,35 @@ func (in *inputs) addImport(build api.PluginBuild, args api.OnResolveArgs) {
 
 // unchanged reports whether all recorded files, imports and module lookups still give the same results, so that the
 // cached bundle of f is valid.
-func (in *inputs) unchanged(f File, seen *observer) bool {
+func (in *inputs) unchanged(f File, checker *inputChecker) bool {
 	for path, module := range in.Modules {
 		if f.Module(path) != module {
 			return false
 		}
 	}
 	for path, digest := range in.Files {
-		if seen.digest(path) != digest {
+		if checker.digest(path) != digest {
 			return false
 		}
 	}
 
 	// Run esbuild only if the results that are already known do not confirm all imports.
-	same := 0
+	confirmed := 0
 	for key, path := range in.Imports {
-		if known, _ := seen.results.Load(key); known == path {
-			same++
+		if known, _ := checker.results.Load(key); known == path {
+			confirmed++
 		}
 	}
-	if same < len(in.Imports) {
-		same = 0
+	if confirmed < len(in.Imports) {
+		confirmed = 0
 		opts := buildOptions() // esbuild exposes its resolver only during a build, so run one without entry points
-		_, opts.PreserveSymlinks = locate(f.Path)
+		_, opts.PreserveSymlinks = bundleDirectory(f.Path)
 		opts.Sourcemap = api.SourceMapNone
 		opts.Plugins = []api.Plugin{{Name: "dgate", Setup: func(build api.PluginBuild) {
 			build.OnStart(func() (api.OnStartResult, error) {
 				for key, path := range in.Imports {
-					if seen.resolve(build, key) == path {
-						same++
+					if checker.resolve(build, key) == path {
+						confirmed++
 					}
 				}
 				return api.OnStartResult{}, nil
@@ -214,5 +214,5 @@ func (in *inputs) unchanged(f File, seen *observer) bool {
 		}}}
 		api.Build(opts)
 	}
-	return same == len(in.Imports)
+	return confirmed == len(in.Imports)
 }

@@ -26,7 +26,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		return result, nil
 	}
 
-	b.watch(args.Path)
+	b.recordAndWatch(args.Path)
 	if name := strings.ToLower(args.Path); strings.HasSuffix(name, ".css") {
 		switch {
 		case b.inProject(args.Path):

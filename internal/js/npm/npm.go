@@ -75,7 +75,7 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 func (f File) bundle() (code []byte, ok bool, err error) {
 	b := newBundler(f)
 	out, err := b.build("")
-	if b.syntaxOnly && !hasJSX(f.Path) && !f.importsAny(f.isPackage) {
+	if b.failedToParse && !hasJSX(f.Path) && !f.importsAny(f.isPackage) {
 		return nil, false, nil // the compiler reports the error, or accepts the file as TypeScript with JSX
 	}
 

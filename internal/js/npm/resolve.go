@@ -28,7 +28,7 @@ func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnR
 		return api.OnResolveResult{Path: b.Path, Namespace: "file"}
 	}
 
-	b.resolved.Store(true)
+	b.resolvedAnImport.Store(true)
 	switch {
 	case args.Namespace != "file":
 		return api.OnResolveResult{Path: args.Path, External: true}

@@ -7,12 +7,12 @@ import (
 	"slices"
 )
 
-// locate returns the directory to which the names in a file's bundle are relative, and whether imported files are named
-// by their links instead of their targets.
+// bundleDirectory returns the directory to which the names in a file's bundle are relative, and whether imported files
+// are named by their links instead of their targets.
 //
 // In a Kubernetes volume, each file is a link through ..data into a directory whose name differs for every pod. That
 // name must not enter the bundle, or the same files would count as edited. Other links are resolved, as in Node.js.
-func locate(file string) (dir string, keepLinks bool) {
+func bundleDirectory(file string) (dir string, keepLinks bool) {
 	dir, err := filepath.EvalSymlinks(filepath.Dir(file))
 	if err != nil {
 		return filepath.Dir(file), false

@@ -28,9 +28,9 @@ const maxQueued = 1_000_000
 
 // message is a data message, or the peer's close frame.
 type message struct {
-	kind   websocket.MessageType
-	data   []byte
-	closed *websocket.CloseError
+	kind       websocket.MessageType
+	data       []byte
+	closeFrame *websocket.CloseError
 }
 
 // conn is a WebSocket client connection. A message is read only when the script asks for it, so TCP flow control slows
@@ -42,18 +42,18 @@ type conn struct {
 	bodies *js.Bodies
 	limit  int64 // maximum size in bytes of a received message, and of the send queue
 
-	callCtx   context.Context //nolint:containedctx // the closing handshake starts when this context is done
-	socketCtx context.Context //nolint:containedctx // the socket is closed immediately when this context is done
-	abort     context.CancelFunc
+	callCtx     context.Context //nolint:containedctx // the closing handshake starts when this context is done
+	socketCtx   context.Context //nolint:containedctx // the socket is closed immediately when this context is done
+	closeSocket context.CancelFunc
 
-	ws      *websocket.Conn // set by dial
-	largest int             // size of the largest message so far; this many bytes are charged to the memory budget
+	ws             *websocket.Conn // set by dial
+	largestMessage int             // size of the largest message so far; this many bytes are charged to the memory budget
 
-	buffered atomic.Int64  // bytes in the queue or being written
-	wake     chan struct{} // tells the writer that c.queue or c.closing has changed
-	mu       sync.Mutex
-	queue    []message
-	closing  *websocket.CloseError // the close frame to send once the queue is empty, or nil
+	unsentBytes atomic.Int64  // bytes in the queue or being written
+	wake        chan struct{} // tells the writer that c.queue or c.closing has changed
+	mu          sync.Mutex
+	queue       []message
+	closeFrame  *websocket.CloseError // the close frame to send once the queue is empty, or nil
 
 	done       chan struct{}         // closed when the writer has ended
 	closeReply *websocket.CloseError // the peer's reply to our close frame; valid once done is closed
@@ -70,7 +70,7 @@ func newConn(vm *js.VM, client *fetch.Client) *conn {
 		done:    make(chan struct{}),
 		permit:  fetch.PermitOf(vm),
 	}
-	c.socketCtx, c.abort = context.WithCancel(context.WithoutCancel(c.callCtx)) //nolint:gosec // dial and writeLoop call c.abort
+	c.socketCtx, c.closeSocket = context.WithCancel(context.WithoutCancel(c.callCtx)) //nolint:gosec // dial and writeLoop call c.abort
 	return c
 }
 
@@ -99,11 +99,11 @@ func (c *conn) dial(target string, options *websocket.DialOptions) (string, erro
 		Transport: c, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 
-	stop := context.AfterFunc(c.callCtx, c.abort)
+	stop := context.AfterFunc(c.callCtx, c.closeSocket)
 	ws, _, err := websocket.Dial(c.socketCtx, target, options) //nolint:bodyclose // see RoundTrip
 	stop()
 	if err != nil {
-		c.abort()
+		c.closeSocket()
 		if urlErr, ok := errors.AsType[*url.Error](err); ok {
 			err = urlErr.Err // omit the URL, which often contains an access token
 		}
@@ -114,7 +114,7 @@ func (c *conn) dial(target string, options *websocket.DialOptions) (string, erro
 	ws.SetReadLimit(c.limit)
 	context.AfterFunc(c.callCtx, func() {
 		c.close(websocket.StatusGoingAway, "")
-		time.AfterFunc(closeTimeout, c.abort)
+		time.AfterFunc(closeTimeout, c.closeSocket)
 	})
 	go c.writeLoop()
 	return ws.Subprotocol(), nil
@@ -123,7 +123,7 @@ func (c *conn) dial(target string, options *websocket.DialOptions) (string, erro
 // send queues a message.
 func (c *conn) send(m message) error {
 	size := int64(len(m.data))
-	if c.buffered.Load()+size > c.limit {
+	if c.unsentBytes.Load()+size > c.limit {
 		return &js.RangeError{
 			Message: fmt.Sprintf(
 				"WebSocket.send: more than %d bytes would be unsent (limit body): send less, or wait for bufferedAmount to fall",
@@ -142,7 +142,7 @@ func (c *conn) send(m message) error {
 		}
 	}
 
-	c.buffered.Add(size)
+	c.unsentBytes.Add(size)
 	c.queue = append(c.queue, m)
 	c.wakeWriter()
 	return nil
@@ -152,8 +152,8 @@ func (c *conn) send(m message) error {
 func (c *conn) close(code websocket.StatusCode, reason string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closing == nil {
-		c.closing = &websocket.CloseError{Code: code, Reason: reason}
+	if c.closeFrame == nil {
+		c.closeFrame = &websocket.CloseError{Code: code, Reason: reason}
 	}
 	c.wakeWriter()
 }
@@ -169,7 +169,7 @@ func (c *conn) wakeWriter() {
 func (c *conn) writeLoop() {
 	defer close(c.done)
 	defer c.ws.CloseNow() //nolint:errcheck // the connection has already ended, so CloseNow only frees buffers
-	defer c.abort()
+	defer c.closeSocket()
 	for {
 		select {
 		case <-c.wake:
@@ -179,7 +179,7 @@ func (c *conn) writeLoop() {
 
 		c.mu.Lock()
 		batch := c.queue
-		closing := c.closing
+		closeFrame := c.closeFrame
 		c.queue = nil
 		c.mu.Unlock()
 
@@ -189,12 +189,12 @@ func (c *conn) writeLoop() {
 				<-c.socketCtx.Done()
 				return
 			}
-			c.buffered.Add(-int64(len(m.data)))
+			c.unsentBytes.Add(-int64(len(m.data)))
 			batch[i] = message{}
 		}
 
-		if closing != nil {
-			c.closeHandshake(*closing)
+		if closeFrame != nil {
+			c.closeHandshake(*closeFrame)
 			return
 		}
 	}
@@ -202,7 +202,7 @@ func (c *conn) writeLoop() {
 
 // closeHandshake sends a close frame and waits for the peer's close frame.
 func (c *conn) closeHandshake(frame websocket.CloseError) {
-	defer time.AfterFunc(closeTimeout, c.abort).Stop()
+	defer time.AfterFunc(closeTimeout, c.closeSocket).Stop()
 	err := c.ws.Close(frame.Code, frame.Reason)
 	if reply, ok := errors.AsType[websocket.CloseError](err); ok {
 		c.closeReply = &reply
@@ -219,9 +219,9 @@ func (c *conn) receive(context.Context) (message, error) {
 		return m, nil
 	}
 
-	defer c.abort()
+	defer c.closeSocket()
 	if frame, ok := errors.AsType[websocket.CloseError](err); ok {
-		return message{closed: &frame}, nil
+		return message{closeFrame: &frame}, nil
 	}
 	if errors.Is(err, websocket.ErrMessageTooBig) {
 		return m, &js.LimitError{
@@ -230,7 +230,7 @@ func (c *conn) receive(context.Context) (message, error) {
 	}
 
 	c.mu.Lock()
-	closing := c.closing != nil
+	closing := c.closeFrame != nil
 	c.mu.Unlock()
 	// The read may have failed because c.closeHandshake consumed the peer's close frame and closed the socket. That is
 	// a normal closure, so wait for the writer to finish and return the frame that it saved in c.closeReply.
@@ -238,7 +238,7 @@ func (c *conn) receive(context.Context) (message, error) {
 		select {
 		case <-c.done:
 			if c.closeReply != nil {
-				return message{closed: c.closeReply}, nil
+				return message{closeFrame: c.closeReply}, nil
 			}
 		case <-c.callCtx.Done():
 		}
@@ -271,9 +271,9 @@ type chargingReader struct {
 func (r *chargingReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	r.size += n
-	if r.size > r.conn.largest {
-		r.conn.bodies.Add(r.size - r.conn.largest)
-		r.conn.largest = r.size
+	if r.size > r.conn.largestMessage {
+		r.conn.bodies.Add(r.size - r.conn.largestMessage)
+		r.conn.largestMessage = r.size
 	}
 	return n, err
 }

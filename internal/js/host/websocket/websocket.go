@@ -80,7 +80,7 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 			}
 			return next
 		},
-		"buffered": func(goja.FunctionCall) goja.Value { return rt.ToValue(c.buffered.Load()) },
+		"buffered": func(goja.FunctionCall) goja.Value { return rt.ToValue(c.unsentBytes.Load()) },
 		"send": func(call goja.FunctionCall) goja.Value {
 			vm.Must(c.send(messageOf(vm, call.Argument(0))))
 			return goja.Undefined()
@@ -93,7 +93,7 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 		},
 		"abort": func(goja.FunctionCall) goja.Value {
 			markCanceled(nil)
-			c.abort()
+			c.closeSocket()
 			return goja.Undefined()
 		},
 	} {
@@ -120,8 +120,8 @@ func messageOf(vm *js.VM, v goja.Value) message {
 // messageValue converts a message to a string or an ArrayBuffer, and a close frame to [code, reason].
 func messageValue(vm *js.VM, m message) goja.Value {
 	switch {
-	case m.closed != nil:
-		return vm.Runtime().NewArray(int(m.closed.Code), native.UTF8([]byte(m.closed.Reason)))
+	case m.closeFrame != nil:
+		return vm.Runtime().NewArray(int(m.closeFrame.Code), native.UTF8([]byte(m.closeFrame.Reason)))
 	case m.kind == websocket.MessageText:
 		return vm.Runtime().ToValue(string(m.data))
 	}

@@ -15,9 +15,9 @@ import (
 
 // params is a URLSearchParams instance.
 type params struct {
-	classes *classes
-	list    []param
-	changed bool // the associated URL, if any, has an outdated query
+	classes         *classes
+	list            []param
+	urlQueryIsStale bool // the associated URL, if any, has an outdated query
 }
 
 type param struct{ name, value string }
@@ -78,7 +78,7 @@ func (p *params) String() string {
 // update replaces the parameters, and returns undefined as the result of a JavaScript method.
 func (p *params) update(list []param) goja.Value {
 	p.list = list
-	p.changed = true
+	p.urlQueryIsStale = true
 	return goja.Undefined()
 }
 

@@ -160,10 +160,10 @@ var parts = map[string]struct {
 func (w *webURL) Get(key string) goja.Value {
 	rt := w.classes.vm.Runtime()
 	p := w.params
-	queryIsStale := p != nil && p.changed
+	queryIsStale := p != nil && p.urlQueryIsStale
 	if queryIsStale && (key == "href" || key == "search") {
 		w.url.SetSearch(p.String())
-		p.changed = false
+		p.urlQueryIsStale = false
 	}
 
 	switch key {
@@ -207,7 +207,7 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 			w.classes.throwInvalid(v, err)
 		}
 		*w.url = *u
-	case w.fits(key, text):
+	case w.fitsSizeLimits(key, text):
 		parts[key].set(w.url, text)
 	default:
 		return true // an oversized value is ignored like an invalid one
@@ -215,13 +215,14 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 
 	if w.params != nil && (key == "href" || key == "search") {
 		w.params.list = parseQuery(w.url.Query())
-		w.params.changed = false
+		w.params.urlQueryIsStale = false
 	}
 	return true
 }
 
-// fits reports whether text, the new value of the URL component named key, is within the parser's size limits.
-func (w *webURL) fits(key, text string) bool {
+// fitsSizeLimits reports whether text, the new value of the URL component named key, is within the parser's size
+// limits.
+func (w *webURL) fitsSizeLimits(key, text string) bool {
 	switch key {
 	case "search", "hash":
 		return len(text)+len(w.url.Pathname()) <= maxURL
