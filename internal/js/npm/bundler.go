@@ -102,7 +102,7 @@ func (b *bundler) restoreRequire(code []byte) []byte {
 // setup registers the callbacks of the esbuild plugin.
 func (b *bundler) setup(build api.PluginBuild) {
 	build.OnResolve(api.OnResolveOptions{Filter: ".*"}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
-		if args.PluginData == skipPlugin {
+		if args.PluginData == skipPlugin { // this plugin's own call of Resolve
 			return api.OnResolveResult{}, nil
 		}
 		b.inputs.addImport(build, args)
@@ -135,7 +135,7 @@ func (b *bundler) recordAndWatch(file string) {
 
 	b.Watch(file)
 	for dir := range ancestors(filepath.Dir(file)) {
-		if _, done := b.watched.LoadOrStore(dir, true); done {
+		if _, done := b.watched.LoadOrStore(dir, true); done { // its ancestors are watched too
 			return
 		}
 		bases, _ := filepath.Glob(filepath.Join(dir, "tsconfig.*.json")) // fails only if dir is an invalid pattern

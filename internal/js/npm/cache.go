@@ -59,7 +59,8 @@ var executableID = sync.OnceValue(func() string {
 	return id
 })
 
-// bundle is [File.Bundle] for a file with an absolute path.
+// bundle is [File.Bundle] for a file with an absolute path. It reuses a cached bundle whose inputs are unchanged, and
+// otherwise builds and caches one.
 func (c *Cache) bundle(f File) ([]byte, bool, error) {
 	dir, _ := filepath.EvalSymlinks(filepath.Dir(f.Path)) // if this fails, resolving imports fails too
 	key := fmt.Appendf(nil, "%s %q %q %d %s", executableID(), f.Path, dir, f.Limit, f.Code)

@@ -93,12 +93,13 @@ func (c *conn) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// dial connects, and returns the subprotocol that the server has selected.
+// dial connects, starts the writer, and returns the subprotocol that the server has selected.
 func (c *conn) dial(target string, options *websocket.DialOptions) (string, error) {
 	options.HTTPClient = &http.Client{
 		Transport: c, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 
+	// If the hook call ends while dialing, close the socket at once. Later, it gets a closing handshake first.
 	stop := context.AfterFunc(c.callCtx, c.closeSocket)
 	ws, _, err := websocket.Dial(c.socketCtx, target, options) //nolint:bodyclose // see RoundTrip
 	stop()
@@ -206,7 +207,7 @@ func (c *conn) closeHandshake(frame websocket.CloseError) {
 	err := c.ws.Close(frame.Code, frame.Reason)
 	if reply, ok := errors.AsType[websocket.CloseError](err); ok {
 		c.closeReply = &reply
-	} else if err == nil && c.socketCtx.Err() == nil {
+	} else if err == nil && c.socketCtx.Err() == nil { // the peer has echoed our frame
 		c.closeReply = &frame
 	}
 }

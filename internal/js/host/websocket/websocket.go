@@ -43,7 +43,7 @@ func Globals(client *fetch.Client) []js.Global {
 func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value {
 	switch {
 	case vm.Scope() != nil: // a hook is running
-	case vm.Call() != 0:
+	case vm.Call() != 0: // a call without a scope is the top-level code
 		vm.ThrowType("WebSocket is not available while a module is being loaded: connect in a hook")
 	default:
 		vm.ThrowType("request is finished")

@@ -64,7 +64,7 @@ func CheckSize(text string) error {
 	scheme = strings.ToLower(scheme)
 	switch {
 	case !ok || !isScheme(scheme):
-		if len(text)-len(strings.TrimLeft(text, `/\`)) < 2 {
+		if len(text)-len(strings.TrimLeft(text, `/\`)) < 2 { // fewer than two leading slashes
 			return checkSegments(text) // a relative URL without an authority
 		}
 		rest = text

@@ -193,8 +193,8 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 		return false
 	}
 
+	// A URL whose origin the script has changed no longer belongs to the trace; see Trace.
 	text := v.String()
-	// A URL whose origin the script has changed no longer belongs to the trace.
 	switch key {
 	case "href", "protocol", "host", "hostname", "port":
 		w.trace = nil
