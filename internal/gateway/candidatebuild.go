@@ -34,7 +34,7 @@ type storedCandidate struct {
 	ops     []state.Op
 	overlay *overlay.Overlay
 	tally   *candidate.Tally
-	stale   error // set once a resource that it replaces has changed, or it has failed to compile
+	problem error // set once a resource that it replaces has changed, or it has failed to compile
 }
 
 // readCandidates reads the stored candidates. An unreadable one is only logged, because it must not block other
@@ -69,7 +69,7 @@ func (b *builder) readCandidates(r *state.Reader) error {
 		for _, op := range cand.ops {
 			b.stored.keys[op.Key] = true
 		}
-		if err := cand.checkStale(r); err != nil {
+		if err := cand.markIfConflicting(r); err != nil {
 			return err
 		}
 	}
@@ -84,8 +84,8 @@ func newStoredCandidate(record *candidate.Record) (cand *storedCandidate, err er
 	return cand, err
 }
 
-// checkStale marks the candidate as stale if one of its resources has changed.
-func (c *storedCandidate) checkStale(r *state.Reader) error {
+// markIfConflicting marks the candidate as stale if one of its resources has changed.
+func (c *storedCandidate) markIfConflicting(r *state.Reader) error {
 	for _, op := range c.ops {
 		rec, found, err := r.Get(op.Key)
 		if err != nil {
@@ -94,8 +94,8 @@ func (c *storedCandidate) checkStale(r *state.Reader) error {
 
 		existed := op.If.Mode == state.AtVersion
 		changed := found != existed || (found && rec.Version != op.If.Version)
-		if c.stale == nil && changed {
-			c.stale = fmt.Errorf("%s has changed since the candidate was made", op.Key)
+		if c.problem == nil && changed {
+			c.problem = fmt.Errorf("%s has changed since the candidate was made", op.Key)
 		}
 	}
 	return nil
@@ -145,7 +145,7 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 
 	for _, old := range b.table.Candidates() {
 		stillRuns := slices.ContainsFunc(b.stored.all, func(c *storedCandidate) bool {
-			return c.overlay == old.Overlay && c.record.Aborted == "" && c.stale == nil
+			return c.overlay == old.Overlay && c.record.Aborted == "" && c.problem == nil
 		})
 		if !stillRuns {
 			old.Overlay.End()
@@ -165,8 +165,8 @@ func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running
 		Record:   stored.record,
 		Tally:    stored.tally,
 		Overlay:  stored.overlay,
-		Problem:  stored.stale,
-		Outdated: stored.stale != nil,
+		Problem:  stored.problem,
+		Outdated: stored.problem != nil,
 		db:       b.db,
 	}
 	if cand.Record.Over(time.Now()) {
@@ -186,7 +186,7 @@ func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running
 	}
 
 	// A candidate must not resume after it has been reported as broken.
-	stored.stale = cand.Problem
+	stored.problem = cand.Problem
 	cand.Outdated = cand.Problem != nil
 	if before := b.table.Candidate(stored.record.ID); cand.Problem != nil && (before == nil || before.Problem == nil) {
 		b.gateway.reportIgnored(stored.record, next.Index, cand.Problem)
@@ -220,7 +220,7 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 		dirty:      map[string]bool{},
 		domains:    maps.Clone(b.domains),
 	}
-	if err := staged.stage(c); err != nil {
+	if err := staged.applyCandidate(c); err != nil {
 		return nil, err
 	}
 
@@ -254,9 +254,10 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 	return table, nil
 }
 
-// stage applies the operations of a candidate to a builder that shares its resources with the live one. A service whose
-// credentials it changes is compiled again, because health checks have no request that could select the value.
-func (b *builder) stage(c *storedCandidate) error {
+// applyCandidate applies the operations of a candidate to a builder that shares its resources with the live one. A
+// service whose credentials it changes is compiled again, because health checks have no request that could select the
+// value.
+func (b *builder) applyCandidate(c *storedCandidate) error {
 	copyOnWrite := func(name string) {
 		if !b.dirty[name] && b.namespaces[name] != nil {
 			b.namespaces[name] = b.namespaces[name].clone()

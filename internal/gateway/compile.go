@@ -151,7 +151,7 @@ func (n *Namespace) compileRoute(
 	}
 
 	if last := route.Last(); last.Module != "" {
-		modules, err := objs.bundle(route, route.Bundle(last.Module))
+		modules, err := objs.modulesWithImports(route, route.Bundle(last.Module))
 		if err != nil {
 			return nil, err
 		}
@@ -180,8 +180,8 @@ func (n *Namespace) compileRoute(
 	return compiled, nil
 }
 
-// bundle returns the named modules for a route, with their imports.
-func (objs *namespaceObjects) bundle(route *resource.Route, names []string) ([]*resource.Module, error) {
+// modulesWithImports returns the named modules for a route, with their imports.
+func (objs *namespaceObjects) modulesWithImports(route *resource.Route, names []string) ([]*resource.Module, error) {
 	modules, missing := resource.WithImports(names, objs.module)
 	if missing != "" {
 		return nil, fmt.Errorf("route %s: module not found: %s", route.Name, missing)

@@ -52,7 +52,7 @@ func (g *Gateway) callableService(ctx context.Context, namespace, name string) (
 	if t == nil || g.options.Load().Scripted == nil {
 		return nil, errors.New("services are not available here")
 	}
-	return t.Namespaces[namespace].service(ctx, namespace, name)
+	return t.Namespaces[namespace].useService(ctx, namespace, name)
 }
 
 // ServiceResource returns a service, or nil.
@@ -87,8 +87,8 @@ func (n *Namespace) AsRoute(to http.RoundTripper, route *resource.Route, r hook.
 	return upstream.AsRoute(to, req, r.Host)
 }
 
-// service finds a service that a request is about to use. n is nil if the namespace does not exist.
-func (n *Namespace) service(ctx context.Context, namespace, name string) (*upstream.Service, error) {
+// useService finds a service that a request is about to use. n is nil if the namespace does not exist.
+func (n *Namespace) useService(ctx context.Context, namespace, name string) (*upstream.Service, error) {
 	view := overlay.ViewOf(ctx)
 	view.Use(resource.Key{Kind: "service", Namespace: namespace, Name: name})
 

@@ -133,7 +133,7 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 	for i, step := range steps {
 		for _, m := range step.Modules() {
 			chain.scripted = true
-			modules, err := objs.bundle(route, bundleOf(owners[i], route, m.Name))
+			modules, err := objs.modulesWithImports(route, bundleOf(owners[i], route, m.Name))
 			if err != nil {
 				return nil, err
 			}

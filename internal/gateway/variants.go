@@ -116,7 +116,7 @@ func (n *Namespace) variant(base *Route, service string) (*Route, error) {
 // steps of that service run. The error is a *StatusError.
 func (m Match) Via(ctx context.Context, service string) (Match, error) {
 	from := m.Route
-	if _, err := m.namespace.service(ctx, from.Names.Namespace, service); err != nil {
+	if _, err := m.namespace.useService(ctx, from.Names.Namespace, service); err != nil {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
 	}
 	if service == from.Names.Service { // several shares may have it

@@ -36,8 +36,8 @@ func (w *Interceptor) WriteHeader(status int) {
 	}
 }
 
-// body writes the implicit header, and returns the destination of the body.
-func (w *Interceptor) body() io.Writer {
+// beginBody writes the implicit header, and returns the destination of the body.
+func (w *Interceptor) beginBody() io.Writer {
 	if !w.final {
 		w.WriteHeader(http.StatusOK)
 	}
@@ -51,14 +51,14 @@ func (w *Interceptor) body() io.Writer {
 }
 
 // Write implements [http.ResponseWriter].
-func (w *Interceptor) Write(p []byte) (int, error) { return w.body().Write(p) }
+func (w *Interceptor) Write(p []byte) (int, error) { return w.beginBody().Write(p) }
 
 // ReadFrom implements [io.ReaderFrom].
-func (w *Interceptor) ReadFrom(r io.Reader) (int64, error) { return io.Copy(w.body(), r) }
+func (w *Interceptor) ReadFrom(r io.Reader) (int64, error) { return io.Copy(w.beginBody(), r) }
 
 // FlushError supports [http.ResponseController].
 func (w *Interceptor) FlushError() error {
-	w.body()
+	w.beginBody()
 	if w.Drop {
 		return nil
 	}

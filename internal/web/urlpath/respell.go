@@ -45,7 +45,7 @@ func Respell(u *url.URL, path string) string {
 		if tries > maxRespelled {
 			break
 		}
-		if s, ok := locate(path, value, spans); ok {
+		if s, ok := locateSegment(path, value, spans); ok {
 			s.escaped = segment
 			if path[s.start:s.end] != value { // the letter case differs
 				s.escaped = strings.ReplaceAll(escape(path[s.start:s.end]), "/", "%2F")
@@ -72,8 +72,8 @@ type span struct {
 	escaped    string
 }
 
-// locate finds a value between slashes in a path, outside of the spans that are taken.
-func locate(path, value string, taken []span) (span, bool) {
+// locateSegment finds a value between slashes in a path, outside of the spans that are taken.
+func locateSegment(path, value string, taken []span) (span, bool) {
 	path = lowerASCII(path) + "/"
 	value = "/" + lowerASCII(value) + "/"
 
