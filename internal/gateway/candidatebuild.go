@@ -34,7 +34,7 @@ type storedCandidate struct {
 	ops     []state.Op
 	overlay *overlay.Overlay
 	tally   *candidate.Tally
-	problem error // set once a resource that it replaces has changed, or it has failed to compile
+	problem error // why it can never run again: a resource that it replaces has changed, or it has failed to compile
 }
 
 // readCandidates reads the stored candidates. An unreadable one is only logged, because it must not block other
@@ -61,6 +61,7 @@ func (b *builder) readCandidates(r *state.Reader) error {
 			continue
 		}
 
+		// The node has just started, so it has lost what it had counted for the candidate.
 		if b.table == nil {
 			cand.tally.Restarted()
 		}
@@ -84,7 +85,8 @@ func newStoredCandidate(record *candidate.Record) (cand *storedCandidate, err er
 	return cand, err
 }
 
-// markIfConflicting marks the candidate as stale if one of its resources has changed.
+// markIfConflicting sets c.problem if a resource that the candidate changes is no longer as the candidate has found it.
+// The error is one of reading the store.
 func (c *storedCandidate) markIfConflicting(r *state.Reader) error {
 	for _, op := range c.ops {
 		rec, found, err := r.Get(op.Key)
@@ -138,6 +140,7 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 		}
 	}
 
+	// Replays read the store as it was at the time of their request, so it must keep previous values until then.
 	if !rewindUntil.Equal(b.stored.rewindUntil) {
 		b.stored.rewindUntil = rewindUntil
 		b.db.AllowRewind(rewindUntil)
@@ -244,6 +247,7 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 			return nil, fmt.Errorf("namespace %s: %w", name, err)
 		}
 
+		// Services that differ from the live ones are marked as the candidate's.
 		for _, s := range n.Services {
 			if shared, _ := live.Service(name, s.Resource.Name); s != shared {
 				s.BelongTo(c.record.ID, c.overlay)
@@ -255,8 +259,8 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 }
 
 // applyCandidate applies the operations of a candidate to a builder that shares its resources with the live one. A
-// service whose credentials it changes is compiled again, because health checks have no request that could select the
-// value.
+// service whose credentials the candidate changes is compiled again: health checks belong to no request, so they could
+// not otherwise get the candidate's secret.
 func (b *builder) applyCandidate(c *storedCandidate) error {
 	copyOnWrite := func(name string) {
 		if !b.dirty[name] && b.namespaces[name] != nil {
@@ -271,7 +275,7 @@ func (b *builder) applyCandidate(c *storedCandidate) error {
 		for _, s := range objs.services {
 			if slices.ContainsFunc(upstream.CredentialKeys(s), c.overlay.Changes) {
 				copyOnWrite(name)
-				b.editObjects(name).services[s.Name] = new(*s)
+				b.editObjects(name).services[s.Name] = new(*s) // a copy counts as changed
 			}
 		}
 	}

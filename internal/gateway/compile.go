@@ -56,6 +56,7 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 	}
 	dropDeleted(n.Services, objs.services)
 
+	// Resources are compared by pointer. If only routes have changed, the full check of each route can be skipped.
 	sameModules := prev.variants != nil && maps.Equal(prev.variants.objs.modules, objs.modules)
 	onlyRoutesChange := sameModules && prev.Resource == n.Resource && maps.Equal(prev.Services, n.Services)
 	for name, route := range objs.routes {
@@ -100,7 +101,7 @@ func (n *Namespace) recompile(
 	if route.Split != nil {
 		compiled, err = n.compileSplit(route, before, stats, objs, bundles)
 	} else {
-		compiled, err = n.compileRoute(route, nil, objs, bundles)
+		compiled, err = n.compileRoute(route, nil, objs, bundles) // nil: not a share of a split
 	}
 	if err == nil {
 		compiled.stats = stats
@@ -108,7 +109,8 @@ func (n *Namespace) recompile(
 	return compiled, err
 }
 
-// upToDate reports whether rt, which may be nil, is what compiling the route again would produce.
+// upToDate reports whether rt, which may be nil, is what compiling the route again would produce. A route that splits
+// its traffic has one compiled route for each share of it.
 func (rt *Route) upToDate(route *resource.Route, n *Namespace, objs *namespaceObjects) bool {
 	if rt == nil {
 		return false
@@ -124,11 +126,13 @@ func (rt *Route) upToDate(route *resource.Route, n *Namespace, objs *namespaceOb
 		return false
 	}
 
+	// NeedsParams is set exactly for the routes that run modules.
 	changed := func(m *resource.Module) bool { return m != objs.modules[m.Name] }
 	return !rt.NeedsParams || !slices.ContainsFunc(slices.Concat(rt.bundles()...), changed)
 }
 
-// compileRoute compiles one route, or one share of a split unless share is nil.
+// compileRoute compiles one route with its steps and modules. If the route splits its traffic, share is the part to
+// compile, and otherwise nil.
 func (n *Namespace) compileRoute(
 	route *resource.Route, share *resource.Share, objs *namespaceObjects, bundles script.Bundles,
 ) (_ *Route, err error) {
@@ -150,7 +154,7 @@ func (n *Namespace) compileRoute(
 		return nil, err
 	}
 
-	if last := route.Last(); last.Module != "" {
+	if last := route.Last(); last.Module != "" { // the module that runs after all steps
 		modules, err := objs.modulesWithImports(route, route.Bundle(last.Module))
 		if err != nil {
 			return nil, err

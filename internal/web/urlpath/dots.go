@@ -34,6 +34,7 @@ func countDots(segment string) int {
 		switch {
 		case segment[0] == '.':
 			segment = segment[1:]
+			// |0x20 makes a letter lower case.
 		case len(segment) >= 3 && segment[0] == '%' && segment[1] == '2' && segment[2]|0x20 == 'e':
 			segment = segment[3:]
 		default:
@@ -72,8 +73,9 @@ func Clean(path string) string {
 	return "/" + strings.Join(out, "/")
 }
 
-// HasHiddenDots reports whether an escaped path has a dot segment in any of its [Readings]: also one that ends in
-// ;parameters, or is delimited by an encoded slash or backslash. It allocates nothing.
+// HasHiddenDots reports whether an escaped path has a dot segment in any of its [Readings], the paths that servers may
+// take it for. That includes one that ends in ;parameters, or is delimited by an encoded slash or backslash. It
+// allocates nothing.
 func HasHiddenDots(escaped string) bool {
 	start := 0 // of the segment, or -1 in its parameters
 	for i := 0; i < len(escaped); i++ {

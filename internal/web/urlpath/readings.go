@@ -20,7 +20,7 @@ func Ambiguous(escaped string) bool {
 				return true
 			}
 		case '%':
-			switch rest[:min(2, len(rest))] {
+			switch rest[:min(2, len(rest))] { // an encoded slash, backslash or semicolon
 			case "2F", "2f", "5C", "5c", "3B", "3b":
 				return true
 			}

@@ -54,6 +54,7 @@ func Respell(u *url.URL, path string) string {
 		}
 	}
 
+	// Those segments keep their spelling, and the text between them is escaped in the default way.
 	slices.SortFunc(spans, func(a, b span) int { return a.start - b.start })
 	var b strings.Builder
 	done := 0
@@ -72,7 +73,8 @@ type span struct {
 	escaped    string
 }
 
-// locateSegment finds a value between slashes in a path, outside of the spans that are taken.
+// locateSegment finds a value between slashes in a path, ignoring the case of ASCII letters, outside of the spans that
+// are taken.
 func locateSegment(path, value string, taken []span) (span, bool) {
 	path = lowerASCII(path) + "/"
 	value = "/" + lowerASCII(value) + "/"

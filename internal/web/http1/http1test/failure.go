@@ -90,11 +90,12 @@ type Result struct {
 	Response string
 }
 
-// Run starts an upstream and passes its address to connect. It leaves idle connections with concurrent calls of
-// warm, which sends a GET, and then makes the upstream fail the request that send sends.
+// Run starts an upstream and passes its address to connect. It first calls warm concurrently, once for each idle
+// connection that the proxy should have; warm must send a GET. Then it calls send, and makes the upstream fail that
+// request.
 func (f Failure) Run(connect func(addr string), warm func() error, send func() string) (Result, error) {
 	// If its goroutines are starved, net/http closes connections instead of keeping them. The case is then set up
-	// again.
+
 	for range 20 {
 		l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.0.0.1:0")
 		if err != nil {
