@@ -15,9 +15,9 @@ import (
 // its resource.
 var operationField = regexp.MustCompile(`^operations\[(\d+)]\.put\.?(.*)`)
 
-// blame finds the resources for which DGate has rejected a transaction with err. It returns the reasons, keyed by
-// [translate.Resource.Cause].
-func (p *project) blame(ctx context.Context, ops []operation, err error) map[translate.Digest]string {
+// findRejectedResources finds the resources for which DGate has rejected a transaction with err. It returns the
+// reasons, keyed by [translate.Resource.Cause].
+func (p *project) findRejectedResources(ctx context.Context, ops []operation, err error) map[translate.Digest]string {
 	failure := asRejection(err)
 	if failure == nil {
 		return nil

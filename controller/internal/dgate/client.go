@@ -98,7 +98,7 @@ func asRejection(err error) *apiError {
 
 // call tries up to three nodes until one gives a definite response, and decodes its data into data unless that is nil.
 // All requests are safe to repeat.
-func (c *Client) call(ctx context.Context, method, path string, body, data any) (res response, err error) {
+func (c *Client) call(ctx context.Context, method, path string, body, result any) (res response, err error) {
 	var payload []byte
 	if body != nil {
 		if payload, err = json.Marshal(body); err != nil {
@@ -130,8 +130,8 @@ func (c *Client) call(ctx context.Context, method, path string, body, data any) 
 		}
 	}
 
-	if err == nil && data != nil {
-		err = json.Unmarshal(res.Data, data)
+	if err == nil && result != nil {
+		err = json.Unmarshal(res.Data, result)
 	}
 	return res, err
 }
@@ -192,8 +192,8 @@ func (c *Client) sendWithToken(ctx context.Context, token, method, url string, p
 	return res, err
 }
 
-// confirm waits until every ready node serves the changes up to an index.
-func (c *Client) confirm(ctx context.Context, index string) error {
+// awaitAllNodes waits until every ready node serves the changes up to an index.
+func (c *Client) awaitAllNodes(ctx context.Context, index string) error {
 	nodes := c.nodes()
 	if len(nodes) == 0 {
 		return errNoNodes

@@ -86,9 +86,9 @@ func (in *Instances) write(ctx context.Context, l *instanceList) error {
 	return err
 }
 
-// fill writes the lists that the Gateways need. It must run before their routes are stored, whose first requests would
-// otherwise get 503.
-func (in *Instances) fill(ctx context.Context, gateways []*translate.Gateway) error {
+// writeNeededLists writes the lists that the Gateways need. It must run before their routes are stored, whose first
+// requests would otherwise get 503.
+func (in *Instances) writeNeededLists(ctx context.Context, gateways []*translate.Gateway) error {
 	var outdated []*instanceList
 	for _, g := range gateways {
 		for name, backend := range g.Backends {
@@ -100,7 +100,7 @@ func (in *Instances) fill(ctx context.Context, gateways []*translate.Gateway) er
 			}
 
 			l.idleAudits = 0
-			if in.assign(l, backend) {
+			if in.setBackend(l, backend) {
 				outdated = append(outdated, l)
 			}
 		}
@@ -108,8 +108,8 @@ func (in *Instances) fill(ctx context.Context, gateways []*translate.Gateway) er
 	return in.writeAll(ctx, outdated)
 }
 
-// assign sets the backend of a list, and reports whether the list may need a write.
-func (in *Instances) assign(l *instanceList, backend translate.Backend) bool {
+// setBackend sets the backend of a list, and reports whether the list may need a write.
+func (in *Instances) setBackend(l *instanceList, backend translate.Backend) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.backend == backend {
@@ -131,8 +131,8 @@ func (in *Instances) assign(l *instanceList, backend translate.Backend) bool {
 	return true
 }
 
-// read fetches the stored lists, so that the next call of fill repairs those that differ.
-func (in *Instances) read(ctx context.Context) error {
+// compareWithStored fetches the stored lists, so that the next call of fill repairs those that differ.
+func (in *Instances) compareWithStored(ctx context.Context) error {
 	var storedLists []struct {
 		listKey
 		Addresses []string
@@ -170,7 +170,7 @@ func (in *Instances) collectGarbage(ctx context.Context) error {
 	for _, l := range in.lists {
 		l.idleAudits++
 		if l.idleAudits > 1 {
-			in.assign(l, translate.Backend{})
+			in.setBackend(l, translate.Backend{})
 			unused = append(unused, l)
 		}
 	}

@@ -155,7 +155,7 @@ func (p *project) diff(resources []*translate.Resource) (ops []operation) {
 func (p *project) apply(ctx context.Context, resources []*translate.Resource) (map[translate.Digest]string, error) {
 	for _, batch := range splitTransactions(p.diff(resources)) {
 		if err := p.commit(ctx, batch); err != nil {
-			return p.blame(ctx, batch, err), err
+			return p.findRejectedResources(ctx, batch, err), err
 		}
 	}
 	return nil, nil

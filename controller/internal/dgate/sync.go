@@ -126,7 +126,7 @@ func (s *Syncer) prepare(ctx context.Context, gateways []*translate.Gateway) err
 			}
 		}
 	}
-	return s.instances.fill(ctx, gateways)
+	return s.instances.writeNeededLists(ctx, gateways)
 }
 
 // remove deletes the resources of a deleted Gateway. Its namespace stays while it has consumers or other data.
@@ -166,7 +166,7 @@ func (s *Syncer) finish(ctx context.Context, out *Outcome, failures map[string]e
 		err := failures[g.Namespace]
 		if err == nil && p.index != "" {
 			if confirmErr == nil { // one wait for a lagging node is enough
-				confirmErr = s.client.confirm(ctx, p.index)
+				confirmErr = s.client.awaitAllNodes(ctx, p.index)
 			}
 			err = confirmErr
 		}
@@ -221,7 +221,7 @@ func (s *Syncer) read(ctx context.Context) error {
 		}
 	}
 
-	if err = s.instances.read(ctx); err == nil {
+	if err = s.instances.compareWithStored(ctx); err == nil {
 		s.readIndex = r.index
 	}
 	return err

@@ -158,8 +158,8 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 		defer cancel()
 	}
 
-	last := w.report // the last report of the running canary
-	waiting := false // whether that report said what the canary is waiting for
+	lastRunning := w.report // the last report of the running canary
+	waiting := false        // whether that report said what the canary is waiting for
 	var endedAt time.Time
 	err := w.pollUntil(ctx, func(r *candidate.Report) bool {
 		if r.State != candidate.Running {
@@ -169,15 +169,15 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 			return !r.Pending && (len(r.Missing) == 0 || time.Since(endedAt) > finalGrace)
 		}
 
-		if r.Share != last.Share {
+		if r.Share != lastRunning.Share {
 			w.showProgress("")
-			fmt.Fprint(w.Stderr, emptyStageWarnings(r, last.Share))
+			fmt.Fprint(w.Stderr, emptyStageWarnings(r, lastRunning.Share))
 			fmt.Fprintf(w.Notes(w.cmd), "%s are served by these changes\n", candidate.Portion(r.Share, r.By))
 		} else if r.Waiting != "" && !waiting {
 			w.showProgress("")
 			fmt.Fprintln(w.Notes(w.cmd), display.Line(r.Waiting))
 		}
-		last = r
+		lastRunning = r
 		waiting = r.Waiting != ""
 
 		if w.observe != nil {
@@ -189,7 +189,7 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 	switch {
 	case w.report.State != candidate.Running && !w.report.Pending: // at most the final counts are missing
 	case ctx.Err() != nil && deadline > 0:
-		if err := w.giveUp(ctx); err != nil {
+		if err := w.abortCanary(ctx); err != nil {
 			return err
 		}
 	case ctx.Err() != nil:
@@ -200,11 +200,11 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 	case err != nil:
 		return err
 	}
-	return w.printCanaryResult(last)
+	return w.printCanaryResult(lastRunning)
 }
 
-// giveUp aborts the canary because ctx has ended. It returns nil if the canary has just ended by itself.
-func (w *waiter) giveUp(ctx context.Context) error {
+// abortCanary aborts the canary because ctx has ended. It returns nil if the canary has just ended by itself.
+func (w *waiter) abortCanary(ctx context.Context) error {
 	reason := "the command was interrupted"
 	code := session.ExitFailure
 	switch cause := context.Cause(ctx); {
@@ -238,20 +238,20 @@ func (w *waiter) giveUp(ctx context.Context) error {
 
 // printCanaryResult prints how a canary has ended, and returns an error with the exit code unless it was promoted. last
 // is the last report from while it ran.
-func (w *waiter) printCanaryResult(last *candidate.Report) error {
+func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 	r := w.report
 	if r.Began.IsZero() { // the final report comes from the history
 		if len(r.Nodes) > 0 { // the server still has the counts that it has judged by
-			last.Counts = r.Counts
-			last.Doubts = r.Doubts
+			lastRunning.Counts = r.Counts
+			lastRunning.Doubts = r.Doubts
 		}
-		fmt.Fprint(w.Stderr, comparisonLines(last))
+		fmt.Fprint(w.Stderr, comparisonLines(lastRunning))
 	}
-	w.served = max(last.Canary.Requests, r.Canary.Requests)
+	w.served = max(lastRunning.Canary.Requests, r.Canary.Requests)
 
 	if r.State == candidate.Promoted {
-		fmt.Fprint(w.Notes(w.cmd), w.rejectedLine(last.Rejected, last.Max4xx), latencyLine(last))
-		for _, doubt := range last.Doubts {
+		fmt.Fprint(w.Notes(w.cmd), w.rejectedLine(lastRunning.Rejected, lastRunning.Max4xx), latencyLine(lastRunning))
+		for _, doubt := range lastRunning.Doubts {
 			w.Warn(lint.CanaryInconclusive.New("promoted although %s; see --conclusive", display.Line(doubt)))
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// exitNoTopic is the exit code for an unknown subcommand.
-const exitNoTopic = 3
+// exitUnknownSubcommand is the exit code for an unknown subcommand.
+const exitUnknownSubcommand = 3
 
 // The groups of commands in help.
 const (
@@ -87,9 +87,9 @@ func NoTopic(parent *cobra.Command, word string) error {
 	}
 
 	if !IsTerminal(parent.ErrOrStderr()) { // scripts may match the message of earlier releases
-		return Exit(exitNoTopic, withSuggestion("No help topic for '"+word+"'", suggestion))
+		return Exit(exitUnknownSubcommand, withSuggestion("No help topic for '"+word+"'", suggestion))
 	}
-	return Exit(exitNoTopic, UnknownCommand(parent, word, suggestion))
+	return Exit(exitUnknownSubcommand, UnknownCommand(parent, word, suggestion))
 }
 
 // UnknownCommand returns the message for a word that is no subcommand of parent. The suggestion may be empty.

@@ -37,8 +37,8 @@ type Session struct {
 }
 
 // Confirm asks for confirmation in a terminal, unless yes is set.
-func (s *Session) Confirm(yes bool) error {
-	if yes || !IsTerminal(s.Stdin) {
+func (s *Session) Confirm(yesFlag bool) error {
+	if yesFlag || !IsTerminal(s.Stdin) {
 		return nil
 	}
 
