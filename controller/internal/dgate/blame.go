@@ -16,7 +16,7 @@ import (
 var operationField = regexp.MustCompile(`^operations\[(\d+)]\.put\.?(.*)`)
 
 // findRejectedResources finds the resources for which DGate has rejected a transaction with err. It returns the
-// reasons, keyed by [translate.Resource.Cause].
+// reasons, keyed by [translate.Resource.Cause], a digest that identifies what a resource was translated from.
 func (p *project) findRejectedResources(ctx context.Context, ops []operation, err error) map[translate.Digest]string {
 	failure := asRejection(err)
 	if failure == nil {
@@ -26,12 +26,13 @@ func (p *project) findRejectedResources(ctx context.Context, ops []operation, er
 	reasons := map[translate.Digest]string{}
 	for _, field := range slices.Backward(failure.Fields) { // backward, so that a resource's first error wins
 		if parts := operationField.FindStringSubmatch(field.Field); parts != nil {
-			if i, _ := strconv.Atoi(parts[1]); i < len(ops) && ops[i].resource != nil {
+			if i, _ := strconv.Atoi(parts[1]); i < len(ops) && ops[i].resource != nil { // a deletion has no resource
 				reasons[ops[i].resource.Cause] = parts[2] + ": " + field.Problem
 			}
 		}
 	}
 
+	// The error names no operation, so the culprit has to be searched for.
 	if len(reasons) == 0 {
 		return p.bisect(ctx, ops)
 	}
@@ -45,8 +46,8 @@ func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Dig
 	var lastErr error
 	culprit := namespaceIndex + sort.Search(len(ops)-namespaceIndex, func(n int) bool {
 		prefix := slices.Clone(ops[:namespaceIndex+n+1])
-		// Keep the remaining deletions. Delete the remaining routes too, because their stored versions may not agree
-		// with a changed module.
+		// Of the operations after the prefix, keep the deletions, which have no resource. Delete their stored routes
+		// too, because these may not agree with a changed module.
 		for _, op := range ops[len(prefix):] {
 			if op.resource == nil || (op.Kind == "route" && p.members[op.key] != nil) {
 				prefix = append(prefix, p.deleteOperation(op.key))

@@ -96,8 +96,8 @@ func asRejection(err error) *apiError {
 	return nil
 }
 
-// call tries up to three nodes until one gives a definite response, and decodes its data into data unless that is nil.
-// All requests are safe to repeat.
+// call tries up to three nodes until one gives a definite response: a success or a client error. It decodes the data of
+// the response into result, unless that is nil. All requests are safe to repeat.
 func (c *Client) call(ctx context.Context, method, path string, body, result any) (res response, err error) {
 	var payload []byte
 	if body != nil {
@@ -150,7 +150,7 @@ func (c *Client) send(
 	for i, token := range tokens {
 		res, err = c.sendWithToken(ctx, token, method, "http://"+node+"/dgate/"+path, payload)
 		if err == nil && i > 0 {
-			c.AddToken(token)
+			c.AddToken(token) // so that it is tried first next time
 		}
 		if !isUnauthorized(err) {
 			break
@@ -159,6 +159,7 @@ func (c *Client) send(
 	return res, err
 }
 
+// sendWithToken sends one request with one token. A status of 300 or above becomes an [*apiError].
 func (c *Client) sendWithToken(ctx context.Context, token, method, url string, payload []byte) (res response, _ error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(payload))
 	if err != nil {
@@ -203,6 +204,7 @@ func (c *Client) awaitAllNodes(ctx context.Context, index string) error {
 	var wg sync.WaitGroup
 	for i, node := range nodes {
 		wg.Go(func() {
+			// With the parameter index, a node responds only once it has applied that transaction.
 			path := "api/v1/namespace?index=" + index
 			if _, err := c.send(ctx, confirmTimeout, http.MethodGet, node, path, nil); err != nil {
 				// The text goes into statuses, so it must stay the same from one attempt to the next.

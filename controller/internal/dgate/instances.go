@@ -36,7 +36,7 @@ type listKey struct{ Namespace, Name string }
 // instanceList is one of DGate's lists of instances, with the backend whose endpoints it holds.
 type instanceList struct {
 	listKey
-	idleAudits int // the number of audits since a translation last needed it
+	idleAudits int // how many audits (periodic full checks) have run since a translation last needed it
 
 	mu        sync.Mutex // held during a write, so that an older one cannot overtake it
 	backend   translate.Backend
@@ -131,7 +131,8 @@ func (in *Instances) setBackend(l *instanceList, backend translate.Backend) bool
 	return true
 }
 
-// compareWithStored fetches the stored lists, so that the next call of fill repairs those that differ.
+// compareWithStored fetches the stored lists, and marks those that differ from what was written, so that the next call
+// of writeNeededLists repairs them. It also learns of lists that an earlier run has left.
 func (in *Instances) compareWithStored(ctx context.Context) error {
 	var storedLists []struct {
 		listKey
@@ -146,7 +147,7 @@ func (in *Instances) compareWithStored(ctx context.Context) error {
 	for _, s := range storedLists {
 		const prefix = translate.NamespacePrefix
 		if !strings.HasPrefix(s.Namespace, prefix) || !strings.HasPrefix(s.Name, prefix) {
-			continue
+			continue // not a list of this controller
 		}
 		slices.Sort(s.Addresses)
 		found[s.listKey] = s.Addresses
@@ -170,7 +171,7 @@ func (in *Instances) collectGarbage(ctx context.Context) error {
 	for _, l := range in.lists {
 		l.idleAudits++
 		if l.idleAudits > 1 {
-			in.setBackend(l, translate.Backend{})
+			in.setBackend(l, translate.Backend{}) // a list without a backend has no addresses
 			unused = append(unused, l)
 		}
 	}

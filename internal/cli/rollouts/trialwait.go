@@ -42,9 +42,10 @@ type waiter struct {
 // errTooQuiet is the cause with which an observer ends the wait for a canary.
 var errTooQuiet = errors.New("the changes get too few requests to pass before the deadline")
 
-// pollUntil fetches the report until done returns true for it. It returns the error of ctx if that ends first.
+// pollUntil fetches the report until done returns true for it. It returns the error of ctx if that ends first. It
+// tolerates other errors for maxOutage, but not a rejected token or a candidate that is gone.
 func (w *waiter) pollUntil(ctx context.Context, done func(*candidate.Report) bool) error {
-	defer w.showProgress("")
+	defer w.showProgress("") // "" clears the line
 	for lastResponse := time.Now(); !done(w.report); {
 		w.showProgress(progressText(w.report))
 		select {
@@ -100,6 +101,7 @@ func (w *waiter) awaitFinalReport(ctx context.Context) error {
 		if r.State == candidate.Over && endedAt.IsZero() {
 			endedAt = time.Now()
 		}
+		// Missing lists the nodes whose final counts have not arrived.
 		awaitsNodes := r.State == candidate.Over && len(r.Missing) > 0 && time.Since(endedAt) <= finalGrace
 		return r.State != candidate.Running && !awaitsNodes
 	})
@@ -130,6 +132,8 @@ func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 	switch r := w.report; {
 	case r.State != candidate.Over:
 		return errors.New("the rehearsal was ended: " + r.Reason)
+		// The responses differ, and the user accepts that. Doubts say why the rehearsal may have missed something; only
+		// an older server leaves them nil.
 	case r.Impact == candidate.ImpactResponse && accept == r.Impact:
 		if r.Doubts == nil {
 			return errors.New("this server does not support --accept response: upgrade the server")
@@ -137,6 +141,8 @@ func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 		if len(r.Doubts) > 0 {
 			return session.Exit(exitInconclusive, "inconclusive: "+display.Line(strings.Join(r.Doubts, "; ")))
 		}
+		// Only upstream requests differ, which either value of --accept covers. Reasons say why responses may change
+		// too.
 	case accept != "" && r.Impact == candidate.ImpactUpstream:
 		if len(r.Reasons) > 0 {
 			return session.Exit(exitInconclusive, "")
@@ -149,8 +155,8 @@ func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 	return nil
 }
 
-// awaitCanary waits until a canary is promoted or aborted. With a deadline, it aborts the canary if that or ctx ends
-// first.
+// awaitCanary waits until a canary is promoted or aborted, and prints each new stage and the result. If deadline is not
+// 0, it aborts the canary when that has passed or ctx ends.
 func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error {
 	if deadline > 0 {
 		var cancel context.CancelFunc
@@ -166,6 +172,8 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 			if endedAt.IsZero() {
 				endedAt = time.Now()
 			}
+			// Go on polling while the abort is not stored yet (Pending), and for a while if the counts of nodes are
+			// missing.
 			return !r.Pending && (len(r.Missing) == 0 || time.Since(endedAt) > finalGrace)
 		}
 
@@ -219,7 +227,7 @@ func (w *waiter) abortCanary(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxOutage)
 	defer cancel()
 	r, err := w.client.Abort(ctx, w.report.ID)
-	if resource.CodeOf(err) == resource.NotFound {
+	if resource.CodeOf(err) == resource.NotFound { // it has ended by itself meanwhile
 		w.report, err = w.client.Candidate(ctx, w.report.ID)
 		return err
 	}
@@ -236,8 +244,8 @@ func (w *waiter) abortCanary(ctx context.Context) error {
 	return session.Exit(code, "")
 }
 
-// printCanaryResult prints how a canary has ended, and returns an error with the exit code unless it was promoted. last
-// is the last report from while it ran.
+// printCanaryResult prints how a canary has ended, and returns an error with the exit code unless it was promoted.
+// lastRunning is the last report from while it ran.
 func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 	r := w.report
 	if r.Began.IsZero() { // the final report comes from the history

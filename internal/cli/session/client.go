@@ -41,7 +41,7 @@ func Decoded[T any](show func(T) error) func(json.RawMessage) error {
 
 // Connected checks the output format, and calls use with a client for the admin API.
 func (s *Session) Connected(cmd *cobra.Command, use func(*adminclient.Client) error) error {
-	if err := s.CheckOutput(nil); err != nil {
+	if err := s.CheckOutput(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
 

@@ -31,6 +31,7 @@ func HelpCommand(parent *cobra.Command) *cobra.Command {
 			target, rest, err := parent.Find(args)
 			if err != nil || len(rest) > 0 {
 				// Name the first argument that is not a command.
+				// rest is the end of args. If Find has left none over, the last argument is named.
 				return NoTopic(target, args[len(args)-max(1, len(rest))])
 			}
 			target.InitDefaultHelpFlag() // cobra adds it only to the command that it runs

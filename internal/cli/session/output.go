@@ -41,7 +41,7 @@ func (s *Session) End() error {
 	return err
 }
 
-// Print writes data in the format that was asked for. kind may be nil.
+// Print writes data in the format of -o. kind is the kind of the resources in data, or nil for other JSON.
 func (s *Session) Print(kind *resource.Kind, data json.RawMessage) error {
 	var out []byte
 	var err error

@@ -36,7 +36,8 @@ type Session struct {
 	ReadAhead map[string][]byte // files that were read to detect their format; a pipe cannot be read twice
 }
 
-// Confirm asks for confirmation in a terminal, unless yes is set.
+// Confirm asks the user to confirm a change, and returns an error unless the answer is yes. It does not ask, and
+// returns nil, if yesFlag (--yes) is set or standard input is not a terminal.
 func (s *Session) Confirm(yesFlag bool) error {
 	if yesFlag || !IsTerminal(s.Stdin) {
 		return nil
