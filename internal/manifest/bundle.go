@@ -23,14 +23,14 @@ type payloadFile struct {
 	line        int
 }
 
-// bundle adds to each module the files and packages that it imports. It runs once all files are read, because the
-// routes determine whether "./name" is a file or another module.
-func (l *loader) bundle() {
+// bundleModules adds to each module the files and packages that it imports. It runs once all files are read, because
+// the routes determine whether "./name" is a file or another module.
+func (l *loader) bundleModules() {
 	if len(l.payloadFiles) == 0 {
 		return
 	}
 
-	importable := l.resources.importable()
+	importable := l.resources.importableModules()
 	for _, src := range l.payloadFiles {
 		m := src.module
 		file := npm.File{
@@ -65,9 +65,9 @@ func (l *loader) bundle() {
 	}
 }
 
-// importable returns, for each module that the resources use or import, the lists of modules that it can import there
-// besides its own imports.
-func (rs Resources) importable() map[resource.Key][][]string {
+// importableModules returns, for each module that the resources use or import, the lists of modules that it can import
+// there besides its own imports.
+func (rs Resources) importableModules() map[resource.Key][][]string {
 	lists := map[resource.Key][][]string{}
 	for _, r := range rs {
 		var list []string
@@ -88,22 +88,22 @@ var scriptExtension = regexp.MustCompile(`(?i)\.([cm]?[jt]s|[jt]sx)$`)
 // trimScriptExtension removes the extension of a script, which imports of modules ignore.
 func trimScriptExtension(name string) string { return scriptExtension.ReplaceAllString(name, "") }
 
-// bundledFile returns the path of a file in a module's bundle if the message is about that file, or else "". Names in
-// a bundle are relative to the directory of the payloadFile, without any leading "../".
-func (r Resource) bundledFile(name, message string) string {
+// findBundledSource returns the path of a file in a module's bundle if the message is about that file, or else "".
+// Names in a bundle are relative to the directory of the payloadFile, without any leading "../".
+func (r Resource) findBundledSource(sourceName, message string) string {
 	m, ok := r.Object.(*resource.Module)
-	mention := resource.ProblemOf(r.Key(), resource.CodeProblem("payload", name))
+	mention := resource.ProblemOf(r.Key(), resource.CodeProblem("payload", sourceName))
 	if !ok || r.File == "" || !strings.Contains(message, mention) {
 		return ""
 	}
-	if _, bundle := sourcemap.Split(m.Payload); bundle == nil || !slices.Contains(bundle.Sources, name) {
+	if _, bundle := sourcemap.Split(m.Payload); bundle == nil || !slices.Contains(bundle.Sources, sourceName) {
 		return ""
 	}
 
 	// The name has lost its leading "../", so try each parent directory.
 	dir := filepath.Dir(r.File)
 	for {
-		path := filepath.Join(dir, filepath.FromSlash(name))
+		path := filepath.Join(dir, filepath.FromSlash(sourceName))
 		if _, err := os.Stat(path); err == nil {
 			return path
 		}

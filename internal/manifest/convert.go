@@ -14,8 +14,8 @@ import (
 
 // These limit the expansion of YAML aliases, which can refer to other aliases, or to a node that contains them.
 const (
-	maxAliased = MaxFile // bytes of JSON
-	maxDepth   = 1000
+	maxAliasedBytes = MaxFile // bytes of JSON
+	maxDepth        = 1000
 )
 
 // converter turns YAML nodes into JSON. It keeps what decoding into Go values would lose, and what a stored document
@@ -37,9 +37,9 @@ func errorAtNode(node *yaml.Node, format string, args ...any) error {
 	return &Error{Line: node.Line, Err: fmt.Errorf(format, args...)}
 }
 
-// entries returns the entries of a mapping. Those that it merges with << follow its own, which take precedence.
-func (c *converter) entries(node *yaml.Node) ([]entry, error) {
-	defer c.enter(&node)()
+// mappingEntries returns the entries of a mapping. Those that it merges with << follow its own, which take precedence.
+func (c *converter) mappingEntries(node *yaml.Node) ([]entry, error) {
+	defer c.descendInto(&node)()
 	if c.depth > maxDepth {
 		return nil, errorAtNode(node, "this is nested deeper than %d", maxDepth)
 	}
@@ -74,11 +74,11 @@ func (c *converter) entries(node *yaml.Node) ([]entry, error) {
 	}
 
 	for _, m := range merged {
-		mergedEntries, err := c.entries(m)
+		mergedEntries, err := c.mappingEntries(m)
 		if err != nil {
 			return nil, err
 		}
-		if err := c.countAliased(m, len(mergedEntries)); err != nil {
+		if err := c.addAliasedSize(m, len(mergedEntries)); err != nil {
 			return nil, err
 		}
 		for _, e := range mergedEntries {
@@ -99,9 +99,9 @@ func resolveAlias(node *yaml.Node) *yaml.Node {
 	return node
 }
 
-// enter records that the converter descends into a node, and replaces an alias with the node that it refers to. The
-// caller must call leave afterwards.
-func (c *converter) enter(node **yaml.Node) (leave func()) {
+// descendInto records that the converter descends into a node, and replaces an alias with the node that it refers to.
+// The caller must call leave afterwards.
+func (c *converter) descendInto(node **yaml.Node) (leave func()) {
 	aliases := 0
 	if (*node).Kind == yaml.AliasNode {
 		*node = resolveAlias(*node)
@@ -144,7 +144,7 @@ func describeKey(name string) string {
 
 // toJSON converts a node of any kind.
 func (c *converter) toJSON(node *yaml.Node) (json.RawMessage, error) {
-	leave := c.enter(&node)
+	leave := c.descendInto(&node)
 	defer leave()
 
 	var out []byte
@@ -155,7 +155,7 @@ func (c *converter) toJSON(node *yaml.Node) (json.RawMessage, error) {
 	case node.Kind == yaml.MappingNode:
 		out, err = c.mappingToJSON(node)
 	case node.Kind == yaml.SequenceNode:
-		if err = c.countAliased(node, len(node.Content)); err == nil {
+		if err = c.addAliasedSize(node, len(node.Content)); err == nil {
 			out, err = c.sequenceToJSON(node, c.toJSON)
 		}
 	default:
@@ -163,20 +163,20 @@ func (c *converter) toJSON(node *yaml.Node) (json.RawMessage, error) {
 	}
 
 	if err == nil && node.Kind == yaml.ScalarNode {
-		err = c.countAliased(node, len(out))
+		err = c.addAliasedSize(node, len(out))
 	}
 	return out, err
 }
 
-// countAliased adds n bytes or entries to the size that aliases have expanded to, and fails beyond maxAliased. It
-// counts nothing outside an alias.
-func (c *converter) countAliased(node *yaml.Node, n int) error {
+// addAliasedSize adds n bytes or entries to the size that aliases have expanded to, and fails beyond maxAliasedBytes.
+// It counts nothing outside an alias.
+func (c *converter) addAliasedSize(node *yaml.Node, n int) error {
 	if c.aliasDepth == 0 && node.Kind != yaml.AliasNode {
 		return nil
 	}
 	c.aliasedBytes += n + 1
-	if c.aliasedBytes > maxAliased {
-		return errorAtNode(node, "the aliases in this file expand to more than %d bytes", maxAliased)
+	if c.aliasedBytes > maxAliasedBytes {
+		return errorAtNode(node, "the aliases in this file expand to more than %d bytes", maxAliasedBytes)
 	}
 	return nil
 }
@@ -185,11 +185,11 @@ func (c *converter) mappingToJSON(node *yaml.Node) ([]byte, error) {
 	if err := checkTag(node, "!!map", "!!set"); err != nil {
 		return nil, err
 	}
-	entries, err := c.entries(node)
+	entries, err := c.mappingEntries(node)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.countAliased(node, len(entries)); err != nil {
+	if err := c.addAliasedSize(node, len(entries)); err != nil {
 		return nil, err
 	}
 

@@ -51,7 +51,7 @@ func (l *loader) readEdition(trees []*yaml.Node) (found edition) {
 			name, err := l.converter.fieldToJSON(&resource.Field{Type: "int"}, value)
 			found = edition{name: string(name), line: key.Line}
 			if err != nil || editions[found.name] == nil {
-				l.fail(found.line, "edition must be %d; a later one needs a newer DGate", resource.Edition2027)
+				l.recordErrorAt(found.line, "edition must be %d; a later one needs a newer DGate", resource.Edition2027)
 			}
 		}
 	}

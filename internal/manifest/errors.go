@@ -26,8 +26,8 @@ func (e *Error) Unwrap() error { return e.Err }
 // listIndex matches the index that distinguishes otherwise equal errors in the same list.
 var listIndex = regexp.MustCompile(`\[[0-9]+\]`)
 
-// maxLines is how many further lines an error names that have the same problem.
-const maxLines = 5
+// maxOtherLines is how many further lines an error names that have the same problem.
+const maxOtherLines = 5
 
 // groupErrors merges the errors of a file that have the same problem into the first of them, which then names the lines
 // of the others.
@@ -49,7 +49,7 @@ func groupErrors(errs []*Error, problem func(*Error) string) []error {
 			groups[key] = g
 			order = append(order, g)
 		case e.Line == g.Line: // another item of the same list
-		case len(g.lines) < maxLines:
+		case len(g.lines) < maxOtherLines:
 			g.lines = append(g.lines, fmt.Sprint(e.Line))
 		default:
 			g.more++

@@ -15,7 +15,7 @@ type fieldLines map[string][]*yaml.Node // by file, the resources that it lists,
 
 // placeOfProblem returns the place of the field that a message about a resource names, or else that of the resource.
 func (l fieldLines) placeOfProblem(r Resource, problem string) (file string, line int) {
-	return l.placeOfField(r, fieldOf(r, problem))
+	return l.placeOfField(r, fieldNamedIn(r, problem))
 }
 
 // placeOfField returns the place of a field, or of its nearest parent that is in the file. For the field "", that is
@@ -26,7 +26,7 @@ func (l fieldLines) placeOfField(r Resource, field string) (file string, line in
 		return file, line
 	}
 	if l[file] == nil {
-		l[file] = readItems(file)
+		l[file] = readResourceNodes(file)
 	}
 
 	// If the lines differ, the file has changed since it was loaded.
@@ -36,9 +36,9 @@ func (l fieldLines) placeOfField(r Resource, field string) (file string, line in
 	return file, line
 }
 
-// readItems returns the nodes of the resources that a file lists. It returns nothing for a file that cannot be read
-// again, such as a pipe.
-func readItems(file string) (items []*yaml.Node) {
+// readResourceNodes returns the nodes of the resources that a file lists. It returns nothing for a file that cannot be
+// read again, such as a pipe.
+func readResourceNodes(file string) (items []*yaml.Node) {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
@@ -58,8 +58,8 @@ func readItems(file string) (items []*yaml.Node) {
 	return items
 }
 
-// fieldOf returns the path of the field that a message about a resource names, or "".
-func fieldOf(r Resource, problem string) string {
+// fieldNamedIn returns the path of the field that a message about a resource names, or "".
+func fieldNamedIn(r Resource, problem string) string {
 	// The message may have prefixes, such as the status of a server, so try again after each colon.
 	for more := true; more; _, problem, more = strings.Cut(problem, ": ") {
 		if missingKind, missingName, ok := resource.ParseMissing(problem); ok {

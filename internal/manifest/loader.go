@@ -50,13 +50,13 @@ type loader struct {
 	moved struct{ anything, routes, guarded bool }
 }
 
-// fail records an error at a line of the current file.
-func (l *loader) fail(line int, format string, args ...any) {
+// recordErrorAt records an error at a line of the current file.
+func (l *loader) recordErrorAt(line int, format string, args ...any) {
 	l.errs = append(l.errs, &Error{File: l.file, Line: line, Err: fmt.Errorf(format, args...)})
 }
 
-// open makes a file the current one, and returns its text.
-func (l *loader) open(file string) ([]byte, error) {
+// beginFile makes a file the current one, and returns its text.
+func (l *loader) beginFile(file string) ([]byte, error) {
 	l.file = file
 	l.dir = filepath.Dir(file)
 	limit := cmp.Or(l.reader.MaxSize, MaxFile)
@@ -77,18 +77,18 @@ var toolFiles = [...]string{"package.json", "package-lock.json", "tsconfig.json"
 
 // loadFile reads the resources of one file. It skips a file from a directory that belongs to another program.
 func (l *loader) loadFile(f inputFile) {
-	data, err := l.open(f.name)
+	data, err := l.beginFile(f.name)
 	if err != nil {
 		l.addError(0, "", err)
 		return
 	}
 
 	trees, err := parse(data)
-	isForeign := isForeignFile(trees) || (foreignFileName.MatchString(filepath.Base(f.name)) && !hasOnlyLists(trees))
+	belongsToOtherProgram := isForeignFile(trees) || (foreignFileName.MatchString(filepath.Base(f.name)) && !hasOnlyLists(trees))
 	if err != nil { // the file cannot be parsed, so judge by its text
-		isForeign = !kindKeyPattern.Match(data)
+		belongsToOtherProgram = !kindKeyPattern.Match(data)
 	}
-	if f.fromDirectory && isForeign {
+	if f.fromDirectory && belongsToOtherProgram {
 		l.foreign[f.name] = true
 		if !slices.Contains(toolFiles[:], filepath.Base(f.name)) {
 			l.skipped = append(l.skipped, f.name)
@@ -109,7 +109,7 @@ func (l *loader) loadFile(f inputFile) {
 	}
 
 	if l.edition.name != "" && l.itemCount == 0 && len(l.errs) == errorsBefore {
-		l.fail(l.edition.line, "edition holds only for its own file, which lists no resources; "+
+		l.recordErrorAt(l.edition.line, "edition holds only for its own file, which lists no resources; "+
 			"remove it here, and write it in each file that does")
 	}
 }
@@ -138,7 +138,7 @@ func (l *loader) loadDocument(node *yaml.Node) {
 		return // a document with nothing but comments
 	}
 	if node.Kind != yaml.MappingNode {
-		l.fail(node.Line, "expected a mapping from kinds (%s) to lists", strings.Join(kindPlurals(), ", "))
+		l.recordErrorAt(node.Line, "expected a mapping from kinds (%s) to lists", strings.Join(kindPlurals(), ", "))
 		return
 	}
 
@@ -153,14 +153,14 @@ func (l *loader) loadDocument(node *yaml.Node) {
 		case key.Value == editionKey:
 			continue
 		case !ok || key.Value != kind.Plural:
-			l.fail(
+			l.recordErrorAt(
 				key.Line, "%q is not a kind of resource%s", key.Value,
 				resource.Hint(key.Value, "the kinds are", kindPlurals()),
 			)
 			continue
 		case isNull(list):
 		case list.Kind != yaml.SequenceNode:
-			l.fail(list.Line, "%s must be a list", key.Value)
+			l.recordErrorAt(list.Line, "%s must be a list", key.Value)
 		default:
 			for _, item := range list.Content {
 				l.loadResource(kind, item)
@@ -184,38 +184,38 @@ func fieldOfKey(key string) string {
 func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	node = resolveAlias(node)
 	if node.Kind != yaml.MappingNode {
-		l.fail(node.Line, "a %s must be a mapping from fields to values", kind.Name)
+		l.recordErrorAt(node.Line, "a %s must be a mapping from fields to values", kind.Name)
 		return
 	}
 
-	convertFields, err := l.fields(kind, node)
+	fields, err := l.convertFields(kind, node)
 	if err != nil {
 		l.addError(node.Line, kind.Name, err)
 		return
 	}
-	convertFields, src, ok := l.readPayloadFile(kind, node, convertFields)
+	fields, src, ok := l.readPayloadFile(kind, node, fields)
 	if !ok {
 		return
 	}
 
 	l.unexpanded = nil
 	l.templates = nil
-	if convertFields, ok = l.expandPlaceholders(kind, node, convertFields); !ok {
+	if fields, ok = l.expandPlaceholders(kind, node, fields); !ok {
 		return
 	}
 
-	convertFields = l.edition.addDefaults(kind, convertFields)
+	fields = l.edition.addDefaults(kind, fields)
 	var undecoded []byte
 	if l.reader.Env == nil {
-		convertFields, undecoded = withoutVariables(kind, convertFields)
+		fields, undecoded = withoutVariables(kind, fields)
 	}
 
-	obj, err := resource.Decode(kind, encodeObject(convertFields), resource.InFile)
+	obj, err := resource.Decode(kind, encodeObject(fields), resource.InFile)
 	if err == nil {
 		if m, ok := obj.(*resource.Module); ok && src.path != "" {
 			m.Payload = src.code
 		}
-		l.assignNamespace(kind, obj, convertFields)
+		l.assignNamespace(kind, obj, fields)
 		if l.reader.Env != nil {
 			err = obj.Validate()
 		}
@@ -223,7 +223,7 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	if err != nil {
 		l.reportInvalid(kind, node, err)
 		for _, cause := range l.unexpanded.Unique() {
-			l.fail(lineOfKey(node, cause.Field), "%s: %s", kind.Name, cause.Message)
+			l.recordErrorAt(lineOfKey(node, cause.Field), "%s: %s", kind.Name, cause.Message)
 		}
 		return
 	}
@@ -231,7 +231,7 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	place := fmt.Sprintf("%s:%d", l.file, node.Line)
 	mayShare := l.reader.SeveralProjects && kind.Name == "namespace" // see [loader.shareNamespaces]
 	if first, ok := l.seen[obj.Key()]; ok && !mayShare {
-		l.fail(node.Line, "%s is already defined at %s", obj.Key(), first)
+		l.recordErrorAt(node.Line, "%s is already defined at %s", obj.Key(), first)
 		return
 	}
 
@@ -271,11 +271,11 @@ func (l *loader) readPayloadFile(
 		}
 
 		if memberOf(fields, f.Name) != nil {
-			l.fail(lineOfKey(node, name), "%s: %s and %s are given; one is enough", kind.Name, f.Name, name)
+			l.recordErrorAt(lineOfKey(node, name), "%s: %s and %s are given; one is enough", kind.Name, f.Name, name)
 			return nil, src, false
 		}
 		if l.reader.uploaded {
-			l.fail(lineOfKey(node, name), "%s: %s: %w", kind.Name, name, errUploaded)
+			l.recordErrorAt(lineOfKey(node, name), "%s: %s: %w", kind.Name, name, errUploaded)
 			return nil, src, false
 		}
 
@@ -287,7 +287,7 @@ func (l *loader) readPayloadFile(
 		}
 		data, err := readText(path, kind.MaxBody)
 		if err != nil {
-			l.fail(lineOfKey(node, name), "%s: %s: %w", kind.Name, name, err)
+			l.recordErrorAt(lineOfKey(node, name), "%s: %s: %w", kind.Name, name, err)
 			return nil, src, false
 		}
 
@@ -309,8 +309,8 @@ func withMember(fields []member, m member) []member {
 }
 
 // convertFields converts a mapping to the fields of a resource. It keeps unknown fields, which decoding reports.
-func (l *loader) fields(kind *resource.Kind, node *yaml.Node) ([]member, error) {
-	entries, err := l.converter.entries(node)
+func (l *loader) convertFields(kind *resource.Kind, node *yaml.Node) ([]member, error) {
+	entries, err := l.converter.mappingEntries(node)
 	if err != nil {
 		return nil, err
 	}
@@ -339,14 +339,14 @@ func (l *loader) fields(kind *resource.Kind, node *yaml.Node) ([]member, error) 
 func (l *loader) reportInvalid(kind *resource.Kind, node *yaml.Node, err error) {
 	fields := resource.FieldErrors(err)
 	if len(fields) == 0 {
-		l.fail(node.Line, "%s: %w", kind.Name, err)
+		l.recordErrorAt(node.Line, "%s: %w", kind.Name, err)
 	}
 	for _, f := range fields {
 		advice := ""
 		if f.Field == "payload" && f.WrongType { // it is not base64
 			advice = "; write code into a file, and its name as payloadFile"
 		}
-		l.fail(lineOfPath(kind, node, f.Field), "%s: %w%s", kind.Name, f, advice)
+		l.recordErrorAt(lineOfPath(kind, node, f.Field), "%s: %w%s", kind.Name, f, advice)
 	}
 }
 

@@ -36,7 +36,7 @@ func (rs Resources) Locate(err error) error {
 	var errs []*Error
 	for _, p := range problems {
 		file, line := lines.placeOfProblem(byKey[p.Key], p.Text)
-		resourceErr := &resourceError{key: p.Key, problem: p.Text + rs.suggestion(p.Key, p.Text) + p.Rest}
+		resourceErr := &resourceError{key: p.Key, problem: p.Text + rs.missingReferenceHint(p.Key, p.Text) + p.Rest}
 		errs = append(errs, &Error{File: file, Line: line, Err: resourceErr})
 	}
 
@@ -61,9 +61,9 @@ func (rs Resources) Locate(err error) error {
 	return &locatedError{text: text, parts: grouped, cause: err}
 }
 
-// suggestion returns the end of a message about a reference to a missing resource, which names a similar one in the
-// files. It returns "" for other problems. key is that of the referring resource.
-func (rs Resources) suggestion(key, problem string) string {
+// missingReferenceHint returns the end of a message about a reference to a missing resource, which names a similar one
+// in the files. It returns "" for other problems. key is that of the referring resource.
+func (rs Resources) missingReferenceHint(key, problem string) string {
 	missingKind, missingName, ok := resource.ParseMissing(problem)
 	if !ok {
 		return ""
@@ -149,7 +149,7 @@ func (p Places) InCode(text string) (file string, line, column int) {
 		if hasName && (file == "" || strings.Contains(text, resource.ProblemOf(key, ""))) {
 			file = r.File
 		}
-		if bundled := r.bundledFile(name, text); bundled != "" {
+		if bundled := r.findBundledSource(name, text); bundled != "" {
 			file = bundled
 			break
 		}

@@ -134,7 +134,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		l.loadFile(file)
 	}
 
-	l.bundle()
+	l.bundleModules()
 	projects := l.assignProjects()
 	l.markRequirements()
 	l.shareNamespaces()

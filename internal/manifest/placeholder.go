@@ -25,7 +25,7 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 	literal := false
 	if m := memberOf(fields, literalKey); m != nil {
 		if json.Unmarshal(m.value, &literal) != nil {
-			l.fail(lineOfKey(node, literalKey), "%s: %s must be true or false", kind.Name, literalKey)
+			l.recordErrorAt(lineOfKey(node, literalKey), "%s: %s must be true or false", kind.Name, literalKey)
 			return nil, false
 		}
 		fields = withoutMember(fields, literalKey)
@@ -52,7 +52,7 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 		missingBefore := len(l.missing)
 		value, err := l.expandField(f, fields[i].value)
 		if err != nil {
-			l.fail(lineOfKey(node, fields[i].name), "%s: %s: %w", kind.Name, f.Name, err)
+			l.recordErrorAt(lineOfKey(node, fields[i].name), "%s: %s: %w", kind.Name, f.Name, err)
 			ok = false
 		}
 		if len(l.missing) > missingBefore {

@@ -32,13 +32,13 @@ type declarations struct {
 // declareProject reads the value of [projectKey].
 func (l *loader) declareProject(line int, value *yaml.Node) {
 	if !isNonNullScalar(value) {
-		l.fail(line, "project must be a name, as in project: shop")
+		l.recordErrorAt(line, "project must be a name, as in project: shop")
 		return
 	}
 
 	id, err := resource.ProjectID(value.Value, l.reader.Namespace)
 	if err != nil {
-		l.fail(line, "%w", err)
+		l.recordErrorAt(line, "%w", err)
 		return
 	}
 
@@ -52,7 +52,7 @@ func (l *loader) declareProject(line int, value *yaml.Node) {
 		if d.file == l.file {
 			advice = "give each project its own file"
 		}
-		l.fail(line, "project %s differs from project %s at %s:%d; %s", id, d.id, d.file, d.line, advice)
+		l.recordErrorAt(line, "project %s differs from project %s at %s:%d; %s", id, d.id, d.file, d.line, advice)
 		return
 	}
 
