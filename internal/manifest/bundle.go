@@ -91,23 +91,34 @@ func trimScriptExtension(name string) string { return scriptExtension.ReplaceAll
 // findBundledSource returns the path of a file in a module's bundle if the message is about that file, or else "".
 // Names in a bundle are relative to the directory of the payloadFile, without any leading "../".
 func (r Resource) findBundledSource(sourceName, message string) string {
-	m, ok := r.Object.(*resource.Module)
-	mention := resource.ProblemOf(r.Key(), resource.CodeProblem("payload", sourceName))
-	if !ok || r.File == "" || !strings.Contains(message, mention) {
-		return ""
-	}
-	if _, bundle := sourcemap.Split(m.Payload); bundle == nil || !slices.Contains(bundle.Sources, sourceName) {
+	module, isModule := r.Object.(*resource.Module)
+	if !isModule || r.File == "" {
 		return ""
 	}
 
-	// The name has lost its leading "../", so try each parent directory.
+	// An error in the source begins like "module shop/auth: payload: lib/jwt.ts".
+	errorPrefix := resource.ProblemOf(r.Key(), resource.CodeProblem("payload", sourceName))
+	if !strings.Contains(message, errorPrefix) {
+		return ""
+	}
+
+	// The source map at the end of a bundle lists the names of its sources.
+	_, sourceMap := sourcemap.Split(module.Payload)
+	if sourceMap == nil || !slices.Contains(sourceMap.Sources, sourceName) {
+		return ""
+	}
+
+	// Those names are relative to the directory of the payloadFile, but have lost any leading "../". So look in that
+	// directory, and then in each of its parents.
 	dir := filepath.Dir(r.File)
 	for {
 		path := filepath.Join(dir, filepath.FromSlash(sourceName))
 		if _, err := os.Stat(path); err == nil {
 			return path
 		}
-		if abs, err := filepath.Abs(dir); err != nil || abs == filepath.Dir(abs) {
+
+		absoluteDir, err := filepath.Abs(dir)
+		if err != nil || absoluteDir == filepath.Dir(absoluteDir) { // the root is its own parent
 			return ""
 		}
 		dir = filepath.Join(dir, "..")

@@ -77,9 +77,11 @@ var toolFiles = [...]string{"package.json", "package-lock.json", "tsconfig.json"
 
 // loadFile reads the resources of one file. It skips a file from a directory that belongs to another program.
 func (l *loader) loadFile(f inputFile) {
+	const wholeFile = 0 // the line of an error that has none
+
 	data, err := l.beginFile(f.name)
 	if err != nil {
-		l.addError(0, "", err)
+		l.addError(wholeFile, "", err)
 		return
 	}
 
@@ -96,7 +98,7 @@ func (l *loader) loadFile(f inputFile) {
 		return
 	}
 	if err != nil {
-		l.addError(0, "", err)
+		l.addError(wholeFile, "", err)
 		return
 	}
 
