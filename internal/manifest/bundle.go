@@ -43,6 +43,7 @@ func (l *loader) bundleModules() {
 
 		// If nothing in these files uses the module, its routes are elsewhere, and "./name" may be any stored module.
 		if lists, used := importable[m.Key()]; used || m.Imports != nil {
+			// Module tells the bundler which imports name stored modules, and so are not files to bundle.
 			file.Module = func(path string) bool {
 				name, isSibling := strings.CutPrefix(trimScriptExtension(path), "./")
 				isOtherModule := func(listed string) bool {
@@ -88,8 +89,9 @@ var scriptExtension = regexp.MustCompile(`(?i)\.([cm]?[jt]s|[jt]sx)$`)
 // trimScriptExtension removes the extension of a script, which imports of modules ignore.
 func trimScriptExtension(name string) string { return scriptExtension.ReplaceAllString(name, "") }
 
-// findBundledSource returns the path of a file in a module's bundle if the message is about that file, or else "".
-// Names in a bundle are relative to the directory of the payloadFile, without any leading "../".
+// findBundledSource returns the path on disk of one of the source files that were bundled into a module, so that an
+// error in that source can be shown at its own file. sourceName is what the message calls the source. The result is ""
+// unless r is a module with a payloadFile, the message is about that source of r, and the file exists.
 func (r Resource) findBundledSource(sourceName, message string) string {
 	module, isModule := r.Object.(*resource.Module)
 	if !isModule || r.File == "" {

@@ -50,7 +50,7 @@ func (c *converter) mappingEntries(node *yaml.Node) ([]entry, error) {
 	var entries []entry
 	var merged []*yaml.Node
 	keyByName := make(map[string]*yaml.Node, len(node.Content)/2)
-	for i := 0; i+1 < len(node.Content); i += 2 {
+	for i := 0; i+1 < len(node.Content); i += 2 { // keys and values alternate
 		key := node.Content[i]
 		value := node.Content[i+1]
 		if key.Tag == "!!merge" {
@@ -181,6 +181,7 @@ func (c *converter) addAliasedSize(node *yaml.Node, n int) error {
 	return nil
 }
 
+// mappingToJSON converts a mapping to a JSON object, with its keys in their order.
 func (c *converter) mappingToJSON(node *yaml.Node) ([]byte, error) {
 	if err := checkTag(node, "!!map", "!!set"); err != nil {
 		return nil, err

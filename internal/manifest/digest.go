@@ -59,8 +59,9 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 		}
 		item, _ := json.Marshal([]string{obj.Key().Kind, string(data)}) // strings always encode
 		h.Write(item)
-		h.Write(obj.undecoded)
+		h.Write(obj.undecoded) // fields with variables, which could not be decoded
 
+		// Add the modification time of each file that a placeholder {file.PATH} names.
 		for _, match := range placeholderPattern.FindAllStringSubmatch(string(data), -1) {
 			source, name := match[1], match[2]
 			if source == "file" {

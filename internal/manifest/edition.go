@@ -73,7 +73,9 @@ func (e edition) addDefaults(kind *resource.Kind, fields []member) []member {
 	return fields
 }
 
-// checkEditions compares the files with each other, once their projects are known.
+// checkEditions compares the files with each other, once their projects are known. It warns if only some files of a
+// project have an edition. It records an error if one project's edition needs the safe defaults on a namespace that
+// another project lists without them.
 func (l *loader) checkEditions() {
 	l.warnOfMixedEditions()
 	if l.reader.Env == nil { // the settings may be in variables

@@ -36,7 +36,7 @@ func expandPatterns(patterns []string) (files []inputFile, unmatched []string, e
 			if i := slices.IndexFunc(files, same); i < 0 {
 				files = append(files, f)
 			} else {
-				files[i].fromDirectory = files[i].fromDirectory && f.fromDirectory
+				files[i].fromDirectory = files[i].fromDirectory && f.fromDirectory // being named directly wins
 			}
 		}
 	}
@@ -108,7 +108,7 @@ func isForeignFile(trees []*yaml.Node) bool {
 			hasContent = hasContent || !isNull(tree)
 			continue
 		}
-		if hasOnlyDeclarations(tree) {
+		if hasOnlyDeclarations(tree) { // only project and edition
 			return false
 		}
 

@@ -153,14 +153,14 @@ func (l *loader) loadDocument(node *yaml.Node) {
 			l.declareProject(key.Line, list)
 			continue
 		case key.Value == editionKey:
-			continue
+			continue // readEdition has read it
 		case !ok || key.Value != kind.Plural:
 			l.recordErrorAt(
 				key.Line, "%q is not a kind of resource%s", key.Value,
 				resource.Hint(key.Value, "the kinds are", kindPlurals()),
 			)
 			continue
-		case isNull(list):
+		case isNull(list): // an empty list
 		case list.Kind != yaml.SequenceNode:
 			l.recordErrorAt(list.Line, "%s must be a list", key.Value)
 		default:
@@ -207,6 +207,7 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	}
 
 	fields = l.edition.addDefaults(kind, fields)
+	// Without Env, variables stay unexpanded. The fields that have them may not decode, so they are set aside.
 	var undecoded []byte
 	if l.reader.Env == nil {
 		fields, undecoded = withoutVariables(kind, fields)
@@ -224,6 +225,7 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	}
 	if err != nil {
 		l.reportInvalid(kind, node, err)
+		// A variable that stayed as text may be the cause, so report those too.
 		for _, cause := range l.unexpanded.Unique() {
 			l.recordErrorAt(lineOfKey(node, cause.Field), "%s: %s", kind.Name, cause.Message)
 		}
@@ -325,7 +327,7 @@ func (l *loader) convertFields(kind *resource.Kind, node *yaml.Node) ([]member, 
 
 		f, ok := kind.FieldByName(fields[i].name)
 		if !ok {
-			f = new(resource.Field)
+			f = new(resource.Field) // an unknown field has no type to convert to
 		}
 		if fields[i].name == literalKey {
 			f = &resource.Field{Type: "bool"}
@@ -377,7 +379,7 @@ func readAll(name string, from io.Reader, limit int64) ([]byte, error) {
 	return text.Decode(data)
 }
 
-// plurals returns the plural names of all kinds, which are the top-level keys of a resource file.
+// kindPlurals returns the plural names of all kinds, which are the top-level keys of a resource file.
 func kindPlurals() []string {
 	names := make([]string, len(resource.All))
 	for i, k := range resource.All {

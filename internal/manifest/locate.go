@@ -141,7 +141,7 @@ func (p Places) InCode(text string) (file string, line, column int) {
 		return "", 0, 0
 	}
 
-	name := match[1]
+	name := match[1] // the groups are the name, the line and the column
 	for _, r := range p.resources {
 		key := r.Key()
 		hasName := r.File != "" && (key.Name == name || key.Name == strings.TrimSuffix(name, path.Ext(name)))
@@ -149,6 +149,7 @@ func (p Places) InCode(text string) (file string, line, column int) {
 		if hasName && (file == "" || strings.Contains(text, resource.ProblemOf(key, ""))) {
 			file = r.File
 		}
+		// The name may instead be that of a file which was bundled into the module.
 		if bundled := r.findBundledSource(name, text); bundled != "" {
 			file = bundled
 			break
