@@ -234,7 +234,7 @@ func (l *Limiter) mergeFile(saved []byte) error {
 			return errFile
 		}
 		if from.kind == kindLegacy {
-			l.upgrade.loaded.Store(true) // the file is from an older release
+			l.upgrade.loadedLegacy.Store(true) // the file is from an older release
 		}
 	}
 	return nil

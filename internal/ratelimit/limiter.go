@@ -67,7 +67,7 @@ func (l *Limiter) now() int64 { return int64(time.Since(l.epoch) + clock.Ahead()
 
 // Forget forgets all that was counted here, as if the limiter were new.
 func (l *Limiter) Forget() {
-	l.totals.each(func(s *totalShard) { s.all, s.unsent = nil, nil })
+	l.totals.eachShard(func(s *totalShard) { s.all, s.unsent = nil, nil })
 	l.totals.userTotals.Store(0)
 	for i := range l.shards {
 		s := &l.shards[i]

@@ -47,7 +47,7 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 	defer ticker.Stop()
 
 	for ctx.Err() == nil {
-		if sealing := cluster.Level() >= levelSums; l.totals.sealing.Swap(sealing) != sealing {
+		if sealing := cluster.Level() >= levelSums; l.totals.maySeal.Swap(sealing) != sealing {
 			l.resendAll() // sums were held back until now
 		}
 

@@ -19,7 +19,7 @@ func (l *Limiter) encodeCountersOf(node uint64, emit func(message []byte) error)
 		return l.encodeSnapshot(kindLegacy, node, (*counter).fitsLegacy, emit)
 	}
 	now := l.now()
-	upgraded := l.totals.sealing.Load()
+	upgraded := l.totals.maySeal.Load()
 	return l.encodeSnapshot(kindSnapshot, node, func(c *counter) bool { return !upgraded || !c.isSettled(now) }, emit)
 }
 

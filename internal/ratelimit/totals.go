@@ -92,7 +92,7 @@ type totals struct {
 	userTotals atomic.Int64  // how many totals have a User
 	changes    atomic.Uint64 // see [Limiter.version]
 
-	sealing atomic.Bool  // whether all nodes read sealed sums
+	maySeal atomic.Bool  // whether all nodes read sealed sums
 	sealAt  atomic.Int64 // when to seal next, in Unix seconds
 
 	// See [Limiter.CarryIfDue].
@@ -170,17 +170,17 @@ func (p *totalPart) node() uint64 {
 	return p.id
 }
 
-// prefers reports whether the terms of another copy of the part should replace those of p. Terms that name the part's
-// own plan win, and otherwise the later ones.
-func (p *totalPart) prefers(incoming *totalPart) bool {
+// shouldTakeTermsOf reports whether the terms of another copy of the part should replace those of p. Terms that name
+// the part's own plan win, and otherwise the later ones.
+func (p *totalPart) shouldTakeTermsOf(incoming *totalPart) bool {
 	if own := incoming.hasOwnPlan(); p.allowance != nil && own != p.hasOwnPlan() {
 		return own
 	}
 	return incoming.at >= p.at
 }
 
-// part finds or adds a part. The caller must give a new one its terms.
-func (t *total) part(id uint64) *totalPart {
+// findOrAddPart finds or adds a part. The caller must give a new one its terms.
+func (t *total) findOrAddPart(id uint64) *totalPart {
 	i, found := slices.BinarySearchFunc(t.parts, id, func(p totalPart, id uint64) int { return cmp.Compare(p.id, id) })
 	if !found {
 		t.parts = slices.Insert(withRoomForOne(t.parts), i, totalPart{id: id})
@@ -220,15 +220,15 @@ func (k *totalKey) isExpired(now time.Time) bool {
 	if k.Consumer != "" && k.Window == "month" {
 		return monthExpired(k.date, now)
 	}
-	return k.isOld(now)
+	return k.isPastNextPeriod(now)
 }
 
 func monthExpired(date int64, now time.Time) bool {
 	return now.Sub(time.Unix(date, 0).UTC().AddDate(0, keptMonths, 0)) >= lastZoneDelay
 }
 
-// isOld reports whether the period after that of the total has ended in every time zone.
-func (k *totalKey) isOld(now time.Time) bool {
+// isPastNextPeriod reports whether the period after that of the total has ended in every time zone.
+func (k *totalKey) isPastNextPeriod(now time.Time) bool {
 	next := 24 * time.Hour
 	switch k.Window {
 	case "week":
@@ -243,8 +243,8 @@ func (t *totals) shard(a Account) *totalShard {
 	return &t.shards[maphash.String(t.seed, cmp.Or(a.Consumer, a.User))%totalShards]
 }
 
-// lock locks a shard, and drops its expired totals at most once an hour.
-func (t *totals) lock(s *totalShard, now time.Time) {
+// lockAndDropExpired locks a shard, and drops its expired totals at most once an hour.
+func (t *totals) lockAndDropExpired(s *totalShard, now time.Time) {
 	s.mu.Lock()
 	if now.Sub(s.swept) < time.Hour {
 		return
@@ -262,11 +262,11 @@ func (t *totals) lock(s *totalShard, now time.Time) {
 	}
 }
 
-// each calls f for each shard, with that shard locked.
-func (t *totals) each(f func(*totalShard)) {
+// eachShard calls f for each shard, with that shard locked.
+func (t *totals) eachShard(f func(*totalShard)) {
 	for i := range t.shards {
 		s := &t.shards[i]
-		t.lock(s, clock.Now())
+		t.lockAndDropExpired(s, clock.Now())
 		f(s)
 		s.mu.Unlock()
 	}
@@ -289,19 +289,19 @@ func (t *totals) create(s *totalShard, key totalKey) *total {
 func (t *totals) merge(key totalKey, incoming totalPart) {
 	s := t.shard(key.Account)
 	now := clock.Now()
-	if key.isOld(now) {
+	if key.isPastNextPeriod(now) {
 		t.sealAt.Store(now.Add(sealDelay).Unix())
 	}
 
-	t.lock(s, now)
+	t.lockAndDropExpired(s, now)
 	defer s.mu.Unlock()
-	sum := s.all[key]
-	if sum == nil {
-		sum = t.create(s, key)
+	stored := s.all[key]
+	if stored == nil {
+		stored = t.create(s, key)
 	}
 
-	part := sum.part(incoming.id)
-	if part.prefers(&incoming) && sum.setTerms(part, incoming.at, *incoming.allowance) {
+	part := stored.findOrAddPart(incoming.id)
+	if part.shouldTakeTermsOf(&incoming) && stored.setTerms(part, incoming.at, *incoming.allowance) {
 		t.changes.Add(1)
 	}
 
@@ -316,9 +316,9 @@ func (t *totals) merge(key totalKey, incoming totalPart) {
 
 // AddTotal adds to the total of an entry in the current period.
 func (l *Limiter) AddTotal(e Entry, more Amounts) {
-	e.Issuer = shorten(e.Issuer)
-	e.User = shorten(e.User)
-	e.Plan = shorten(e.Plan)
+	e.Issuer = shortenName(e.Issuer)
+	e.User = shortenName(e.User)
+	e.Plan = shortenName(e.Plan)
 
 	t := &l.totals
 	now := clock.Now()
@@ -326,34 +326,34 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 		namespace: e.Namespace, Account: e.Account, Item: e.Item, date: e.Calendar.periodAt(now.Unix()).date,
 	}
 	s := t.shard(e.Account)
-	t.lock(s, now)
+	t.lockAndDropExpired(s, now)
 
-	sum := s.all[key]
-	if sum == nil {
+	stored := s.all[key]
+	if stored == nil {
 		// Beyond maxUserTotals, new users are billed together.
-		rest := Account{User: otherUsers}
-		if e.User != "" && e.Account != rest && t.userTotals.Load() >= maxUserTotals {
+		overflow := Account{User: otherUsers}
+		if e.User != "" && e.Account != overflow && t.userTotals.Load() >= maxUserTotals {
 			s.mu.Unlock()
-			e.Account = rest
+			e.Account = overflow
 			e.Plan = ""
 			l.AddTotal(e, more)
 			return
 		}
-		sum = t.create(s, key)
+		stored = t.create(s, key)
 	}
 	defer s.mu.Unlock()
 
-	part := sum.part(l.processID ^ planMask(e.Plan))
-	sum.setTerms(part, now.UnixNano(), allowance{plan: e.Plan, limit: e.Limit, calendar: e.Calendar})
+	part := stored.findOrAddPart(l.processID ^ planMask(e.Plan))
+	stored.setTerms(part, now.UnixNano(), allowance{plan: e.Plan, limit: e.Limit, calendar: e.Calendar})
 	part.add(more)
 	t.changes.Add(1)
 	if l.sharing.Load() {
-		s.unsent[partRef{total: sum, id: part.id}] = key
+		s.unsent[partRef{total: stored, id: part.id}] = key
 	}
 }
 
-// shorten bounds a name that comes from a token. Different names stay different.
-func shorten(name string) string {
+// shortenName bounds a name that comes from a token. Different names stay different.
+func shortenName(name string) string {
 	if len(name) <= maxName {
 		return name
 	}

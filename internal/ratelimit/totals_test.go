@@ -68,7 +68,7 @@ func TestTotalsAreBounded(t *testing.T) {
 	})
 
 	long := strings.Repeat("€", 1000)
-	if a, b := shorten(long+"a"), shorten(long+"b"); a == b || len(a) > maxName {
+	if a, b := shortenName(long+"a"), shortenName(long+"b"); a == b || len(a) > maxName {
 		t.Errorf("long names become %q and %q", a, b)
 	}
 }

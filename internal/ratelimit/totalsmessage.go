@@ -15,8 +15,8 @@ import (
 //
 // A message of the kind kindTotalSums has one sealed total, with such an entry for each plan.
 
-// texts lists the strings of an entry in the order in which they are encoded.
-func (k *totalKey) texts(plan, zone *string) [11]*string {
+// stringFields lists the strings of an entry in the order in which they are encoded.
+func (k *totalKey) stringFields(plan, zone *string) [11]*string {
 	return [...]*string{
 		&k.namespace, &k.Consumer, &k.Issuer, &k.User, &k.Quota, &k.By, &k.Model, &k.Window, &k.Count, plan, zone,
 	}
@@ -28,7 +28,7 @@ type totalsEncoder struct {
 	full    [][]byte          // messages that are ready to be sent
 	size    int               // bytes added since pending was last emptied
 	now     time.Time
-	sealing bool
+	maySeal bool
 }
 
 // add appends a part to the pending message for its ID.
@@ -58,7 +58,7 @@ func (e *totalsEncoder) addSums(key totalKey, sums []totalPart) {
 // appendPart appends the entry for a part to a message.
 func appendPart(message []byte, key totalKey, part *totalPart) []byte {
 	zone := part.calendar.zone.String()
-	for _, text := range key.texts(&part.plan, &zone) {
+	for _, text := range key.stringFields(&part.plan, &zone) {
 		message = append(binary.AppendUvarint(message, uint64(len(*text))), *text...)
 	}
 	for _, n := range [...]int64{key.date, part.at, int64(part.limit)} {
@@ -95,7 +95,7 @@ func (l *Limiter) readSums(m *reader) {
 func readPart(m *reader) (key totalKey, part totalPart) {
 	var zone string
 	part.allowance = new(allowance)
-	for _, text := range key.texts(&part.plan, &zone) {
+	for _, text := range key.stringFields(&part.plan, &zone) {
 		*text = string(m.bytes(int(m.numberAtMost(maxMessage))))
 	}
 
@@ -124,7 +124,7 @@ func partsWhere(selected func(*totalKey, *totalPart) bool) picker {
 	return func(s *totalShard, e *totalsEncoder) {
 		for key, stored := range s.all {
 			t := *stored
-			if e.sealing && key.isOld(e.now) {
+			if e.maySeal && key.isPastNextPeriod(e.now) {
 				t.seal() // otherwise, nodes would keep returning the parts to those that have dropped them
 			}
 			if t.sums != nil && selected(&key, &t.sums[0]) {
@@ -149,17 +149,17 @@ func allParts() picker { return partsOf(allNodes) }
 // unsentParts picks the parts that this node has added to since the last time.
 func unsentParts(s *totalShard, e *totalsEncoder) {
 	for ref, key := range s.unsent {
-		e.add(key, ref.total.part(ref.id))
+		e.add(key, ref.total.findOrAddPart(ref.id))
 	}
 	clear(s.unsent)
 }
 
 // encode passes to emit the messages for the parts that pick adds from each shard. No shard is locked while emit runs.
 func (t *totals) encode(emit func(message []byte) error, pick picker) error {
-	e := &totalsEncoder{pending: map[uint64][]byte{}, now: clock.Now(), sealing: t.sealing.Load()}
+	e := &totalsEncoder{pending: map[uint64][]byte{}, now: clock.Now(), maySeal: t.maySeal.Load()}
 	for i := range t.shards {
 		s := &t.shards[i]
-		t.lock(s, e.now)
+		t.lockAndDropExpired(s, e.now)
 		pick(s, e)
 		s.mu.Unlock()
 
@@ -185,6 +185,6 @@ func (l *Limiter) SendTotals(ctx context.Context, cluster Cluster, to, namespace
 	now := clock.Now()
 	b := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, to, message) })
 	return b.finish(l.totals.encode(b.add, partsWhere(func(key *totalKey, _ *totalPart) bool {
-		return key.namespace == namespace && span.needs(key, now)
+		return key.namespace == namespace && span.needsTotal(key, now)
 	})))
 }

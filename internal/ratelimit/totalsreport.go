@@ -57,9 +57,9 @@ func (s Span) periodIn(c *Calendar, now time.Time) Period {
 	return Period{}
 }
 
-// needs reports whether a total can be in the report, or reveal a gap in it.
-func (s Span) needs(key *totalKey, now time.Time) bool {
-	return !key.isOld(now) || (key.date == s.date() && !key.isExpired(now))
+// needsTotal reports whether a total can be in the report, or reveal a gap in it.
+func (s Span) needsTotal(key *totalKey, now time.Time) bool {
+	return !key.isPastNextPeriod(now) || (key.date == s.date() && !key.isExpired(now))
 }
 
 // Totals lists the totals of a namespace, in no order. gaps are the reasons why they are unfit for an invoice.
@@ -67,14 +67,14 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 	periods := map[*Calendar]Period{}
 	hasUsers := false
 	sealedEarly := false
-	l.totals.each(func(s *totalShard) {
+	l.totals.eachShard(func(s *totalShard) {
 		for key, t := range s.all {
-			if key.namespace != namespace || !span.needs(&key, now) {
+			if key.namespace != namespace || !span.needsTotal(&key, now) {
 				continue
 			}
 			hasUsers = hasUsers || (key.User != "" && key.Window == "month")
 
-			last := slices.MaxFunc(t.counted(), byTime)
+			last := slices.MaxFunc(t.reportedParts(), byTime)
 			if _, known := periods[last.calendar]; !known {
 				periods[last.calendar] = span.periodIn(last.calendar, now)
 			}
@@ -105,7 +105,7 @@ func byTime(a, b totalPart) int { return cmp.Compare(a.at, b.at) }
 
 // sum adds up all parts, and those of each plan.
 func (t *total) sum() (all Amounts, plans []PlanUsage) {
-	sums := sumByPlan(t.counted())
+	sums := sumByPlan(t.reportedParts())
 	slices.SortFunc(sums, func(a, b totalPart) int { return cmp.Compare(a.plan, b.plan) })
 	for _, p := range sums {
 		all.add(p.Amounts)
@@ -146,7 +146,7 @@ func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (
 	if end.After(now) {
 		gaps = append(gaps, "the month is still open: repeat the report after "+end.UTC().Format(time.RFC3339))
 	}
-	if month := (totalKey{Item: Item{Window: "month"}, date: s.date()}); hasUsers && month.isOld(now) {
+	if month := (totalKey{Item: Item{Window: "month"}, date: s.date()}); hasUsers && month.isPastNextPeriod(now) {
 		gaps = append(gaps, "only consumers are listed: the totals of users are dropped after the following month")
 	}
 	return gaps

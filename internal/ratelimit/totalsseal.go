@@ -26,20 +26,20 @@ const sealDelay = 5 * time.Minute
 func (t *totals) sealIfDue() {
 	now := clock.Now()
 	due := t.sealAt.Load()
-	if !t.sealing.Load() || now.Unix() < due {
+	if !t.maySeal.Load() || now.Unix() < due {
 		return
 	}
 
-	t.each(func(s *totalShard) {
+	t.eachShard(func(s *totalShard) {
 		if t.sealAt.Load() != due { // parts have begun to arrive
 			return
 		}
 
 		// Parts of an old month can be unsent only if the clock has jumped.
-		maps.DeleteFunc(s.unsent, func(_ partRef, key totalKey) bool { return key.isOld(now) })
-		for key, sum := range s.all {
-			if sum.parts != nil && key.isOld(now) {
-				sum.seal()
+		maps.DeleteFunc(s.unsent, func(_ partRef, key totalKey) bool { return key.isPastNextPeriod(now) })
+		for key, stored := range s.all {
+			if stored.parts != nil && key.isPastNextPeriod(now) {
+				stored.seal()
 				t.changes.Add(1)
 			}
 		}
@@ -49,7 +49,7 @@ func (t *totals) sealIfDue() {
 
 // seal drops the parts, and keeps what reports need of them.
 func (t *total) seal() {
-	t.sums = sumByPlan(t.counted())
+	t.sums = sumByPlan(t.reportedParts())
 	t.parts = nil
 }
 
@@ -57,12 +57,12 @@ func (t *total) seal() {
 // begin at zero, and are not added to the sums, so some requests are missing.
 func (t *total) sealedEarly(key *totalKey, now time.Time) bool {
 	const ordinarySkew = 24 * time.Hour // by which another node may seal a closed month before this one does
-	return (t.sums != nil || t.sealedElsewhere) && key.Window == "month" && !key.isOld(now.Add(ordinarySkew))
+	return (t.sums != nil || t.sealedElsewhere) && key.Window == "month" && !key.isPastNextPeriod(now.Add(ordinarySkew))
 }
 
-// counted returns what reports add up: either the sums or the parts.
-func (t *total) counted() []totalPart {
-	if exceeds(t.parts, t.sums) {
+// reportedParts returns what reports add up: either the sums or the parts.
+func (t *total) reportedParts() []totalPart {
+	if countsMoreThan(t.parts, t.sums) {
 		return t.parts
 	}
 	return t.sums
@@ -71,25 +71,25 @@ func (t *total) counted() []totalPart {
 // mergeSums merges a total that was sealed on another node or before a restart.
 func (t *totals) mergeSums(key totalKey, incoming []totalPart) {
 	s := t.shard(key.Account)
-	t.lock(s, clock.Now())
+	t.lockAndDropExpired(s, clock.Now())
 	defer s.mu.Unlock()
 
-	sum := s.all[key]
-	if sum == nil {
-		sum = t.create(s, key)
+	stored := s.all[key]
+	if stored == nil {
+		stored = t.create(s, key)
 	}
-	sum.sealedElsewhere = true
-	if exceeds(incoming, sum.counted()) {
-		sum.sums = incoming
+	stored.sealedElsewhere = true
+	if countsMoreThan(incoming, stored.reportedParts()) {
+		stored.sums = incoming
 		t.changes.Add(1)
 	}
 }
 
-// exceeds reports whether one version of a total has counted more than another, which may be nil.
-func exceeds(a, b []totalPart) bool { return b == nil || weight(a) > weight(b) }
+// countsMoreThan reports whether one version of a total has counted more than another, which may be nil.
+func countsMoreThan(a, b []totalPart) bool { return b == nil || sumOfAmounts(a) > sumOfAmounts(b) }
 
-// weight returns the sum of all amounts of the parts. It serves only to compare versions of a total.
-func weight(parts []totalPart) (sum int64) {
+// sumOfAmounts returns the sum of all amounts of the parts. It serves only to compare versions of a total.
+func sumOfAmounts(parts []totalPart) (sum int64) {
 	for i := range parts {
 		for _, n := range parts[i].fields() {
 			sum += *n

@@ -39,9 +39,9 @@ func wantReports(t *testing.T, l *Limiter, want map[string]string) {
 }
 
 func oldParts(l *Limiter) (n int) {
-	l.totals.each(func(s *totalShard) {
+	l.totals.eachShard(func(s *totalShard) {
 		for key, sum := range s.all {
-			if key.isOld(time.Now()) {
+			if key.isPastNextPeriod(time.Now()) {
 				n += len(sum.parts)
 			}
 		}
@@ -59,7 +59,7 @@ func backupOf(l *Limiter) (records [][]byte) {
 
 func sealingLimiter() *Limiter {
 	l := New()
-	l.totals.sealing.Store(true)
+	l.totals.maySeal.Store(true)
 	return l
 }
 
@@ -160,7 +160,7 @@ func TestSealingWithPlansOfOlderRelease(t *testing.T) {
 		billPlan(l, "free", 1)
 		want := monthlyReports(l)
 
-		l.totals.each(func(s *totalShard) {
+		l.totals.eachShard(func(s *totalShard) {
 			for key, sum := range s.all {
 				for _, part := range sum.parts {
 					part.terms = slices.MaxFunc(sum.parts, byTime).terms
@@ -172,7 +172,7 @@ func TestSealingWithPlansOfOlderRelease(t *testing.T) {
 		for _, sealed := range []bool{false, true} {
 			time.Sleep(untilOld)
 			l.totals.sealIfDue()
-			older.totals.sealing.Store(sealed)
+			older.totals.maySeal.Store(sealed)
 			older.Backup(l.Restore)
 			wantReports(t, l, want)
 		}
@@ -285,7 +285,7 @@ func TestSnapshotOmitsSettledCounters(t *testing.T) {
 		wantSent([2]int64{1, 1})
 		time.Sleep(24 * time.Hour)
 		wantSent([2]int64{0, 1})
-		l.totals.sealing.Store(false)
+		l.totals.maySeal.Store(false)
 		wantSent([2]int64{1, 1})
 	})
 }

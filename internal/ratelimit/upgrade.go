@@ -14,9 +14,9 @@ import (
 
 // upgrade is the state of the transition from format 2.
 type upgrade struct {
-	mixed  atomic.Bool
-	loaded atomic.Bool  // whether the file had counts in the legacy format
-	until  atomic.Int64 // the latest expiry of a position
+	mixed        atomic.Bool
+	loadedLegacy atomic.Bool  // whether the file had counts in the legacy format
+	lastExpiry   atomic.Int64 // the latest expiry of a position
 
 	mu        sync.RWMutex
 	positions map[Key][]position // by the key of the limit
@@ -42,7 +42,7 @@ func (l *Limiter) SetMixed(mixed bool) {
 	for _, list := range u.positions {
 		for i := range list {
 			list[i].expires = max(list[i].expires, positionExpiry(list[i].window, l.now()))
-			u.until.Store(max(u.until.Load(), list[i].expires))
+			u.lastExpiry.Store(max(u.lastExpiry.Load(), list[i].expires))
 		}
 	}
 	u.mixed.Store(mixed)
@@ -52,7 +52,7 @@ func (l *Limiter) SetMixed(mixed bool) {
 }
 
 // LoadedLegacy reports whether [Limiter.Keep] has loaded counts that were saved by position.
-func (l *Limiter) LoadedLegacy() bool { return l.upgrade.loaded.Load() }
+func (l *Limiter) LoadedLegacy() bool { return l.upgrade.loadedLegacy.Load() }
 
 // positionExpiry returns when the counts that are made now will have left a window on all nodes.
 func positionExpiry(window, now int64) int64 { return now + 2*window + int64(time.Minute) }
@@ -67,7 +67,7 @@ func (l *Limiter) addPosition(limit Key, p position) {
 	u := &l.upgrade
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.until.Store(max(u.until.Load(), p.expires))
+	u.lastExpiry.Store(max(u.lastExpiry.Load(), p.expires))
 
 	list := u.positions[limit]
 	if i := slices.IndexFunc(list, func(known position) bool { return known.step == p.step }); i >= 0 {
@@ -84,7 +84,7 @@ func (l *Limiter) addPosition(limit Key, p position) {
 
 // HasPositions reports whether any limit may have counts by position.
 func (l *Limiter) HasPositions() bool {
-	until := l.upgrade.until.Load()
+	until := l.upgrade.lastExpiry.Load()
 	return l.Mixed() || (until != 0 && l.now() < until)
 }
 

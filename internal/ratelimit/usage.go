@@ -46,8 +46,8 @@ func usageKey(namespace, consumer, model, kind string) Key {
 	return NewKey("usage", namespace, consumer, model, kind)
 }
 
-// claims returns the charges for the counts of u that are not zero.
-func (u ModelUsage) claims(namespace, consumer string) (all []Claim) {
+// chargeClaims returns the charges for the counts of u that are not zero.
+func (u ModelUsage) chargeClaims(namespace, consumer string) (all []Claim) {
 	counts := [...]int64{u.Input, u.Cached, u.Output}
 	for i, kind := range [...]string{"input", "cached", "output"} {
 		if counts[i] > 0 {
@@ -65,8 +65,8 @@ func (u ModelUsage) claims(namespace, consumer string) (all []Claim) {
 
 // AddUsage adds to a consumer's tokens. Each count is at most [MaxLimit].
 func (l *Limiter) AddUsage(namespace, consumer string, u ModelUsage) {
-	u.Model = l.useModel(NewKey("models", namespace), u.Model)
-	for _, claim := range u.claims(namespace, consumer) {
+	u.Model = l.registerModel(NewKey("models", namespace), u.Model)
+	for _, claim := range u.chargeClaims(namespace, consumer) {
 		l.Decide(&claim)
 	}
 }
@@ -79,7 +79,7 @@ func ModelEntry(namespace string, account Account, plan, model string) Entry {
 
 // AddTokens adds to the total of a [ModelEntry], and for a consumer also to the counts of [Limiter.Usage].
 func (l *Limiter) AddTokens(e Entry, a Amounts) {
-	e.Model = l.useModel(NewKey("models", e.Namespace), e.Model)
+	e.Model = l.registerModel(NewKey("models", e.Namespace), e.Model)
 	l.AddTotal(e, a)
 	if e.Consumer != "" {
 		usage := ModelUsage{Model: e.Model, Input: a.Input, Cached: a.Cached, Output: a.Output}
@@ -112,7 +112,7 @@ func (l *Limiter) Usage(namespace, consumer string, reset bool) []ModelUsage {
 		return all
 	}
 	for _, u := range all {
-		for _, claim := range u.claims(namespace, consumer) {
+		for _, claim := range u.chargeClaims(namespace, consumer) {
 			l.Reset(&claim)
 		}
 	}
@@ -131,18 +131,18 @@ func pruneModelNames(names map[string]int64, now int64) (live int) {
 	return live
 }
 
-// useModel records that a model is in use, and returns the name under which it is counted.
-func (l *Limiter) useModel(namespace Key, name string) string {
+// registerModel records that a model is in use, and returns the name under which it is counted.
+func (l *Limiter) registerModel(namespace Key, name string) string {
 	now := l.now()
 	l.models.mu.Lock()
 	known := l.models.expires[namespace]
 	if known[name] <= now && pruneModelNames(known, now) >= maxModels {
 		name = OtherModels
 	}
-	fresh := known[name] > now+int64(nameRenewal)
+	needsNoRenewal := known[name] > now+int64(nameRenewal)
 	l.models.mu.Unlock()
 
-	if !fresh {
+	if !needsNoRenewal {
 		p := position{step: name, expires: now + int64(nameLife)}
 		l.addModel(namespace, p)
 		l.broadcast(p.appendTo(newMessage(kindModels, l.processID), namespace))

@@ -16,8 +16,8 @@ func (c Calls) plus(other Calls) Calls {
 // single error or redirect proves nothing either way, so it takes enough of those for the [Judge] to decide.
 func (c Calls) areSufficient() bool { return c.Succeeded > 0 || c.Requests >= finalFailures }
 
-// awaiting returns the awaited changes that do not have sufficient calls yet.
-func (r *Record) awaiting(calls map[string]Calls) []string {
+// stillAwaited returns the awaited changes that do not have sufficient calls yet.
+func (r *Record) stillAwaited(calls map[string]Calls) []string {
 	return slices.DeleteFunc(slices.Clone(r.Awaited), func(name string) bool { return calls[name].areSufficient() })
 }
 

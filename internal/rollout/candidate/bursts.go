@@ -72,32 +72,32 @@ func (f *burstFilter) add(p pair, second int) {
 	f.lastSecond = second
 
 	for level := range errorLevels {
-		bursts := costs[min(firstBurstLevel(level), len(errorLevels)):]
+		burstCosts := costs[min(firstBurstLevel(level), len(errorLevels)):]
 		if f.hypotheses[level] == nil {
-			f.hypotheses[level] = make([]hypothesis, 1+len(bursts))
+			f.hypotheses[level] = make([]hypothesis, 1+len(burstCosts))
 		}
-		candidates := f.hypotheses[level]
+		states := f.hypotheses[level]
 
 		// Each state either continues, or is entered from the cheapest one.
-		from := cheapest(candidates)
-		candidates[0] = hypothesis{cost: from.cost + costs[level], usual: from.usual.plus(p)}
-		for i, cost := range bursts {
-			r := &candidates[1+i]
-			r.cost += burstSecondCost * float64(elapsed)
-			if r.seconds == 0 || r.cost > from.cost+burstCost {
-				*r = from // a burst that only changes its level continues
-				r.cost += burstCost
-				r.seconds++
+		cheapestSoFar := cheapest(states)
+		states[0] = hypothesis{cost: cheapestSoFar.cost + costs[level], usual: cheapestSoFar.usual.plus(p)}
+		for i, cost := range burstCosts {
+			state := &states[1+i]
+			state.cost += burstSecondCost * float64(elapsed)
+			if state.seconds == 0 || state.cost > cheapestSoFar.cost+burstCost {
+				*state = cheapestSoFar // a burst that only changes its level continues
+				state.cost += burstCost
+				state.seconds++
 			} else {
-				r.seconds += elapsed
+				state.seconds += elapsed
 			}
-			r.cost += cost
-			r.burst = r.burst.plus(p)
+			state.cost += cost
+			state.burst = state.burst.plus(p)
 		}
 
-		for i := range candidates {
-			if cost := candidates[i].cost - hysteresis(candidates[i].seconds); cost < lowestCost {
-				f.best = candidates[i]
+		for i := range states {
+			if cost := states[i].cost - hysteresis(states[i].seconds); cost < lowestCost {
+				f.best = states[i]
 				lowestCost = cost
 			}
 		}

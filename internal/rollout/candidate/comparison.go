@@ -37,8 +37,8 @@ type limits struct {
 	usualRate float64
 	// harmlessRate is the rate that is harmless even if the baseline's is lower.
 	harmlessRate float64
-	// young is set while there is too little history to distinguish a burst from the usual rate.
-	young bool
+	// hasLittleHistory is set while there is too little history to distinguish a burst from the usual rate.
+	hasLittleHistory bool
 }
 
 // add records a second. During an outage of all routes, only the concurrent test learns from it.
@@ -72,10 +72,12 @@ func (c *comparison) inOutage() bool {
 	return c.filter.best.burst.sum().rate() > 0.25 && !c.filter.isLasting()
 }
 
-// isYoung reports whether there is too little history to tell a burst from the usual rate: the baseline has had
-// requests in fewer than 8 seconds, and the canary in at most 30. That is so for a canary that begins at 100%, whose
-// totals then include bursts.
-func (c *comparison) isYoung() bool { return c.seconds[baseline] < 8 && c.seconds[canary] <= 30 }
+// hasLittleHistory reports whether there is too little history to tell a burst from the usual rate: the baseline has
+// had requests in fewer than 8 seconds, and the canary in at most 30. That is so for a canary that begins at 100%,
+// whose totals then include bursts.
+func (c *comparison) hasLittleHistory() bool {
+	return c.seconds[baseline] < 8 && c.seconds[canary] <= 30
+}
 
 // totals returns the requests outside bursts. If that leaves the baseline with fewer than [Enough], it uses the first
 // of these that is large enough: the baseline including bursts, or the baseline plus the route's requests from before
@@ -84,7 +86,7 @@ func (c *comparison) totals(l limits) pair {
 	// certain is the sample size that gives an assumed rate next to no sampling error.
 	const certain = 1e6
 	p := c.filter.best.usual
-	if l.young {
+	if l.hasLittleHistory {
 		p = c.all
 	}
 
@@ -115,9 +117,9 @@ func (c *comparison) burst(l limits) pair {
 	return p
 }
 
-// rejects reports whether a sequential test shows that the canary is above its limit. requests is how many the canary
-// has served.
-func (c *comparison) rejects(l limits, requests uint64) bool {
+// showsCanaryWorse reports whether a sequential test shows that the canary is above its limit. requests is how many the
+// canary has served.
+func (c *comparison) showsCanaryWorse(l limits, requests uint64) bool {
 	switch {
 	case c.served >= Enough && c.judged <= c.served/4 && c.unfiltered.rejects(l.margin, alphaConcurrent/l.tests):
 		// The canary has hardly any clients but those that fail, and no wider share will add others.
@@ -137,7 +139,7 @@ func (c *comparison) rejects(l limits, requests uint64) bool {
 // isElevated reports whether the canary is above its limit, possibly by as much as [seriousRise]. A quiet route must be
 // a standard error above the limit, or one of many would always be elevated.
 func (c *comparison) isElevated(l limits) bool {
-	const busy = 200
+	const busyRequests = 200
 	p := c.totals(l)
 
 	// If over a quarter of the canary's requests were set aside as bursts, judge it by all of them.
@@ -146,13 +148,13 @@ func (c *comparison) isElevated(l limits) bool {
 		return true
 	}
 
-	if !l.young {
+	if !l.hasLittleHistory {
 		p = p.plus(c.filter.best.burst)
 	}
 
 	z := p.excess(l.margin)
 	harmful := sample{n: 1, failed: min(1, p[baseline].rate()+l.margin+seriousRise)}.times(p[baseline].n)
-	aboveLimit := z > 1 || (z > 0 && p[canary].n >= busy)
+	aboveLimit := z > 1 || (z > 0 && p[canary].n >= busyRequests)
 	return aboveLimit && excess(harmful, p[canary], 0) < 4 // four standard errors below harmful rule it out
 }
 
@@ -162,9 +164,9 @@ func (c *comparison) isFailing(l limits) bool {
 	return p[canary].failed >= finalFailures && p.excess(l.margin) > 3
 }
 
-// rejectsFinally reports whether the canary is above its limit, when no more requests will be awaited. A burst from
-// which the canary has not recovered counts against it.
-func (c *comparison) rejectsFinally(l limits) bool {
+// showsCanaryWorseAtEnd reports whether the canary is above its limit, when no more requests will be awaited. A burst
+// from which the canary has not recovered counts against it.
+func (c *comparison) showsCanaryWorseAtEnd(l limits) bool {
 	p := c.totals(l)
 	if p[canary].failed == p[canary].n && c.all[canary].n >= Enough { // only the baseline has succeeded outside bursts
 		p[canary] = c.all[canary]

@@ -104,8 +104,8 @@ type Finding struct {
 	Examples []Example `json:"examples"`
 }
 
-// add keeps up to maxExamples distinct examples. Only the first that has a body keeps it.
-func (f *Finding) add(examples ...Example) {
+// addExamples keeps up to maxExamples distinct examples. Only the first that has a body keeps it.
+func (f *Finding) addExamples(examples ...Example) {
 	for _, e := range examples {
 		known := false
 		for _, existing := range f.Examples {

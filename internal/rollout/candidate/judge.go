@@ -119,7 +119,7 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 
 	j.updateLimits()
 	reason := j.describeFirst(func(r *judgedRoute, c *comparison, l limits) bool {
-		return c.rejects(l, r.Canary.Requests)
+		return c.showsCanaryWorse(l, r.Canary.Requests)
 	})
 	if reason != "" {
 		return Decision{Abort: reason}
@@ -132,7 +132,7 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 		j.due = rec.Schedule.Due
 		j.heldSince = now
 	}
-	j.waiting = j.holdReason(rec, rec.awaiting(c.Calls), now)
+	j.waiting = j.holdReason(rec, rec.stillAwaited(c.Calls), now)
 	if j.waiting != "" {
 		return Decision{}
 	}
@@ -270,7 +270,7 @@ func (j *Judge) updateLimits() {
 
 	for signal := range j.limits {
 		l := &j.limits[signal]
-		l.young = j.routes[0].bySignal[signal].isYoung()
+		l.hasLittleHistory = j.routes[0].bySignal[signal].hasLittleHistory()
 		l.tests = max(tests, 1)
 		l.usualRate = min(j.routes[0].Live.Judged[signal].Rate(), maxUsual[signal])
 	}
@@ -409,7 +409,7 @@ func (j *Judge) finalReason(rec *Record) string {
 		return ""
 	}
 
-	reason := j.describeFirst(func(_ *judgedRoute, c *comparison, l limits) bool { return c.rejectsFinally(l) })
+	reason := j.describeFirst(func(_ *judgedRoute, c *comparison, l limits) bool { return c.showsCanaryWorseAtEnd(l) })
 	if doubt := j.describeDoubt(beyondChance); reason == "" && doubt != "" && rec.abortsInDoubt() {
 		return inconclusivePrefix + doubt
 	}

@@ -148,7 +148,7 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 		if IsInconclusive(r.Reason) {
 			r.Verdict = Inconclusive
 		}
-		r.Awaiting = rec.awaiting(r.Calls)
+		r.Awaiting = rec.stillAwaited(r.Calls)
 		return
 	}
 

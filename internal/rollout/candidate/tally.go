@@ -211,7 +211,7 @@ func (t *Tally) Differs(d Difference, e Example) {
 		t.findings[d] = f
 	}
 	f.Count++
-	f.add(e)
+	f.addExamples(e)
 }
 
 // truncate shortens a text to maxText bytes, because all nodes send each other their examples.
@@ -313,7 +313,7 @@ func Sum(all ...Counts) Counts {
 			}
 			same := &sum.Findings[i]
 			same.Count += f.Count
-			same.add(f.Examples...)
+			same.addExamples(f.Examples...)
 		}
 	}
 
