@@ -90,9 +90,9 @@ type totals struct {
 	seed       maphash.Seed
 	shards     [totalShards]totalShard
 	userTotals atomic.Int64  // how many totals have a User
-	changes    atomic.Uint64 // see [Limiter.version]
+	changes    atomic.Uint64 // see [Limiter.changeVersion]
 
-	maySeal atomic.Bool  // whether all nodes read sealed sums
+	maySeal atomic.Bool  // whether all nodes read sealed sums: see totalsseal.go
 	sealAt  atomic.Int64 // when to seal next, in Unix seconds
 
 	// See [Limiter.CarryIfDue].
@@ -285,12 +285,13 @@ func (t *totals) create(s *totalShard, key totalKey) *total {
 	return s.all[key]
 }
 
-// merge merges a part that was counted on another node or before a restart. It keeps the higher of each amount.
+// merge merges a part of a total that was counted on another node or before a restart. It keeps the higher of each
+// amount.
 func (t *totals) merge(key totalKey, incoming totalPart) {
 	s := t.shard(key.Account)
 	now := clock.Now()
 	if key.isPastNextPeriod(now) {
-		t.sealAt.Store(now.Add(sealDelay).Unix())
+		t.sealAt.Store(now.Add(sealDelay).Unix()) // postpone sealing, because more of its parts may follow
 	}
 
 	t.lockAndDropExpired(s, now)
@@ -314,7 +315,8 @@ func (t *totals) merge(key totalKey, incoming totalPart) {
 	}
 }
 
-// AddTotal adds to the total of an entry in the current period.
+// AddTotal adds to the total of an entry in the current period. It changes only this process's part for the entry's
+// plan, and schedules that to be saved and sent.
 func (l *Limiter) AddTotal(e Entry, more Amounts) {
 	e.Issuer = shortenName(e.Issuer)
 	e.User = shortenName(e.User)

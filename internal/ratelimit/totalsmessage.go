@@ -48,7 +48,7 @@ func (e *totalsEncoder) add(key totalKey, part *totalPart) {
 }
 
 func (e *totalsEncoder) addSums(key totalKey, sums []totalPart) {
-	message := newMessage(kindTotalSums, 0)
+	message := newMessage(kindTotalSums, 0) // the sums belong to no process
 	for i := range sums {
 		message = appendPart(message, key, &sums[i])
 	}

@@ -52,7 +52,7 @@ func (s Span) periodIn(c *Calendar, now time.Time) Period {
 	case s.Month.IsZero():
 		return c.Period(now, s.Previous)
 	case c.unit == "month":
-		return c.Period(time.Date(s.Month.Year(), s.Month.Month(), 15, 0, 0, 0, 0, c.zone), false)
+		return c.Period(time.Date(s.Month.Year(), s.Month.Month(), 15, 0, 0, 0, 0, c.zone), false) // the 15th is safely within the month
 	}
 	return Period{}
 }
@@ -62,7 +62,8 @@ func (s Span) needsTotal(key *totalKey, now time.Time) bool {
 	return !key.isPastNextPeriod(now) || (key.date == s.date() && !key.isExpired(now))
 }
 
-// Totals lists the totals of a namespace, in no order. gaps are the reasons why they are unfit for an invoice.
+// Totals lists the totals of a namespace in the periods that span selects, in no order. gaps are the reasons why they
+// are unfit for an invoice.
 func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Total, gaps []string) {
 	periods := map[*Calendar]Period{}
 	hasUsers := false
@@ -74,7 +75,7 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 			}
 			hasUsers = hasUsers || (key.User != "" && key.Window == "month")
 
-			last := slices.MaxFunc(t.reportedParts(), byTime)
+			last := slices.MaxFunc(t.reportedParts(), byTime) // the newest part has the plan, limit and time zone to report
 			if _, known := periods[last.calendar]; !known {
 				periods[last.calendar] = span.periodIn(last.calendar, now)
 			}
@@ -136,7 +137,7 @@ func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (
 			", because a month has ended in only some of its time zones (models use UTC): name one as the period")
 	}
 
-	if s.Month.IsZero() {
+	if s.Month.IsZero() { // the other gaps concern a named month
 		return gaps
 	}
 	if len(months) == 0 && len(periods) > 0 {

@@ -22,7 +22,7 @@ import (
 // many messages or backup records, and sealing between two of them would keep only the greater half.
 const sealDelay = 5 * time.Minute
 
-// sealIfDue seals the old months, once an hour.
+// sealIfDue seals the totals of old months, once an hour: it replaces their parts with one sum for each plan.
 func (t *totals) sealIfDue() {
 	now := clock.Now()
 	due := t.sealAt.Load()

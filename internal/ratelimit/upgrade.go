@@ -38,6 +38,7 @@ func (l *Limiter) SetMixed(mixed bool) {
 		return
 	}
 
+	// Positions do not expire while the cluster is mixed, so each is kept for a full window from now.
 	u.mu.Lock()
 	for _, list := range u.positions {
 		for i := range list {

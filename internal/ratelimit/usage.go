@@ -131,12 +131,13 @@ func pruneModelNames(names map[string]int64, now int64) (live int) {
 	return live
 }
 
-// registerModel records that a model is in use, and returns the name under which it is counted.
+// registerModel records that a model is in use, also on the other nodes, and returns the name under which it is
+// counted.
 func (l *Limiter) registerModel(namespace Key, name string) string {
 	now := l.now()
 	l.models.mu.Lock()
 	known := l.models.expires[namespace]
-	if known[name] <= now && pruneModelNames(known, now) >= maxModels {
+	if known[name] <= now && pruneModelNames(known, now) >= maxModels { // a new name, and no room for it
 		name = OtherModels
 	}
 	needsNoRenewal := known[name] > now+int64(nameRenewal)

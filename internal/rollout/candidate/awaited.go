@@ -2,7 +2,8 @@ package candidate
 
 import "slices"
 
-// Calls counts the requests that a canary has sent upstream with one of its awaited changes.
+// Calls counts the requests that a canary has sent upstream with one of its awaited changes: those, such as a new
+// address or credential, that must be tried before the canary can pass.
 type Calls struct {
 	Requests  uint64 `json:"requests"`
 	Succeeded uint64 `json:"succeeded"`

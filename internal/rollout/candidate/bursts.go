@@ -53,7 +53,8 @@ type burstFilter struct {
 	best       hypothesis // the most likely hypothesis
 }
 
-// add updates the hypotheses with the requests of one second.
+// add updates the hypotheses with the requests of one second, and selects the most likely one. p has the requests and
+// failures of both groups, the baseline and the canary.
 func (f *burstFilter) add(p pair, second int) {
 	both := p.sum()
 	if both.n == 0 {
@@ -64,7 +65,7 @@ func (f *burstFilter) add(p pair, second int) {
 	var costs [len(errorLevels)]float64
 	weighted := both.times(min(1, maxWeight/both.n))
 	for i, c := range levelCosts() {
-		costs[i] = (weighted.n-weighted.failed)*c[0] + weighted.failed*c[1]
+		costs[i] = (weighted.n-weighted.failed)*c[0] + weighted.failed*c[1] // c has the costs of a success and of a failure
 	}
 
 	elapsed := second - f.lastSecond

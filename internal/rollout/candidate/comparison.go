@@ -10,7 +10,9 @@ const (
 	seriousRise = 0.1
 )
 
-// comparison compares one rate of the two groups, on one route or in total.
+// comparison compares one rate of the two groups, the baseline and the canary, on one route or in total. A sample is a
+// number of requests (n) and of their failures, and a pair has one for each group. excess is a z-score: by how many
+// standard errors a rate is above another plus a margin.
 type comparison struct {
 	concurrent         concurrentTest
 	filter             burstFilter
@@ -20,9 +22,9 @@ type comparison struct {
 	concurrentBaseline sample // the baseline in the seconds in which the canary had requests
 	earlier            sample // the route's requests before the canary began
 
-	// unfiltered is the concurrent test of the last share, including the worst clients, whom the tally leaves out. It
-	// catches a canary that has hardly any other clients. served counts the canary's requests at that share, and judged
-	// counts those of them that the tally has not left out.
+	// unfiltered is the concurrent test at the canary's last and largest share of the traffic. It includes the worst
+	// clients, whom the tally leaves out, and so catches a canary that has hardly any other clients. served counts the
+	// canary's requests at that share, and judged counts those of them that the tally has not left out.
 	unfiltered     concurrentTest
 	served, judged float64
 }
@@ -37,7 +39,7 @@ type limits struct {
 	usualRate float64
 	// harmlessRate is the rate that is harmless even if the baseline's is lower.
 	harmlessRate float64
-	// hasLittleHistory is set while there is too little history to distinguish a burst from the usual rate.
+	// hasLittleHistory is set while a burst cannot be told from the usual rate.
 	hasLittleHistory bool
 }
 
@@ -60,7 +62,8 @@ func (c *comparison) add(p pair, second int, margin float64, outage bool) {
 	}
 }
 
-// addUnfiltered records a second of the last share.
+// addUnfiltered records a second at the canary's last share of the traffic, with all clients and with only the judged
+// ones.
 func (c *comparison) addUnfiltered(all, judged pair, margin float64) {
 	c.unfiltered.add(all, margin)
 	c.served += all[canary].n
@@ -91,12 +94,12 @@ func (c *comparison) totals(l limits) pair {
 	}
 
 	switch own := p[baseline]; {
-	case own.n >= Enough:
+	case own.n >= Enough: // the baseline is large enough as it is
 	case c.all[baseline].n >= Enough: // it was failing throughout, as when the change is a repair
 		p[baseline] = c.all[baseline]
 	case c.earlier.n >= Enough:
 		p[baseline] = own.plus(c.earlier)
-	case own.n > 0:
+	case own.n > 0: // too few requests, so give the canary the benefit of seriousRise
 		p[baseline] = sample{n: 1, failed: min(1, max(own.rate(), l.usualRate)+seriousRise)}.times(certain)
 	default:
 		p[baseline] = sample{n: 1, failed: l.usualRate}.times(certain)
@@ -128,7 +131,7 @@ func (c *comparison) showsCanaryWorse(l limits, requests uint64) bool {
 		return false
 	case c.concurrent.rejects(l.margin, alphaConcurrent/l.tests):
 		return true
-	case !c.hasRunAlone || requests < Enough:
+	case !c.hasRunAlone || requests < Enough: // the concurrent test has seen all there is, or too little is known
 		return false
 	}
 

@@ -44,7 +44,7 @@ type Difference struct {
 	Unknown string `json:"unknown,omitempty"`
 }
 
-// String describes the difference for people.
+// String describes the difference for people, as a list of all that differs.
 func (d Difference) String() string {
 	var parts []string
 	if d.Status != d.NewStatus && d.NewStatus != 0 {
