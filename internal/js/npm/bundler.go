@@ -175,7 +175,7 @@ func (b *bundler) explainUnresolved(quoted string, m api.Message) string {
 	case len(m.Notes) > 0 && m.Notes[0].Location != nil: // the cause is in a package.json
 		return fmt.Sprintf("%s cannot be resolved: %s", subject, strings.TrimSuffix(m.Notes[0].Text, ":"))
 	case path == "" || isRelative(path) ||
-		b.isInstalled(filepath.Dir(filepath.Join(b.dir, m.Location.File)), packageName(path)):
+		b.findInstalledPackage(filepath.Dir(filepath.Join(b.dir, m.Location.File)), packageName(path)):
 		return subject + " matches no file"
 	}
 	return subject + " is not installed"

@@ -20,7 +20,7 @@ import (
 func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if args.Path == b.Path {
 		code := string(b.Code) + b.extra
-		result, changed := b.applyTSConfig(args.Path, code+jsx.Runtime(code), loader(args.Path))
+		result, changed := b.applyTSConfig(args.Path, code+jsx.Runtime(code), loaderFor(args.Path))
 		b.changedByTSConfig = changed
 		result.ResolveDir = b.resolveDir
 		return result, nil
@@ -58,7 +58,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		code += jsx.Runtime(code)
 	}
 	if configurableFile.MatchString(args.Path) && findUpwards(filepath.Dir(args.Path), "tsconfig.json") == "" {
-		if result, changed := b.applyTSConfig(args.Path, code, loader(args.Path)); changed {
+		if result, changed := b.applyTSConfig(args.Path, code, loaderFor(args.Path)); changed {
 			return result, nil
 		}
 	}
@@ -135,8 +135,8 @@ var configurableFile = regexp.MustCompile(`(?i)\.([cm]?ts|[jt]sx)$`)
 // textFile matches the names of files that esbuild reads as text.
 var textFile = regexp.MustCompile(`(?i)\.([cm]?[jt]s|[jt]sx|json|txt|css)$`)
 
-// loader returns the esbuild loader for a file. Any JavaScript file may contain JSX.
-func loader(path string) api.Loader {
+// loaderFor returns the esbuild loader for a file. Any JavaScript file may contain JSX.
+func loaderFor(path string) api.Loader {
 	switch ext := strings.ToLower(filepath.Ext(path)); {
 	case ext == ".tsx":
 		return api.LoaderTSX

@@ -94,7 +94,7 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 
 	if f.Limit > 0 && len(out.code) > f.Limit {
 		return nil, false, fmt.Errorf("is %s including imported packages, and the limit is %s; the largest are %s",
-			formatSize(len(out.code)), formatSize(f.Limit), out.largest())
+			formatSize(len(out.code)), formatSize(f.Limit), out.largestPackages())
 	}
 	return f.withSource(out.code), true, nil
 }
@@ -152,7 +152,7 @@ func (f File) isModule(path string) bool {
 
 // isPackage reports whether an import path refers to an installed package.
 func (f File) isPackage(path string) bool {
-	return !isRelative(path) && f.isInstalled(filepath.Dir(f.Path), packageName(path))
+	return !isRelative(path) && f.findInstalledPackage(filepath.Dir(f.Path), packageName(path))
 }
 
 func isRelative(path string) bool { return strings.HasPrefix(path, ".") }
@@ -166,8 +166,8 @@ func packageName(path string) string {
 	return parts[0]
 }
 
-// isInstalled reports whether a package is in the node_modules of dir or of an ancestor.
-func (f File) isInstalled(dir, name string) bool {
+// findInstalledPackage reports whether a package is in the node_modules of dir or of an ancestor.
+func (f File) findInstalledPackage(dir, name string) bool {
 	manifest := filepath.Join("node_modules", filepath.FromSlash(name), "package.json")
 	for dir := range ancestors(dir) {
 		f.inputs.addFile(filepath.Join(dir, manifest))
@@ -229,7 +229,7 @@ func (f File) UnexportedHooks() []string {
 	}
 
 	result := api.Build(api.BuildOptions{
-		Stdin:  &api.StdinOptions{Contents: string(f.Code), Loader: loader(f.Path)},
+		Stdin:  &api.StdinOptions{Contents: string(f.Code), Loader: loaderFor(f.Path)},
 		Format: api.FormatESModule, Metafile: true, LogLevel: api.LogLevelSilent,
 		TsconfigRaw: `{"compilerOptions":{"experimentalDecorators":true}}`,
 	})
@@ -246,8 +246,8 @@ var hookDeclaration = regexp.MustCompile(
 	`(?m)^(?:async\s+function|function|const|let|var)\s+(fetchUpstream|fetchUpstreamUrl|requestModifier|responseModifier|errorHandler|requestHandler|scheduled)\b`,
 )
 
-// largest names the largest packages in the output.
-func (out *output) largest() string {
+// largestPackages names the largest packages in the output.
+func (out *output) largestPackages() string {
 	sizes := map[string]int{}
 	for name, n := range out.meta.inputs() {
 		sizes[packageOf(name)] += n

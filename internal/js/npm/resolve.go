@@ -85,7 +85,7 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 	}
 
 	if b.Module(path) {
-		return b.external(path, args)
+		return b.markExternal(path, args)
 	}
 	if (b.Watch == nil && !inSameDir(path)) || isResolvable(build, args) {
 		return api.OnResolveResult{}
@@ -96,7 +96,7 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 		b.Watch(target)
 	}
 	if inSameDir(path) {
-		return b.external(path, args)
+		return b.markExternal(path, args)
 	}
 	return api.OnResolveResult{}
 }
@@ -105,22 +105,22 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
 	fromProject := b.inProject(args.Importer)
 	switch name := strings.TrimPrefix(args.Path, "node:"); {
-	case b.isInstalled(args.ResolveDir, packageName(args.Path)):
+	case b.findInstalledPackage(args.ResolveDir, packageName(args.Path)):
 		return api.OnResolveResult{}
 	case fromProject && b.isModule(args.Path):
-		return b.external(args.Path, args)
+		return b.markExternal(args.Path, args)
 	case isResolvable(build, args), strings.HasPrefix(args.Path, "#"):
 		// For a # import that cannot be resolved, esbuild gives the better error.
 		return api.OnResolveResult{}
 	case !fromProject && slices.Contains(nodeModules, name): // stub Node.js modules for symlinked packages too
 		return api.OnResolveResult{Path: name, Namespace: nsMissing}
 	}
-	return b.external(args.Path, args)
+	return b.markExternal(args.Path, args)
 }
 
-// external marks an import as external, so that it is not bundled. The compiler later resolves it among the route's
+// markExternal marks an import as external, so that it is not bundled. The compiler later resolves it among the route's
 // modules.
-func (b *bundler) external(path string, args api.OnResolveArgs) api.OnResolveResult {
+func (b *bundler) markExternal(path string, args api.OnResolveArgs) api.OnResolveResult {
 	if args.Kind == api.ResolveJSRequireCall {
 		b.required.Store(path, true)
 	}
