@@ -34,7 +34,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 				"%s: CSS cannot be imported; to import its text, name the file %[1]s.txt", filepath.Base(args.Path),
 			)
 		case !strings.HasSuffix(name, ".module.css"): // CSS modules are kept, because they export class names
-			return api.OnLoadResult{Contents: new(string), Loader: api.LoaderEmpty}, nil
+			return api.OnLoadResult{Contents: new(string), Loader: api.LoaderEmpty}, nil // a package's style sheet is dropped
 		}
 	}
 
@@ -42,7 +42,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		return loadFromPackage(name, args.Path)
 	}
 	if !textFile.MatchString(args.Path) {
-		return api.OnLoadResult{}, nil
+		return api.OnLoadResult{}, nil // an empty result lets esbuild read the file
 	}
 
 	data, err := os.ReadFile(args.Path)
@@ -57,6 +57,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if hasJSX(args.Path) {
 		code += jsx.Runtime(code)
 	}
+	// esbuild applies a tsconfig.json above the file itself. Without one, the module's own applies.
 	if configurableFile.MatchString(args.Path) && findUpwards(filepath.Dir(args.Path), "tsconfig.json") == "" {
 		if result, changed := b.applyTSConfig(args.Path, code, loaderFor(args.Path)); changed {
 			return result, nil

@@ -71,7 +71,7 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 	return f.bundle()
 }
 
-// bundle is [File.Bundle] without the cache.
+// bundle is [File.Bundle] without the cache. It builds a second time if the file has unexported hooks, to export them.
 func (f File) bundle() (code []byte, ok bool, err error) {
 	b := newBundler(f)
 	out, err := b.build("")
@@ -79,6 +79,7 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 		return nil, false, nil // the compiler reports the error, or accepts the file as TypeScript with JSX
 	}
 
+	// With the file as the only input, there is nothing to bundle, unless a tsconfig.json configures its JSX.
 	needsTSConfig := b.changedByTSConfig && hasJSX(f.Path)
 	if err != nil || (len(out.meta.Inputs) == 1 && !needsTSConfig) {
 		return nil, false, err
@@ -166,7 +167,8 @@ func packageName(path string) string {
 	return parts[0]
 }
 
-// findInstalledPackage reports whether a package is in the node_modules of dir or of an ancestor.
+// findInstalledPackage reports whether a package is in the node_modules of dir or of an ancestor. It also records and
+// watches each place where it looks.
 func (f File) findInstalledPackage(dir, name string) bool {
 	manifest := filepath.Join("node_modules", filepath.FromSlash(name), "package.json")
 	for dir := range ancestors(dir) {

@@ -30,7 +30,7 @@ func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnR
 
 	b.resolvedAnImport.Store(true)
 	switch {
-	case args.Namespace != "file":
+	case args.Namespace != "file": // an import in generated code
 		return api.OnResolveResult{Path: args.Path, External: true}
 	case isBuiltIn(args.Path):
 		if args.Kind == api.ResolveJSRequireCall {
@@ -67,7 +67,8 @@ func resolveInPackage(build api.PluginBuild, args api.OnResolveArgs) api.OnResol
 	return api.OnResolveResult{Path: name, Namespace: nsMissing}
 }
 
-// resolveRelative resolves a relative import of a file outside node_modules.
+// resolveRelative resolves a relative import of a file outside node_modules. Another stored module stays external, and
+// so does a missing file in the module's directory. An empty result leaves the import to esbuild.
 func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
 	dir := args.ResolveDir
 	if args.Importer == b.Path {
@@ -87,6 +88,7 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 	if b.Module(path) {
 		return b.markExternal(path, args)
 	}
+	// Whether the file exists matters only if it is to be watched, or could be a stored module.
 	if (b.Watch == nil && !inSameDir(path)) || isResolvable(build, args) {
 		return api.OnResolveResult{}
 	}
@@ -101,7 +103,8 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 	return api.OnResolveResult{}
 }
 
-// resolveBare resolves a non-relative import in a file outside node_modules.
+// resolveBare resolves a non-relative import in a file outside node_modules. An empty result leaves the import to
+// esbuild.
 func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
 	fromProject := b.inProject(args.Importer)
 	switch name := strings.TrimPrefix(args.Path, "node:"); {

@@ -20,7 +20,7 @@ func bundleDirectory(file string) (dir string, keepLinks bool) {
 
 	content, err := filepath.EvalSymlinks(filepath.Join(dir, "..data"))
 	switch {
-	case err != nil || !isLink(file):
+	case err != nil || !isLink(file): // not a Kubernetes volume
 		return dir, false
 	case hasLinkedPackages(dir): // pnpm's packages find their dependencies only from the link targets
 		return content, false
