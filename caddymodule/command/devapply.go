@@ -35,7 +35,7 @@ func (d *dev) apply(ctx context.Context) {
 		d.screen.resources = files.Resources
 	}
 	for _, f := range findingsOf(files.Resources, slices.Concat(files.Warnings, results.Warnings), err) {
-		f.write(d.screen.out, d.screen.style)
+		f.writeWithExcerpt(d.screen.out, d.screen.style)
 	}
 
 	printGray := func(text string) { fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Gray, text)) }

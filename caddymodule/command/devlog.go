@@ -125,13 +125,13 @@ func (s *screen) printEntry(e entry) {
 // printProblem prints an error or a warning with an excerpt of its source, and the stack of its exception.
 func (s *screen) printProblem(level, message, stack string) {
 	places := s.resources.Places()
-	f := locatedError(message, places)
+	f := errorAtCodePosition(message, places)
 	f.Level = level
 	if f.File == "" {
 		f.File, f.Line = places.Named(message)
 	}
 
-	f.write(s.out, s.style)
+	f.writeWithExcerpt(s.out, s.style)
 	for line := range strings.Lines(stack) {
 		fmt.Fprintln(s.out, "    "+s.style.Paint(codeframe.Gray, text.PrintableLine(strings.TrimSpace(line))))
 	}

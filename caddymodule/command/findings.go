@@ -51,7 +51,7 @@ func findingsOf(resources manifest.Resources, warnings lint.Findings, err error)
 	}
 
 	for _, cause := range manifest.Mistakes(err) {
-		f := locatedError(cause.Error(), places)
+		f := errorAtCodePosition(cause.Error(), places)
 		if fileErr, ok := errors.AsType[*manifest.Error](cause); ok && f.Column == 0 {
 			f.File = fileErr.File
 			f.Line = fileErr.Line
@@ -72,8 +72,8 @@ func sortByPosition(all []finding) {
 	})
 }
 
-// locatedError returns an error with the position in the code of a module that it names, if any.
-func locatedError(text string, places manifest.Places) finding {
+// errorAtCodePosition returns an error with the position in the code of a module that it names, if any.
+func errorAtCodePosition(text string, places manifest.Places) finding {
 	f := finding{Level: "error", Message: text}
 	f.File, f.Line, f.Column = places.InCode(text)
 	return f
@@ -103,7 +103,7 @@ func writeFindings(out io.Writer, style codeframe.Style, all []finding) {
 		if i < len(all)-maxExcerpts {
 			f.writeMessage(out, style)
 		} else {
-			f.write(out, style)
+			f.writeWithExcerpt(out, style)
 		}
 	}
 }
@@ -113,8 +113,8 @@ func (f finding) writeMessage(out io.Writer, style codeframe.Style) {
 	fmt.Fprintln(out, style.Paint(findingColors[f.Level], f.Level+": ")+text.String())
 }
 
-// write prints a finding with an excerpt of its source.
-func (f finding) write(out io.Writer, style codeframe.Style) {
+// writeWithExcerpt prints a finding with an excerpt of its source.
+func (f finding) writeWithExcerpt(out io.Writer, style codeframe.Style) {
 	f.writeMessage(out, style)
 
 	data, err := os.ReadFile(f.File)

@@ -25,7 +25,7 @@ func TestExcerptsHideSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out strings.Builder
-		f.write(&out, codeframe.Style{})
+		f.writeWithExcerpt(&out, codeframe.Style{})
 		if strings.Contains(out.String(), "planted") != quoted ||
 			!strings.Contains(out.String(), "a.yaml:2: is wrong") {
 			t.Errorf("%q gives:\n%s", text, &out)

@@ -15,11 +15,11 @@ import (
 // envfileUsage is the help text of --envfile for commands that read the project's .env by default.
 const envfileUsage = envfile.Usage + ` (default: the project's .env; "" for none)`
 
-// findEnv returns the nearest .env file in dir or its ancestors, or "". A directory is searched only if it is within
-// one of roots, is within the working directory, or contains a resources.yaml.
-func findEnv(dir string, roots []string) string {
+// findEnvFile returns the nearest .env file in dir or its ancestors, or "". A directory is searched only if it is
+// within one of roots, is within the working directory, or contains a resources.yaml.
+func findEnvFile(dir string, roots []string) string {
 	dir, _ = filepath.Abs(dir) // on error, dir is empty and matches no root
-	contains := func(root string) bool {
+	isWithin := func(root string) bool {
 		root, _ = filepath.Abs(root)
 		rel, err := filepath.Rel(root, dir)
 		return err == nil && filepath.IsLocal(rel)
@@ -28,7 +28,7 @@ func findEnv(dir string, roots []string) string {
 	// The loop ends at the root directory, which is its own parent.
 	for last := ""; dir != last; last, dir = dir, filepath.Dir(dir) {
 		_, statErr := os.Stat(filepath.Join(dir, "resources.yaml"))
-		if statErr != nil && !contains(".") && !slices.ContainsFunc(roots, contains) {
+		if statErr != nil && !isWithin(".") && !slices.ContainsFunc(roots, isWithin) {
 			continue
 		}
 		name := filepath.Join(dir, ".env")
@@ -39,9 +39,9 @@ func findEnv(dir string, roots []string) string {
 	return ""
 }
 
-// projectEnv reads the variables of a .env file found by [findEnv]. An invalid file causes only a warning, because it
-// may be meant for another program.
-func projectEnv(file string, warn func(lint.Findings)) map[string]string {
+// readProjectEnv reads the variables of a .env file found by [findEnvFile]. An invalid file causes only a warning,
+// because it may be meant for another program.
+func readProjectEnv(file string, warn func(lint.Findings)) map[string]string {
 	if file == "" {
 		return nil
 	}
@@ -70,7 +70,7 @@ func loadEnv(cmd *cobra.Command, files []string, path string, warn func(lint.Fin
 		return err
 	}
 
-	for name, value := range projectEnv(findEnv(path, []string{path}), warn) {
+	for name, value := range readProjectEnv(findEnvFile(path, []string{path}), warn) {
 		if err := envfile.Setenv(name, value); err != nil {
 			return fmt.Errorf(".env: %q: %w", name, err)
 		}

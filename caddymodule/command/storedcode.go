@@ -9,14 +9,14 @@ import (
 // markAllCode sets allCode of each route to all modules that may run for it: those of the route, its namespace and its
 // services, and all that they import.
 func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resource.Key]storedModule) {
-	uses := map[resource.Key][]resource.Key{} // the modules that a resource runs or imports
-	services := map[string][]resource.Key{}   // the services that have modules, by namespace
+	modulesOf := map[resource.Key][]resource.Key{} // the modules that a resource runs or imports
+	services := map[string][]resource.Key{}        // the services that have modules, by namespace
 	for _, obj := range objs {
 		key := obj.Key()
 		for _, name := range moduleNames(obj) {
-			uses[key] = append(uses[key], resource.MustKind("module").KeyOf(cmp.Or(key.Namespace, key.Name), name))
+			modulesOf[key] = append(modulesOf[key], resource.MustKind("module").KeyOf(cmp.Or(key.Namespace, key.Name), name))
 		}
-		if key.Kind == "service" && uses[key] != nil {
+		if key.Kind == "service" && modulesOf[key] != nil {
 			services[key.Namespace] = append(services[key.Namespace], key)
 		}
 	}
@@ -25,7 +25,7 @@ func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resou
 		seen := map[resource.Key]bool{}
 		var addModulesOf func(user resource.Key)
 		addModulesOf = func(user resource.Key) {
-			for _, module := range uses[user] {
+			for _, module := range modulesOf[user] {
 				if !seen[module] {
 					seen[module] = true
 					routes[i].allCode = append(routes[i].allCode, modules[module])
@@ -38,7 +38,7 @@ func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resou
 		addModulesOf(r.Key())
 
 		// A hook that selects the upstream may choose any service of the namespace.
-		mayChooseAny := routes[i].allCode.has(upstreamHook)
+		mayChooseAny := routes[i].allCode.matchAll(upstreamHook)
 		for _, service := range services[r.Namespace] {
 			if mayChooseAny || r.HasService(func(name string) bool { return name == service.Name }) {
 				addModulesOf(service)

@@ -24,8 +24,9 @@ type storedRoute struct {
 	strictPaths     bool       // the setting of the route's namespace
 	routeModules    moduleList // the modules in the route's field modules
 
-	// besideOtherApp is true if a route without this one's service has a path that begins with literal text.
-	besideOtherApp bool
+	// sharesNamespaceWithOtherApp is true if a route without this one's service has a path that begins with literal
+	// text.
+	sharesNamespaceWithOtherApp bool
 	// limitSpansLogins is true if a rate limit counts this route's users, and on another route those of another login.
 	limitSpansLogins bool
 	// allCode has every module that may run for the route, including through an import, a split or a chosen service.
@@ -39,9 +40,9 @@ type storedRoute struct {
 // storedStep is a step of a [storedRoute].
 type storedStep struct {
 	resource.Step
-	owner   resource.Key // the resource that lists the step
-	rejects bool         // whether the step can reject requests
-	code    moduleList   // the modules that the step runs
+	owner     resource.Key // the resource that lists the step
+	canReject bool         // whether the step can reject requests
+	code      moduleList   // the modules that the step runs
 }
 
 func (s storedStep) option(name string) string { return gjson.GetBytes(s.Options, name).String() }
@@ -61,7 +62,7 @@ type storedModule struct {
 	matches map[*regexp.Regexp]bool
 }
 
-func (m storedModule) has(pattern *regexp.Regexp) bool {
+func (m storedModule) matchesPattern(pattern *regexp.Regexp) bool {
 	if _, known := m.matches[pattern]; !known && m.source != nil {
 		m.matches[pattern] = pattern.Match(m.source)
 	}
@@ -71,10 +72,10 @@ func (m storedModule) has(pattern *regexp.Regexp) bool {
 // moduleList is a list of modules that run together.
 type moduleList []storedModule
 
-// has reports whether each pattern matches one of the modules.
-func (c moduleList) has(patterns ...*regexp.Regexp) bool {
+// matchAll reports whether each pattern matches one of the modules.
+func (c moduleList) matchAll(patterns ...*regexp.Regexp) bool {
 	for _, pattern := range patterns {
-		if !slices.ContainsFunc(c, func(m storedModule) bool { return m.has(pattern) }) {
+		if !slices.ContainsFunc(c, func(m storedModule) bool { return m.matchesPattern(pattern) }) {
 			return false
 		}
 	}
@@ -83,13 +84,13 @@ func (c moduleList) has(patterns ...*regexp.Regexp) bool {
 
 // hasModuleStep reports whether the source of a module step matches all patterns.
 func (r storedRoute) hasModuleStep(patterns ...*regexp.Regexp) bool {
-	return r.countSteps(func(s storedStep) bool { return s.Module != "" && s.code.has(patterns...) }) > 0
+	return r.countSteps(func(s storedStep) bool { return s.Module != "" && s.code.matchAll(patterns...) }) > 0
 }
 
 // hasCode is like hasModuleStep, but includes custom logins and the field modules.
 func (r storedRoute) hasCode(patterns ...*regexp.Regexp) bool {
-	return r.routeModules.has(patterns...) ||
-		r.countSteps(func(s storedStep) bool { return s.code.has(patterns...) }) > 0
+	return r.routeModules.matchAll(patterns...) ||
+		r.countSteps(func(s storedStep) bool { return s.code.matchAll(patterns...) }) > 0
 }
 
 func (r storedRoute) countSteps(matches func(storedStep) bool) (n int) {
@@ -130,7 +131,7 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	for _, obj := range objs {
 		if holder, ok := obj.(resource.PolicyHolder); ok {
 			for _, s := range holder.Steps() {
-				step := storedStep{Step: s, owner: obj.Key(), rejects: !s.Traits().NeverRejects}
+				step := storedStep{Step: s, owner: obj.Key(), canReject: !s.Traits().NeverRejects}
 				for _, m := range s.Modules() {
 					step.code = append(step.code, moduleOf(obj.Key(), m.Name))
 				}
@@ -161,7 +162,7 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	}
 
 	markBypassableGuards(routes)
-	markApplications(routes)
+	markOtherApplications(routes)
 	markSharedLimits(routes)
 	markPreservedHosts(routes, objs)
 	markInstances(routes, services)
@@ -171,22 +172,22 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 
 // markPreservedHosts sets mayPreserveHost.
 func markPreservedHosts(routes []storedRoute, objs []resource.Object) {
-	ofNamespace := map[string]resource.Toggle{}
-	byAnyService := map[string]bool{}
+	namespaceSetting := map[string]resource.Toggle{}
+	anyServicePreserves := map[string]bool{}
 	for _, obj := range objs {
 		switch o := obj.(type) {
 		case *resource.Namespace:
-			ofNamespace[o.Name] = o.PreserveHost
+			namespaceSetting[o.Name] = o.PreserveHost
 		case *resource.Service:
-			if cmp.Or(o.PreserveHost, ofNamespace[o.Namespace]) == resource.On {
-				byAnyService[o.Namespace] = true
+			if cmp.Or(o.PreserveHost, namespaceSetting[o.Namespace]) == resource.On {
+				anyServicePreserves[o.Namespace] = true
 			}
 		}
 	}
 
 	for i, r := range routes {
 		inherits := r.PreserveHost == resource.Unset
-		routes[i].mayPreserveHost = r.PreserveHost == resource.On || (inherits && byAnyService[r.Namespace])
+		routes[i].mayPreserveHost = r.PreserveHost == resource.On || (inherits && anyServicePreserves[r.Namespace])
 	}
 }
 
@@ -204,42 +205,42 @@ func markInstances(routes []storedRoute, services map[resource.Key]*resource.Ser
 // namespace lacks. Only other routes with a path parameter or wildcard count, because only they can match an ambiguous
 // path, such as one with %2F or //.
 func markBypassableGuards(routes []storedRoute) {
-	type use struct{ namespace, step string }
-	useOf := func(r storedRoute, s storedStep) use {
-		return use{r.Namespace, strings.Join([]string{s.Policy, s.Module, s.When, string(s.Options)}, "\x00")}
+	type stepInNamespace struct{ namespace, step string }
+	stepID := func(r storedRoute, s storedStep) stepInNamespace {
+		return stepInNamespace{r.Namespace, strings.Join([]string{s.Policy, s.Module, s.When, string(s.Options)}, "\x00")}
 	}
 
-	wideRoutes := map[string]int{}  // the number of routes with a parameter or wildcard, by namespace
-	wideRoutesWith := map[use]int{} // how many of those have a step
+	patternRoutes := map[string]int{}              // the number of routes with a parameter or wildcard, by namespace
+	patternRoutesWith := map[stepInNamespace]int{} // how many of those have a step
 	for _, r := range routes {
 		if !strings.ContainsAny(strings.Join(r.Paths, ""), "{*") {
 			continue
 		}
-		wideRoutes[r.Namespace]++
-		seen := map[use]bool{}
+		patternRoutes[r.Namespace]++
+		seen := map[stepInNamespace]bool{}
 		for _, s := range r.steps {
-			if u := useOf(r, s); !seen[u] {
+			if u := stepID(r, s); !seen[u] {
 				seen[u] = true
-				wideRoutesWith[u]++
+				patternRoutesWith[u]++
 			}
 		}
 	}
 
 	for i, r := range routes {
 		routes[i].guardBypassable = r.countSteps(func(s storedStep) bool {
-			return s.rejects && wideRoutesWith[useOf(r, s)] < wideRoutes[r.Namespace]
+			return s.canReject && patternRoutesWith[stepID(r, s)] < patternRoutes[r.Namespace]
 		}) > 0
 	}
 }
 
-// markApplications sets besideOtherApp. An application is the routes of one service.
-func markApplications(routes []storedRoute) {
-	namesDirectory := func(path string) bool { return len(path) > 1 && path[1] != '*' && path[1] != '{' }
+// markOtherApplications sets sharesNamespaceWithOtherApp. An application is the routes of one service.
+func markOtherApplications(routes []storedRoute) {
+	startsWithLiteral := func(path string) bool { return len(path) > 1 && path[1] != '*' && path[1] != '{' }
 	type application struct{ namespace, service string }
 	byNamespace := map[string]int{}
 	byApplication := map[application]int{}
 	for _, r := range routes {
-		if slices.ContainsFunc(r.Paths, namesDirectory) {
+		if slices.ContainsFunc(r.Paths, startsWithLiteral) {
 			byNamespace[r.Namespace]++
 			byApplication[application{r.Namespace, r.Service}]++
 		}
@@ -247,7 +248,7 @@ func markApplications(routes []storedRoute) {
 
 	for i, r := range routes {
 		ownRoutes := byApplication[application{r.Namespace, r.Service}]
-		routes[i].besideOtherApp = ownRoutes < byNamespace[r.Namespace]
+		routes[i].sharesNamespaceWithOtherApp = ownRoutes < byNamespace[r.Namespace]
 	}
 }
 

@@ -44,7 +44,7 @@ func testCommand() *cobra.Command {
 			}
 			if !cmd.Flags().Changed("envfile") {
 				t.envOf = func(file string) map[string]string {
-					return projectEnv(findEnv(filepath.Dir(file), foldersOf(args)), warningPrinter(cmd))
+					return readProjectEnv(findEnvFile(filepath.Dir(file), foldersOf(args)), warningPrinter(cmd))
 				}
 			}
 			return t.run(cmd, args)
@@ -54,7 +54,7 @@ func testCommand() *cobra.Command {
 	cmd.Flags().StringVar(&t.Filter, "filter", "", "run only tests whose names contain this string")
 	t.Timeout = 10 * time.Second
 	cmd.Flags().Var((*duration.Flag)(&t.Timeout), "timeout", "timeout for each test")
-	cmd.Flags().StringVar(&t.junit, "junit", "", "also write the results to this `file` as JUnit XML")
+	cmd.Flags().StringVar(&t.junitFile, "junit", "", "also write the results to this `file` as JUnit XML")
 	cmd.Flags().BoolVarP(&t.watch, "watch", "w", false, "run tests again when files change, until Ctrl+C")
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.Exit(exitMisuse, err.Error()) })
@@ -64,9 +64,9 @@ func testCommand() *cobra.Command {
 // testOptions holds the flags of the test command.
 type testOptions struct {
 	moduletest.Runner
-	junit string
-	watch bool
-	envOf func(file string) map[string]string // returns the environment variables for a test file; may be nil
+	junitFile string
+	watch     bool
+	envOf     func(file string) map[string]string // returns the environment variables for a test file; may be nil
 }
 
 func (t testOptions) run(cmd *cobra.Command, paths []string) error {
@@ -105,8 +105,8 @@ func (t testOptions) runOnce(ctx context.Context, out io.Writer, names []string)
 	}
 
 	report.End()
-	if t.junit != "" {
-		if err := moduletest.WriteJUnit(t.junit, files); err != nil {
+	if t.junitFile != "" {
+		if err := moduletest.WriteJUnit(t.junitFile, files); err != nil {
 			return cli.Exit(exitMisuse, err.Error())
 		}
 	}

@@ -26,7 +26,7 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 	// A test may read any file, but a log is probably this command's output.
 	notLog := func(name string) bool { return filepath.Ext(name) != ".log" && name != "nohup.out" }
 	stamps := func() []watch.Stamp { return watch.Below(notLog, folders...) }
-	seen := stamps()
+	lastStamps := stamps()
 
 	run := func(ctx context.Context, changed []string) {
 		names, err := moduletest.Find(paths)
@@ -48,10 +48,10 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 	}
 
 	run(ctx, nil)
-	watcher := watch.Start(testPollInterval, seen, stamps, func(context.Context) {
+	watcher := watch.Start(testPollInterval, lastStamps, stamps, func(context.Context) {
 		now := stamps()
-		changed := watch.Changed(seen, now)
-		seen = now
+		changed := watch.Changed(lastStamps, now)
+		lastStamps = now
 		fmt.Fprintf(out, "\n%s changed\n", strings.Join(changed[:min(len(changed), 3)], ", "))
 		run(ctx, changed)
 	})

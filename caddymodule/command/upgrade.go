@@ -89,21 +89,21 @@ var strictChanges = []behaviorChange{
 		state.LevelDeny,
 		"a conditional step also runs if its condition holds for the upper-case method, for GET in place of HEAD, " +
 			"or for one value of a repeated parameter, header or cookie", func(r storedRoute) bool {
-			return r.countSteps(func(s storedStep) bool { return s.rejects && s.When != "" }) > 0
+			return r.countSteps(func(s storedStep) bool { return s.canReject && s.When != "" }) > 0
 		},
 	},
 	{
 		state.LevelDeny,
 		"cache stores no response for which a hook or a step has read the client's headers or identity",
 		func(r storedRoute) bool {
-			reads := func(s storedStep) bool {
+			readsClientData := func(s storedStep) bool {
 				condition := when.Reads(s.When)
 				editsHeaders := s.Policy == "caddy" && strings.Contains(string(s.Options), "request_header")
 				capturesHeaders := condition.SetsCaptures && condition.May(policyinfo.Headers)
 				return s.Module != "" || editsHeaders || capturesHeaders
 			}
 			return r.countSteps(func(s storedStep) bool { return s.Policy == "cache" }) > 0 &&
-				len(r.Modules)+r.countSteps(reads) > 0
+				len(r.Modules)+r.countSteps(readsClientData) > 0
 		},
 	},
 	{
@@ -124,7 +124,7 @@ var strictChanges = []behaviorChange{
 		return r.hasOption("oidc", "params.max_age") || r.hasOption("oidc", "params.acr_values")
 	}},
 	{state.LevelFindings, "a Worker runs in front of its route's service", func(r storedRoute) bool {
-		return r.Service != "" && len(r.routeModules) > 0 && r.routeModules[0].has(defaultExport)
+		return r.Service != "" && len(r.routeModules) > 0 && r.routeModules[0].matchesPattern(defaultExport)
 	}},
 	{state.LevelFindings, "literalPaths forwards the segments . and .. as sent", func(r storedRoute) bool {
 		return r.service != nil && r.service.LiteralPaths
@@ -134,34 +134,34 @@ var strictChanges = []behaviorChange{
 		"strictPaths also reads the alternatives of a regular expression in a condition: with ^/(users|orders)/, /users gets 400",
 		func(r storedRoute) bool {
 			return r.strictPaths &&
-				(matchesPath(r.When) ||
-					r.countSteps(func(s storedStep) bool { return s.rejects && matchesPath(s.When) }) > 0)
+				(matchesPathByPattern(r.When) ||
+					r.countSteps(func(s storedStep) bool { return s.canReject && matchesPathByPattern(s.When) }) > 0)
 		},
 	},
 	{
 		state.LevelFindings,
 		"cache stores only public responses after a step that has examined the client without naming a user",
 		func(r storedRoute) bool {
-			examines := func(s storedStep) bool {
+			examinesClient := func(s storedStep) bool {
 				traits := s.Traits()
 				passesOn := !traits.KeepsRequest && traits.Reads.Does(policyinfo.Headers)
 				custom := s.Module != "" || s.Guard || traits.MayReachUpstream
 				return custom || passesOn
 			}
 			usesCache := r.countSteps(func(s storedStep) bool { return s.Policy == "cache" }) > 0
-			return usesCache && r.countSteps(examines) > 0
+			return usesCache && r.countSteps(examinesClient) > 0
 		},
 	},
 	{
 		state.LevelFindings,
 		"a step that can reject requests also runs if its condition holds for one item of a list claim",
 		func(r storedRoute) bool {
-			ofClaim := func(c policyinfo.Comparison) bool {
+			comparesListClaim := func(c policyinfo.Comparison) bool {
 				single := c.Input == policyinfo.UserPrefix+"id" || c.Input == policyinfo.UserPrefix+"plan"
 				return c.Parts == policyinfo.User && c.Whole && !single
 			}
 			return r.countSteps(func(s storedStep) bool {
-				return s.rejects && slices.ContainsFunc(when.Reads(s.When).Comparisons, ofClaim)
+				return s.canReject && slices.ContainsFunc(when.Reads(s.When).Comparisons, comparesListClaim)
 			}) > 0
 		},
 	},
@@ -188,8 +188,8 @@ var behaviorChanges = []behaviorChange{
 	{
 		state.LevelSteps, "responseModifier also sees, and can delete, the headers and cookies of requestModifier",
 		func(r storedRoute) bool {
-			return r.routeModules.has(requestHook, responseHook) &&
-				(r.routeModules.has(setsResponseHeader) || r.routeModules.has(setsCookie))
+			return r.routeModules.matchAll(requestHook, responseHook) &&
+				(r.routeModules.matchAll(setsResponseHeader) || r.routeModules.matchAll(setsCookie))
 		},
 	},
 	{state.LevelSteps, "fetch(url, ctx.request()) no longer follows redirects", func(r storedRoute) bool {
@@ -202,12 +202,12 @@ var behaviorChanges = []behaviorChange{
 	{
 		state.LevelSteps, "users of jwt no longer share public responses, unless cache has share_public",
 		func(r storedRoute) bool {
-			verified := false
+			afterJWT := false
 			for _, s := range r.steps {
-				if verified && s.Policy == "cache" {
+				if afterJWT && s.Policy == "cache" {
 					return true
 				}
-				verified = verified || s.Policy == "jwt" || gjson.GetBytes(s.Options, "any.#(jwt)").Exists()
+				afterJWT = afterJWT || s.Policy == "jwt" || gjson.GetBytes(s.Options, "any.#(jwt)").Exists()
 			}
 			return false
 		},
@@ -222,7 +222,7 @@ var behaviorChanges = []behaviorChange{
 		state.LevelSteps,
 		"forwardPrefix leaves an absolute redirect alone if another application's route has its path, " +
 			"unless the route has ownRedirects",
-		func(r storedRoute) bool { return r.ForwardPrefix && r.besideOtherApp },
+		func(r storedRoute) bool { return r.ForwardPrefix && r.sharesNamespaceWithOtherApp },
 	},
 	{
 		state.LevelSteps,
@@ -237,7 +237,7 @@ var behaviorChanges = []behaviorChange{
 		state.LevelDeclared,
 		"forwardPrefix adds the prefix to a redirect that extends the request's path, even into another " +
 			"application's route, unless the route has foreignRedirects",
-		func(r storedRoute) bool { return r.ForwardPrefix && r.besideOtherApp },
+		func(r storedRoute) bool { return r.ForwardPrefix && r.sharesNamespaceWithOtherApp },
 	},
 	{
 		state.LevelDeclared, "service().fetch(ctx.request()) sends the host and the prefix that the route would send",
@@ -247,35 +247,35 @@ var behaviorChanges = []behaviorChange{
 		state.LevelDeclared,
 		"a URL from fetchUpstream that names an instance of the service gets the service's credential, " +
 			"and 503 while that instance fails its health checks",
-		func(r storedRoute) bool { return r.hasInstances && r.allCode.has(upstreamHook) },
+		func(r storedRoute) bool { return r.hasInstances && r.allCode.matchAll(upstreamHook) },
 	},
 }
 
 // resendsHostOrPrefix reports whether a hook may pass its request to a service that then gets another host than its
 // own, or a prefix.
 func resendsHostOrPrefix(r storedRoute) bool {
-	if !r.allCode.has(callsService, namesRequest, fetchesVariable) {
+	if !r.allCode.matchAll(callsService, namesRequest, fetchesVariable) {
 		return false
 	}
-	return r.mayPreserveHost || r.ForwardPrefix || r.allCode.has(setsHost)
+	return r.mayPreserveHost || r.ForwardPrefix || r.allCode.matchAll(setsHost)
 }
 
 // mayServeRefused reports whether a hook that sees the refusals of later steps may fetch or change their status.
 func mayServeRefused(r storedRoute) bool {
 	laterStepRefuses := false
 	for _, s := range slices.Backward(r.steps) {
-		serves := s.code.has(errorHook) || s.code.has(responseHook, fetchesOrResponds)
-		if s.Module != "" && serves && (laterStepRefuses || s.Guard) {
+		mayChangeOutcome := s.code.matchAll(errorHook) || s.code.matchAll(responseHook, fetchesOrResponds)
+		if s.Module != "" && mayChangeOutcome && (laterStepRefuses || s.Guard) {
 			return true
 		}
 		// A response from a requestHandler does not count as a refusal.
-		laterStepRefuses = laterStepRefuses || (s.rejects && (s.Module == "" || s.code.has(requestHook)))
+		laterStepRefuses = laterStepRefuses || (s.canReject && (s.Module == "" || s.code.matchAll(requestHook)))
 	}
 	return false
 }
 
-// matchesPath reports whether a condition tests the path with path_regexp, or with a method such as matches.
-func matchesPath(condition string) bool {
+// matchesPathByPattern reports whether a condition tests the path with path_regexp, or with a method such as matches.
+func matchesPathByPattern(condition string) bool {
 	return slices.ContainsFunc(when.Reads(condition).Comparisons, func(c policyinfo.Comparison) bool {
 		return c.Parts&policyinfo.Path != 0 && !c.Whole && c.Input != "path"
 	})
