@@ -110,7 +110,7 @@ func (s *screen) printEntry(e entry) {
 		}
 		s.printRequest(e)
 	case isFromModule && e.Error == "":
-		_, name, _ := strings.Cut(module, ".")
+		_, name, _ := strings.Cut(module, ".") // the logger's name is namespace.module
 		s.printConsole(e.Level, name, text)
 	case e.Stack == "" && previousError != "" && strings.Contains(previousError, text):
 		// The server repeats the module's error.
@@ -127,6 +127,7 @@ func (s *screen) printProblem(level, message, stack string) {
 	places := s.resources.Places()
 	f := errorAtCodePosition(message, places)
 	f.Level = level
+	// The message has no position in code, so look for a resource that it names.
 	if f.File == "" {
 		f.File, f.Line = places.Named(message)
 	}

@@ -52,6 +52,7 @@ func findingsOf(resources manifest.Resources, warnings lint.Findings, err error)
 
 	for _, cause := range manifest.Mistakes(err) {
 		f := errorAtCodePosition(cause.Error(), places)
+		// A position in module code, which has a column, is more precise than that in the resource file.
 		if fileErr, ok := errors.AsType[*manifest.Error](cause); ok && f.Column == 0 {
 			f.File = fileErr.File
 			f.Line = fileErr.Line
@@ -121,7 +122,7 @@ func (f finding) writeWithExcerpt(out io.Writer, style codeframe.Style) {
 	if f.Line == 0 || err != nil {
 		return // there is nothing to show
 	}
-	if f.Column == 0 && mayHoldSecrets(data) {
+	if f.Column == 0 && mayHoldSecrets(data) { // only a position in module code has a column
 		return
 	}
 

@@ -102,7 +102,7 @@ func writeProject(dir string) (names []string, err error) {
 		}
 		names = append(names, entry.Name())
 	}
-	files["resources.yaml"] = bytes.Replace(files["resources.yaml"], []byte("PROJECT"), []byte(projectName(dir)), 1)
+	files["resources.yaml"] = bytes.Replace(files["resources.yaml"], []byte("PROJECT"), []byte(projectName(dir)), 1) // the template's stand-in for the name
 	names = append(names, declarationsFile, schemas.FileName)
 
 	var existing []string

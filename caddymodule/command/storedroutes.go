@@ -24,8 +24,8 @@ type storedRoute struct {
 	strictPaths     bool       // the setting of the route's namespace
 	routeModules    moduleList // the modules in the route's field modules
 
-	// sharesNamespaceWithOtherApp is true if a route without this one's service has a path that begins with literal
-	// text.
+	// sharesNamespaceWithOtherApp is true if a route of another service, or of none, has a path that begins with
+	// literal text.
 	sharesNamespaceWithOtherApp bool
 	// limitSpansLogins is true if a rate limit counts this route's users, and on another route those of another login.
 	limitSpansLogins bool
@@ -52,7 +52,7 @@ func (s storedStep) loginID() string {
 	if issuer := s.option("issuer"); issuer != "" {
 		return issuer
 	}
-	return s.Policy + s.option("[secret,jwks,module,any]")
+	return s.Policy + s.option("[secret,jwks,module,any]") // a gjson path that selects these four options
 }
 
 // storedModule is the source of a module. It caches which patterns match, because a large bundle can run on thousands
@@ -170,7 +170,8 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	return routes
 }
 
-// markPreservedHosts sets mayPreserveHost.
+// markPreservedHosts sets mayPreserveHost on each route that has preserveHost, or could inherit it from any service of
+// its namespace.
 func markPreservedHosts(routes []storedRoute, objs []resource.Object) {
 	namespaceSetting := map[string]resource.Toggle{}
 	anyServicePreserves := map[string]bool{}
@@ -252,7 +253,8 @@ func markOtherApplications(routes []storedRoute) {
 	}
 }
 
-// markSharedLimits sets limitSpansLogins.
+// markSharedLimits sets limitSpansLogins on the routes of each rate limit that counts the users of more than one login.
+// A login is a way to authenticate; see [storedStep.loginID].
 func markSharedLimits(routes []storedRoute) {
 	logins := map[resource.Key][]string{}    // the logins whose users each limit counts
 	routeIndexes := map[resource.Key][]int{} // the routes that each limit applies to
@@ -280,7 +282,7 @@ func markSharedLimits(routes []storedRoute) {
 	}
 
 	for limit, all := range logins {
-		if len(slices.Compact(all)) > 1 {
+		if len(slices.Compact(all)) > 1 { // not all are equal
 			for _, i := range routeIndexes[limit] {
 				routes[i].limitSpansLogins = true
 			}

@@ -24,6 +24,7 @@ const (
 	exitInterrupted = 130 // the user pressed Ctrl+C
 )
 
+// testCommand returns `caddy dgate test`, which runs the tests of modules.
 func testCommand() *cobra.Command {
 	var t testOptions
 	var envfiles []string
@@ -101,7 +102,7 @@ func (t testOptions) runOnce(ctx context.Context, out io.Writer, names []string)
 	}
 
 	if report.Empty() {
-		return cli.Exit(exitMisuse, moduletest.None(names, t.Filter).Error())
+		return cli.Exit(exitMisuse, moduletest.None(names, t.Filter).Error()) // None explains why no test was run
 	}
 
 	report.End()

@@ -33,6 +33,7 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 		changedTests := slices.DeleteFunc(slices.Clone(changed), func(name string) bool {
 			return !slices.Contains(names, name)
 		})
+		// If only test files have changed, run only those.
 		if len(changedTests) == len(changed) && len(changedTests) > 0 {
 			names = changedTests
 		}
@@ -52,7 +53,7 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 		now := stamps()
 		changed := watch.Changed(lastStamps, now)
 		lastStamps = now
-		fmt.Fprintf(out, "\n%s changed\n", strings.Join(changed[:min(len(changed), 3)], ", "))
+		fmt.Fprintf(out, "\n%s changed\n", strings.Join(changed[:min(len(changed), 3)], ", ")) // name at most 3 files
 		run(ctx, changed)
 	})
 

@@ -17,7 +17,7 @@ import (
 // behaviorChange describes a difference between releases that affects only some routes. Each corresponds to an entry
 // in docs/upgrading.md or docs/reference/older-releases.md.
 type behaviorChange struct {
-	level   int // the feature level of the release that made the change
+	level   int // the feature level, which numbers releases, of the one that made the change
 	effect  string
 	affects func(storedRoute) bool
 }
@@ -260,7 +260,8 @@ func resendsHostOrPrefix(r storedRoute) bool {
 	return r.mayPreserveHost || r.ForwardPrefix || r.allCode.matchAll(setsHost)
 }
 
-// mayServeRefused reports whether a hook that sees the refusals of later steps may fetch or change their status.
+// mayServeRefused reports whether a hook that sees the refusals of later steps may fetch or change their status. A
+// refusal is a step's rejection of a request.
 func mayServeRefused(r storedRoute) bool {
 	laterStepRefuses := false
 	for _, s := range slices.Backward(r.steps) {
