@@ -82,7 +82,7 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 			if err := db.applyRestore(entries[done], &outcomes[done]); err != nil {
 				return db.failRest(outcomes, done, err)
 			}
-		} else if err := db.applyAll(entries[done:done+n], outcomes[done:done+n]); err != nil {
+		} else if err := db.applyIsolatingPanics(entries[done:done+n], outcomes[done:done+n]); err != nil {
 			return db.failRest(outcomes, done+n, err)
 		}
 		done += n
@@ -110,9 +110,9 @@ func (db *DB) failRest(outcomes []Outcome, from int, err error) []Outcome {
 	return outcomes
 }
 
-// applyAll applies entries in one transaction. It returns the last outcome's error if that is a *HaltError or a
-// *StorageError.
-func (db *DB) applyAll(entries []Entry, outcomes []Outcome) error {
+// applyIsolatingPanics applies entries in one transaction. It returns the last outcome's error if that is a *HaltError
+// or a *StorageError.
+func (db *DB) applyIsolatingPanics(entries []Entry, outcomes []Outcome) error {
 	if db.applyBatch(entries, outcomes) == nil {
 		return fatalError(outcomes)
 	}
@@ -156,7 +156,7 @@ func failAll(outcomes []Outcome, err error) []Outcome {
 // batch is the write transaction of an Apply call.
 type batch struct {
 	tx               *bolt.Tx
-	window           int // number of command IDs kept for deduplication
+	dedupeWindow     int // number of command IDs kept for deduplication
 	historyLimits    historyLimits
 	meta             meta
 	rewind           *rewindLog
@@ -174,7 +174,7 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 		}
 	}()
 
-	b := &batch{meta: db.currentMeta(), window: db.window, historyLimits: db.historyLimits, rewind: &db.rewind}
+	b := &batch{meta: db.currentMeta(), dedupeWindow: db.window, historyLimits: db.historyLimits, rewind: &db.rewind}
 	var halted *HaltError
 
 	err := db.handle.bolt.Update(func(tx *bolt.Tx) error {
@@ -223,12 +223,12 @@ func (b *batch) applyEntry(e Entry, outcome *Outcome) error {
 		return b.putChunk(e.Index, env.chunk)
 	}
 
-	if err := b.collectChunks(e.Index); err != nil {
+	if err := b.dropAbandonedChunks(e.Index); err != nil {
 		return err
 	}
 
 	if env.large != nil {
-		data, refused, err := b.assemble(env.large)
+		data, refused, err := b.assembleChunks(env.large)
 		if err != nil {
 			return err
 		}
@@ -266,7 +266,7 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 
 	// Plan on a copy of the metadata, because a rejected command must change nothing.
 	m := b.meta
-	m.jumpVersions(cmd, index, 0)
+	m.jumpVersionsIfAsked(cmd, index, 0)
 	p, err := newPlan(b.tx, &m, cmd.changes, index, cmd.Time)
 	if err != nil {
 		return err
@@ -288,12 +288,12 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 		}
 	}
 
-	b.changesClusterID = p.cluster != "" && p.cluster != b.meta.clusterID
-	b.meta.setClusterID(p.cluster)
+	b.changesClusterID = p.clusterID != "" && p.clusterID != b.meta.clusterID
+	b.meta.setClusterID(p.clusterID)
 
 	outcome.Results = p.results
 	b.recordChanges(index, cmd.ID, p)
-	return b.remember(cmd.ID, outcome)
+	return b.rememberOutcome(cmd.ID, outcome)
 }
 
 // recordChanges folds a command's changes into b.meta.hash, the rolling hash that nodes compare to detect divergence.
@@ -309,7 +309,7 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 	h.Write(b.meta.hash[:])
 	writeNumber(index)
 	h.Write(id[:])
-	writeBytes([]byte(p.cluster))
+	writeBytes([]byte(p.clusterID))
 
 	var keys []resource.Key
 	var deleted []bool
@@ -347,7 +347,7 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 // Simulate returns the outcome that [DB.Apply] would have for these operations now, and changes nothing.
 func (db *DB) Simulate(ops []Op) Outcome {
 	var outcome Outcome
-	err := db.plan(ops, time.Now(), func(p *plan) { //nolint:forbidigo // only a dry run
+	err := db.withPlan(ops, time.Now(), func(p *plan) { //nolint:forbidigo // only a dry run
 		outcome = Outcome{Index: p.version, Results: p.results, Err: p.joinFailures(0, len(ops))}
 	})
 	if err != nil {
@@ -361,12 +361,12 @@ func (db *DB) Simulate(ops []Op) Outcome {
 func (db *DB) Check(ops []Op) error { return db.checkAt(ops, time.Now()) } //nolint:forbidigo // only a dry run
 
 func (db *DB) checkAt(ops []Op, now time.Time) (refused error) {
-	err := db.plan(ops, now, func(p *plan) { refused = p.joinFailures(0, len(ops)) })
+	err := db.withPlan(ops, now, func(p *plan) { refused = p.joinFailures(0, len(ops)) })
 	return cmp.Or(err, refused)
 }
 
-// plan computes the effects of ops without applying them, and calls fn with the resulting plan.
-func (db *DB) plan(ops []Op, now time.Time, fn func(*plan)) error {
+// withPlan computes the effects of ops without applying them, and calls fn with the resulting plan.
+func (db *DB) withPlan(ops []Op, now time.Time, fn func(*plan)) error {
 	cmd := Command{Ops: ops, Time: now}
 	changes, err := cmd.toChanges()
 	if err != nil {

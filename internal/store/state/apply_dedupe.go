@@ -52,16 +52,16 @@ type intendedWrite struct {
 // Outcome returns the outcome of a command that this node has applied, as [DB.Apply] would for a duplicate. known is
 // false if the command was rejected or is outside the deduplication window.
 func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
-	written := make([]intendedWrite, len(cmd.Ops))
+	intended := make([]intendedWrite, len(cmd.Ops))
 	for i, op := range cmd.Ops {
-		written[i] = intendedWrite{
+		intended[i] = intendedWrite{
 			Record:      Record{Key: op.Key, Data: op.Data, CreatedAt: cmd.Time, UpdatedAt: cmd.Time},
 			isIncrement: op.Increment != nil,
 		}
 	}
 
 	err = db.View(func(r *Reader) error {
-		o, err := rememberedOutcome(r.tx, cmd.ID, written)
+		o, err := rememberedOutcome(r.tx, cmd.ID, intended)
 		if o != nil {
 			outcome = *o
 			known = true
@@ -90,7 +90,7 @@ func (c *Command) intendedWrites() (all []intendedWrite) {
 // outcome holds the records as that command wrote them; those that have since changed are reconstructed from written.
 // Returning current versions instead would let the caller use them in a conditional write, and overwrite a change that
 // it has never seen.
-func rememberedOutcome(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outcome, error) {
+func rememberedOutcome(tx *bolt.Tx, id [16]byte, intended []intendedWrite) (*Outcome, error) {
 	if id == [16]byte{} {
 		return nil, nil
 	}
@@ -106,7 +106,7 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outc
 	outcome := &Outcome{Index: index}
 	value = value[n:]
 
-	for _, write := range written {
+	for _, write := range intended {
 		flags, n := binary.Uvarint(value)
 		version, m := binary.Uvarint(value[max(n, 0):])
 		if n <= 0 || m <= 0 {
@@ -157,9 +157,9 @@ func idConflict(index uint64) *Outcome {
 	}
 }
 
-// remember stores a command's outcome under its ID, so that a retry is recognized as a duplicate. It evicts the oldest
-// IDs once there are more than b.window.
-func (b *batch) remember(id [16]byte, outcome *Outcome) error {
+// rememberOutcome stores a command's outcome under its ID, so that a retry is recognized as a duplicate. It evicts the
+// oldest IDs once there are more than b.window.
+func (b *batch) rememberOutcome(id [16]byte, outcome *Outcome) error {
 	if id == [16]byte{} {
 		return nil
 	}
@@ -187,7 +187,7 @@ func (b *batch) remember(id [16]byte, outcome *Outcome) error {
 	}
 
 	b.meta.idCount++
-	for b.meta.idCount > uint64(b.window) {
+	for b.meta.idCount > uint64(b.dedupeWindow) {
 		key, old := order.Cursor().First()
 		if key == nil {
 			return fmt.Errorf("order of command ids: %w", errMalformed)

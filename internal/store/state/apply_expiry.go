@@ -34,8 +34,8 @@ func expiryKey(key resource.Key, s *storedValue) []byte {
 	return append(binary.BigEndian.AppendUint64(nil, uint64(s.expires)), joinKey(key.Kind, key.Namespace, key.Name)...)
 }
 
-// linkExpiry adds a resource to bucketExpiries, if it expires.
-func linkExpiry(tx *bolt.Tx, key resource.Key, s *storedValue) error {
+// addToExpiryIndex adds a resource to bucketExpiries, if it expires.
+func addToExpiryIndex(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 	if s.expires == 0 {
 		return nil
 	}
@@ -46,7 +46,7 @@ func linkExpiry(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 	return expiries.Put(expiryKey(key, s), nil)
 }
 
-func unlinkExpiry(tx *bolt.Tx, key resource.Key, s *storedValue) error {
+func removeFromExpiryIndex(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 	if s.expires == 0 {
 		return nil
 	}
@@ -72,12 +72,12 @@ func expiredBy(tx *bolt.Tx, now time.Time, limit int) (keys []resource.Key, err 
 	return keys, nil
 }
 
-// expire adds the deletion of expired resources to the plan.
-func (p *plan) expire() error {
+// addExpiredDeletions adds the deletion of expired resources to the plan.
+func (p *plan) addExpiredDeletions() error {
 	keys, err := expiredBy(p.tx, p.now, maxExpired)
 	// Loading an expired resource into the plan marks it as deleted.
 	for _, key := range keys {
-		if _, err := p.effect(key); err != nil {
+		if _, err := p.loadEffect(key); err != nil {
 			return err
 		}
 	}

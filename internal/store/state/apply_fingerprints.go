@@ -17,7 +17,7 @@ import (
 
 // checkFingerprints enforces the two fingerprint rules above for one resource.
 func (p *plan) checkFingerprints(e *effect) error {
-	for _, r := range e.checked {
+	for _, r := range e.validatedRefs {
 		if r.Fingerprint == "" {
 			continue
 		}
@@ -38,13 +38,13 @@ func (p *plan) checkFingerprints(e *effect) error {
 	if e.old == nil || e.old.fingerprint == e.new.fingerprint || e.revalidated {
 		return nil
 	}
-	kinds, err := p.linkedKinds(e, func(other *effect) bool { return !other.checkedAgainst(e) })
+	kinds, err := p.referrerKinds(e, func(other *effect) bool { return !other.validatedAgainst(e) })
 	if err == nil && len(kinds) > 0 {
 		p.fail(e.op, e.key, &resource.Error{
 			Code: resource.InUse, Err: ErrOutdated, // the proposer has not seen those resources, or the fingerprint
 			Message: fmt.Sprintf(
 				"%s %s: its %s cannot change while it holds %s", e.key.Kind, e.key.Name, fingerprintedPart(e.key.Kind),
-				plural(firstKind(kinds)),
+				plural(kindToReport(kinds)),
 			),
 		})
 	}
@@ -59,10 +59,10 @@ func (p *plan) finalValue(key resource.Key) (*storedValue, error) {
 	return getStored(p.tx, key)
 }
 
-// checkedAgainst reports whether e's new value was validated against the fingerprint that target will have after the
+// validatedAgainst reports whether e's new value was validated against the fingerprint that target will have after the
 // command. An example is a document that was validated against its collection's new schema.
-func (e *effect) checkedAgainst(target *effect) bool {
-	return slices.ContainsFunc(e.checked, func(r resource.Reference) bool {
+func (e *effect) validatedAgainst(target *effect) bool {
+	return slices.ContainsFunc(e.validatedRefs, func(r resource.Reference) bool {
 		return r.Target == target.key && r.Fingerprint == target.new.fingerprint
 	})
 }

@@ -30,8 +30,8 @@ type Pending struct {
 	Violated bool
 }
 
-// dropPending deletes the pending schemas that the command completes, supersedes or violates.
-func (p *plan) dropPending() error {
+// dropPendingSchemas deletes the pending schemas that the command completes, supersedes or violates.
+func (p *plan) dropPendingSchemas() error {
 	for _, e := range p.order {
 		collection, ok := collectionOf(e)
 		drops := ok && e.pending.Violated
@@ -51,7 +51,7 @@ func (p *plan) dropPending() error {
 			continue
 		}
 
-		dropped, err := p.effect(PendingKey(collection))
+		dropped, err := p.loadEffect(PendingKey(collection))
 		if err != nil {
 			return err
 		}
@@ -60,8 +60,8 @@ func (p *plan) dropPending() error {
 	return nil
 }
 
-// checkPending records a failure if e stores a document that was not validated against the pending schema.
-func (p *plan) checkPending(e *effect) error {
+// checkPendingSchema records a failure if e stores a document that was not validated against the pending schema.
+func (p *plan) checkPendingSchema(e *effect) error {
 	collection, ok := collectionOf(e)
 	if !ok {
 		return nil

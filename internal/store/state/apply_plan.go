@@ -17,24 +17,24 @@ import (
 // resources in use are checked once, against the command's final state. Two routes can therefore swap paths, and a
 // service can be deleted together with its routes.
 type plan struct {
-	tx       *bolt.Tx
-	version  uint64 // the version that changed resources get
-	now      time.Time
-	touched  map[resource.Key]*effect
-	order    []*effect // the values of touched, in insertion order
-	results  []OpResult
-	failures []failure
-	cluster  string
-	claimed  map[string]*effect         // maps a claim key to the first effect that claims it
-	linked   map[resource.Key][]*effect // maps a resource to the effects that refer to it
+	tx        *bolt.Tx
+	version   uint64 // the version that changed resources get
+	now       time.Time
+	touched   map[resource.Key]*effect
+	order     []*effect // the values of touched, in insertion order
+	results   []OpResult
+	failures  []failure
+	clusterID string
+	claimed   map[string]*effect         // maps a claim key to the first effect that claims it
+	referrers map[resource.Key][]*effect // maps a resource to the effects that refer to it
 }
 
 // effect holds the value of one resource before and after a command.
 type effect struct {
-	key      resource.Key
-	old, new *storedValue         // nil if the resource does not exist
-	checked  []resource.Reference // new.refs with the fingerprints seen at validation; nil without a put
-	op       int                  // index of the last operation on the resource
+	key           resource.Key
+	old, new      *storedValue         // nil if the resource does not exist
+	validatedRefs []resource.Reference // new.refs with the fingerprints seen at validation; nil without a put
+	op            int                  // index of the last operation on the resource
 	// pending and revalidated are [Op.Pending] and [Op.Revalidated] of that operation.
 	pending     Pending
 	revalidated bool
@@ -64,7 +64,7 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 			if c.typ == setClusterID && m.clusterID != "" && m.clusterID != c.clusterID {
 				p.fail(i, c.key, resource.Errorf(resource.Conflict, "the cluster already has an id: %s", m.clusterID))
 			}
-			p.cluster = c.clusterID
+			p.clusterID = c.clusterID
 			continue // a cluster-wide change is not an Op, so it has no result
 		}
 		if err := p.addOperation(i, c); err != nil {
@@ -72,10 +72,10 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 		}
 	}
 
-	if err := p.expire(); err != nil {
+	if err := p.addExpiredDeletions(); err != nil {
 		return nil, err
 	}
-	if err := p.dropPending(); err != nil {
+	if err := p.dropPendingSchemas(); err != nil {
 		return nil, err
 	}
 
@@ -96,9 +96,9 @@ func (p *plan) fail(op int, key resource.Key, err error) {
 	p.failures = append(p.failures, failure{op: op, key: key, err: err})
 }
 
-// effect returns the plan's entry for the resource at key, loading the resource on first use. An expired resource
+// loadEffect returns the plan's entry for the resource at key, loading the resource on first use. An expired resource
 // starts out as deleted.
-func (p *plan) effect(key resource.Key) (*effect, error) {
+func (p *plan) loadEffect(key resource.Key) (*effect, error) {
 	if e, ok := p.touched[key]; ok {
 		return e, nil
 	}
@@ -119,7 +119,7 @@ func (p *plan) effect(key resource.Key) (*effect, error) {
 
 // addOperation applies one operation to the plan.
 func (p *plan) addOperation(i int, c change) error {
-	e, err := p.effect(c.key)
+	e, err := p.loadEffect(c.key)
 	if err != nil {
 		return err
 	}
@@ -148,11 +148,11 @@ func (p *plan) addOperation(i int, c change) error {
 		result.Changed = e.new != nil
 		result.Version = p.version
 		e.new = nil
-		e.checked = nil
+		e.validatedRefs = nil
 	case e.new != nil && bytes.Equal(e.new.data, c.data): // the data is unchanged
 		result.Version = e.new.version
 		result.Record = e.new.record(c.key)
-		e.checked = c.refs
+		e.validatedRefs = c.refs
 	default:
 		result.Created = e.new == nil
 		result.Changed = true
@@ -166,7 +166,7 @@ func (p *plan) addOperation(i int, c change) error {
 			next.created = e.new.created
 		}
 		e.new = next
-		e.checked = c.refs
+		e.validatedRefs = c.refs
 		result.Record = next.record(c.key)
 	}
 
@@ -227,7 +227,7 @@ func (p *plan) checkLinks(e *effect) error {
 	}
 
 	p.checkClaims(e)
-	if err := p.checkPending(e); err != nil {
+	if err := p.checkPendingSchema(e); err != nil {
 		return err
 	}
 	return p.checkFingerprints(e)
@@ -247,7 +247,7 @@ func (p *plan) apply() error {
 	// Remove all old index entries first, because resources may exchange claims.
 	for _, e := range p.order {
 		if e.changed() && e.old != nil {
-			if err := unlink(p.tx, e.key, e.old); err != nil {
+			if err := removeFromIndexes(p.tx, e.key, e.old); err != nil {
 				return err
 			}
 		}
@@ -273,7 +273,7 @@ func (p *plan) apply() error {
 		}
 		written = append(written, e)
 	}
-	return linkAll(p.tx, written)
+	return addAllToIndexes(p.tx, written)
 }
 
 // getStored reads a resource, including its references and claims. It returns nil if the resource does not exist.

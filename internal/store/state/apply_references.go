@@ -18,17 +18,17 @@ var linkedKindOrder = []string{"route", "service", "module", "domain", "collecti
 
 // checkUnused records a failure if other resources still refer to the resource that e deletes.
 func (p *plan) checkUnused(e *effect) error {
-	kinds, err := p.linkedKinds(e, func(*effect) bool { return true })
+	kinds, err := p.referrerKinds(e, func(*effect) bool { return true })
 	if err == nil && len(kinds) > 0 {
-		p.fail(e.op, e.key, resource.StillLinked(e.key, plural(firstKind(kinds))))
+		p.fail(e.op, e.key, resource.StillLinked(e.key, plural(kindToReport(kinds))))
 	}
 	return err
 }
 
-// linkedKinds returns the kinds of the resources that will still refer to e after the command. A referrer that the
+// referrerKinds returns the kinds of the resources that will still refer to e after the command. A referrer that the
 // command itself touches is included only if include returns true for it. Expired referrers are skipped and added to
 // the plan for deletion.
-func (p *plan) linkedKinds(e *effect, include func(*effect) bool) (map[string]bool, error) {
+func (p *plan) referrerKinds(e *effect, include func(*effect) bool) (map[string]bool, error) {
 	kinds := map[string]bool{}
 
 	// Look up the referrers that the command does not touch. One per kind is enough, so seek to the next kind after a
@@ -54,7 +54,7 @@ func (p *plan) linkedKinds(e *effect, include func(*effect) bool) (map[string]bo
 		k, _ = cursor.Seek(append(append([]byte(nil), prefix...), source.Kind+"\x01"...))
 	}
 
-	for _, other := range p.linkedTo(e.key) {
+	for _, other := range p.referrersInPlan(e.key) {
 		if include(other) {
 			kinds[other.key.Kind] = true
 		}
@@ -73,24 +73,24 @@ func (p *plan) coverOrExpire(key resource.Key) (bool, error) {
 	if err != nil || s == nil || !s.expired(p.now) {
 		return false, err
 	}
-	_, err = p.effect(key)
+	_, err = p.loadEffect(key)
 	return true, err
 }
 
-// linkedTo returns the resources in the plan that will refer to target after the command.
-func (p *plan) linkedTo(target resource.Key) []*effect {
-	if p.linked == nil {
-		p.linked = map[resource.Key][]*effect{}
+// referrersInPlan returns the resources in the plan that will refer to target after the command.
+func (p *plan) referrersInPlan(target resource.Key) []*effect {
+	if p.referrers == nil {
+		p.referrers = map[resource.Key][]*effect{}
 		for _, e := range p.order {
 			if e.new == nil {
 				continue
 			}
 			for _, r := range e.new.refs {
-				p.linked[r.Target] = append(p.linked[r.Target], e)
+				p.referrers[r.Target] = append(p.referrers[r.Target], e)
 			}
 		}
 	}
-	return p.linked[target]
+	return p.referrers[target]
 }
 
 // splitKey parses a kind, a namespace and a name that are separated by zero bytes.
@@ -102,8 +102,8 @@ func splitKey(b []byte) (resource.Key, bool) {
 	return resource.Key{Kind: string(parts[0]), Namespace: string(parts[1]), Name: string(parts[2])}, true
 }
 
-// firstKind picks the kind to name in an error message; see linkedKindOrder.
-func firstKind(kinds map[string]bool) string {
+// kindToReport picks the kind to name in an error message; see linkedKindOrder.
+func kindToReport(kinds map[string]bool) string {
 	for _, name := range linkedKindOrder {
 		if kinds[name] {
 			return name
@@ -181,15 +181,15 @@ func (p *plan) claimOwner(e *effect, token string) (string, bool) {
 	return "", false
 }
 
-// link adds a resource to the reference, claim and expiry indexes.
-func link(tx *bolt.Tx, key resource.Key, s *storedValue) error {
-	return linkAll(tx, []*effect{{key: key, new: s}})
+// addToIndexes adds a resource to the reference, claim and expiry indexes.
+func addToIndexes(tx *bolt.Tx, key resource.Key, s *storedValue) error {
+	return addAllToIndexes(tx, []*effect{{key: key, new: s}})
 }
 
-// linkAll adds the new value of each effect to the reference, claim and expiry indexes. It sorts references and claims
-// by key first. bbolt splits a leaf page only on commit, so unsorted inserts would keep shifting the entries of one
-// growing page, which takes quadratic time.
-func linkAll(tx *bolt.Tx, effects []*effect) error {
+// addAllToIndexes adds the new value of each effect to the reference, claim and expiry indexes. It sorts references and
+// claims by key first. bbolt splits a leaf page only on commit, so unsorted inserts would keep shifting the entries of
+// one growing page, which takes quadratic time.
+func addAllToIndexes(tx *bolt.Tx, effects []*effect) error {
 	type entry struct{ key, value []byte }
 	var refs, claims []entry
 	for _, e := range effects {
@@ -199,7 +199,7 @@ func linkAll(tx *bolt.Tx, effects []*effect) error {
 		for _, c := range e.new.claims {
 			claims = append(claims, entry{claimKey(e.key, c.Token), []byte(e.key.Name)})
 		}
-		if err := linkExpiry(tx, e.key, e.new); err != nil {
+		if err := addToExpiryIndex(tx, e.key, e.new); err != nil {
 			return err
 		}
 	}
@@ -220,8 +220,8 @@ func linkAll(tx *bolt.Tx, effects []*effect) error {
 	return put(tx.Bucket(bucketClaims), claims)
 }
 
-// unlink removes a resource from the reference, claim and expiry indexes.
-func unlink(tx *bolt.Tx, key resource.Key, s *storedValue) error {
+// removeFromIndexes removes a resource from the reference, claim and expiry indexes.
+func removeFromIndexes(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 	refs := tx.Bucket(bucketRefs)
 	claims := tx.Bucket(bucketClaims)
 	for _, r := range s.refs {
@@ -235,7 +235,7 @@ func unlink(tx *bolt.Tx, key resource.Key, s *storedValue) error {
 			return err
 		}
 	}
-	return unlinkExpiry(tx, key, s)
+	return removeFromExpiryIndex(tx, key, s)
 }
 
 // Referrers lists the resources that refer to target, ordered by kind, namespace and name. Iteration stops after an

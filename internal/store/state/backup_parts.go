@@ -135,8 +135,8 @@ func (p *partReader) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// matches reads the rest of the backup and reports whether the SHA-256 of the whole backup equals sum.
-func (p *partReader) matches(sum [sha256.Size]byte) bool {
+// drainAndMatchSum reads the rest of the backup and reports whether the SHA-256 of the whole backup equals sum.
+func (p *partReader) drainAndMatchSum(sum [sha256.Size]byte) bool {
 	_, err := io.Copy(io.Discard, p)
 	return err == nil && slices.Equal(p.sum.Sum(nil), sum[:])
 }

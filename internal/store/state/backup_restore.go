@@ -186,7 +186,7 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 		return backup, nil, in.err
 	// Check the hash before err. An incomplete upload also fails to decode, but must be reported as a conflict rather
 	// than as an invalid backup.
-	case !in.matches(r.restore.Sum):
+	case !in.drainAndMatchSum(r.restore.Sum):
 		return backup, &resource.Error{
 			Code:    resource.Conflict,
 			Message: "parts of the backup are missing: another one was restored at the same time",
@@ -199,7 +199,7 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 		}, nil
 	}
 
-	r.meta.jumpVersions(r.cmd, r.entry.Index, highestVersion)
+	r.meta.jumpVersionsIfAsked(r.cmd, r.entry.Index, highestVersion)
 	return backup, nil, nil
 }
 
@@ -240,7 +240,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 		return err
 	}
 
-	b := &batch{tx: l.tx, meta: r.meta, window: r.window, historyLimits: r.bounds, rewind: new(rewindLog)}
+	b := &batch{tx: l.tx, meta: r.meta, dedupeWindow: r.window, historyLimits: r.bounds, rewind: new(rewindLog)}
 	if r.cmd.Origin != nil {
 		if err := b.addTransaction(
 			&Transaction{Index: b.meta.version(r.entry.Index), Time: r.cmd.Time, Origin: *r.cmd.Origin}, nil,
@@ -248,7 +248,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 			return err
 		}
 	}
-	if err := b.remember(r.cmd.ID, &r.outcome); err != nil {
+	if err := b.rememberOutcome(r.cmd.ID, &r.outcome); err != nil {
 		return err
 	}
 

@@ -13,7 +13,7 @@ import (
 
 // A command that is too large for one log entry is split into chunks. Each chunk is its own entry, stored under its
 // hash, and a final small entry lists the hashes. Chunks are reference-counted, because two proposers may send the
-// same bytes concurrently. A chunk is released by the command that uses it, or dropped by [batch.collectChunks].
+// same bytes concurrently. A chunk is released by the command that uses it, or dropped by [batch.dropAbandonedChunks].
 
 // Limits on log entries and pending chunks. Sizes are in bytes.
 const (
@@ -144,12 +144,12 @@ func (b *batch) putChunk(index uint64, data []byte) error {
 	if err := chunks.Put(sum[:], header.append(data)); err != nil {
 		return err
 	}
-	return b.collectChunks(index)
+	return b.dropAbandonedChunks(index)
 }
 
-// collectChunks garbage-collects stored chunks, oldest first, until their total size is within chunkBudget and all are
-// fewer than chunkAge log entries old. The result depends only on the log, so all nodes drop the same chunks.
-func (b *batch) collectChunks(index uint64) error {
+// dropAbandonedChunks garbage-collects stored chunks, oldest first, until their total size is within chunkBudget and
+// all are fewer than chunkAge log entries old. The result depends only on the log, so all nodes drop the same chunks.
+func (b *batch) dropAbandonedChunks(index uint64) error {
 	order := b.tx.Bucket(bucketChunkOrder)
 	for {
 		key, sum := order.Cursor().First()
@@ -185,9 +185,9 @@ func (b *batch) dropChunk(orderKey, sum []byte) error {
 	return b.tx.Bucket(bucketChunkOrder).Delete(orderKey)
 }
 
-// assemble joins a command's chunks and releases its references to them. If the command must be rejected, rejection
-// gives the reason. err reports a database failure.
-func (b *batch) assemble(l *largeCommand) (command []byte, rejection, err error) {
+// assembleChunks joins a command's chunks and releases its references to them. If the command must be rejected,
+// rejection gives the reason. err reports a database failure.
+func (b *batch) assembleChunks(l *largeCommand) (command []byte, rejection, err error) {
 	chunks := b.tx.Bucket(bucketChunks)
 	if l.size > MaxCommandSize+1024 {
 		return nil, resource.Errorf(

@@ -146,10 +146,10 @@ func (m *meta) setClusterID(id string) {
 // version returns the resource version assigned at a log index.
 func (m *meta) version(index uint64) uint64 { return index + m.versionOffset }
 
-// jumpVersions makes resource versions jump ahead if cmd.Anew is set. It raises m.versionOffset until the version
-// assigned at index exceeds maxVersion and is at least cmd.Time in Unix microseconds. The timestamp puts new versions
-// above even those that this node has never seen, which other clusters or lost log entries assigned.
-func (m *meta) jumpVersions(cmd *Command, index, maxVersion uint64) {
+// jumpVersionsIfAsked makes resource versions jump ahead if cmd.Anew is set. It raises m.versionOffset until the
+// version assigned at index exceeds maxVersion and is at least cmd.Time in Unix microseconds. The timestamp puts new
+// versions above even those that this node has never seen, which other clusters or lost log entries assigned.
+func (m *meta) jumpVersionsIfAsked(cmd *Command, index, maxVersion uint64) {
 	if cmd.Anew {
 		micros := uint64(max(cmd.Time.UnixMicro(), 0))
 		m.versionOffset = max(m.version(index), maxVersion+1, micros) - index

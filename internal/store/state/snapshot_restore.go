@@ -211,7 +211,7 @@ func (l *loader) putResource(recordKey, value []byte) error {
 			return &contentError{fmt.Errorf("%s and %s have conflicting claims", key, owner)}
 		}
 	}
-	return link(l.tx, key, stored)
+	return addToIndexes(l.tx, key, stored)
 }
 
 func (l *loader) putHistory(name []byte, s section, key, value []byte) error {
