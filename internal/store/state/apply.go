@@ -340,7 +340,7 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 	b.meta.latestIndex = index
 	b.hashes = append(b.hashes, hashAt{index: index, hash: b.meta.hash})
 	if len(keys) > 0 {
-		b.changes = append(b.changes, Change{index, keys, deleted})
+		b.changes = append(b.changes, Change{Index: index, Keys: keys, Deleted: deleted})
 	}
 }
 

@@ -131,7 +131,7 @@ func (p *plan) checkClaims(e *effect) {
 		if !ok {
 			continue
 		}
-		cl := conflict{c.Field, owner}
+		cl := conflict{field: c.Field, owner: owner}
 		if texts[cl] == nil {
 			conflicts = append(conflicts, cl)
 		}
@@ -197,7 +197,7 @@ func addAllToIndexes(tx *bolt.Tx, effects []*effect) error {
 			refs = append(refs, entry{key: refKey(r.Target, e.key)})
 		}
 		for _, c := range e.new.claims {
-			claims = append(claims, entry{claimKey(e.key, c.Token), []byte(e.key.Name)})
+			claims = append(claims, entry{key: claimKey(e.key, c.Token), value: []byte(e.key.Name)})
 		}
 		if err := addToExpiryIndex(tx, e.key, e.new); err != nil {
 			return err
