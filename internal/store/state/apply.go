@@ -71,7 +71,7 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 	case db.Halted() != nil:
 		return failAll(outcomes, db.Halted())
 	}
-	if err := db.markDirty(); err != nil {
+	if err := db.markDirty(); err != nil { // a crash from now on may leave state.db incomplete
 		return failAll(outcomes, &StorageError{err})
 	}
 
@@ -110,8 +110,8 @@ func (db *DB) failRest(outcomes []Outcome, from int, err error) []Outcome {
 	return outcomes
 }
 
-// applyIsolatingPanics applies entries in one transaction. It returns the last outcome's error if that is a *HaltError
-// or a *StorageError.
+// applyIsolatingPanics applies entries in one transaction, or one by one if that panics. An entry that panics halts the
+// DB. It returns the last outcome's error if that is a *HaltError or a *StorageError.
 func (db *DB) applyIsolatingPanics(entries []Entry, outcomes []Outcome) error {
 	if db.applyBatch(entries, outcomes) == nil {
 		return fatalError(outcomes)
@@ -181,14 +181,14 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 		b.tx = tx
 		for i, e := range entries {
 			if e.Index <= b.meta.index {
-				continue
+				continue // already applied
 			}
 			if err := b.applyEntry(e, &outcomes[i]); err != nil {
 				if !errors.As(err, &halted) {
 					return err
 				}
 				failAll(outcomes[i:], halted)
-				break
+				break // commit the entries before this one
 			}
 			b.meta.index = e.Index
 			b.meta.term = e.Term
@@ -219,6 +219,7 @@ func (b *batch) applyEntry(e Entry, outcome *Outcome) error {
 		return &HaltError{Index: e.Index, Reason: err.Error()}
 	}
 
+	// A large command arrives as several chunk entries, followed by an entry (env.large) that asks to join them.
 	if env.chunk != nil {
 		return b.putChunk(e.Index, env.chunk)
 	}
@@ -271,6 +272,7 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 	if err != nil {
 		return err
 	}
+	// Changes of the cluster ID have no result, and come first. They are not counted in the numbers of operations.
 	outcome.Err = p.joinFailures(len(cmd.changes)-len(p.results), len(p.results))
 	if outcome.Err != nil {
 		return nil
@@ -282,7 +284,7 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 	}
 	b.meta.versionOffset = m.versionOffset
 
-	if cmd.Origin != nil {
+	if cmd.Origin != nil { // only commands with an origin are kept in the history
 		if err := b.recordHistory(cmd, p); err != nil {
 			return err
 		}

@@ -91,7 +91,7 @@ func (c *Command) intendedWrites() (all []intendedWrite) {
 // Returning current versions instead would let the caller use them in a conditional write, and overwrite a change that
 // it has never seen.
 func rememberedOutcome(tx *bolt.Tx, id [16]byte, intended []intendedWrite) (*Outcome, error) {
-	if id == [16]byte{} {
+	if id == [16]byte{} { // a command without an ID is never deduplicated
 		return nil, nil
 	}
 	value := tx.Bucket(bucketIDs).Get(id[:])
@@ -99,6 +99,7 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, intended []intendedWrite) (*Out
 		return nil, nil
 	}
 
+	// The value is the log index, followed by the flags and version of each operation, all as varints.
 	index, n := binary.Uvarint(value)
 	if n <= 0 {
 		return nil, fmt.Errorf("remembered command: %w", errMalformed)
@@ -110,7 +111,7 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, intended []intendedWrite) (*Out
 		flags, n := binary.Uvarint(value)
 		version, m := binary.Uvarint(value[max(n, 0):])
 		if n <= 0 || m <= 0 {
-			return idConflict(index), nil
+			return idConflict(index), nil // the stored command had fewer operations
 		}
 		value = value[n+m:]
 
@@ -128,12 +129,12 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, intended []intendedWrite) (*Out
 		switch {
 		case err != nil:
 			return nil, err
-		case s != nil && s.version == version:
+		case s != nil && s.version == version: // unchanged since the command
 			result.Record = s.record(write.Key)
 		case write.isIncrement:
 			return &Outcome{Index: index, Err: resource.Errorf(resource.OutcomeUnknown,
 				"%s was incremented, but has changed since: the resulting value is unknown", write.Key)}, nil
-		case write.Data != nil:
+		case write.Data != nil: // a put, which was overwritten or deleted since
 			if s != nil && !result.Created {
 				write.CreatedAt = s.record(write.Key).CreatedAt
 			}
@@ -145,7 +146,7 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, intended []intendedWrite) (*Out
 	}
 
 	if len(value) > 0 {
-		return idConflict(index), nil
+		return idConflict(index), nil // the stored command had more operations
 	}
 	return outcome, nil
 }

@@ -17,6 +17,7 @@ import (
 
 // checkFingerprints enforces the two fingerprint rules above for one resource.
 func (p *plan) checkFingerprints(e *effect) error {
+	// First rule: what e was validated against must not have changed since.
 	for _, r := range e.validatedRefs {
 		if r.Fingerprint == "" {
 			continue
@@ -35,6 +36,7 @@ func (p *plan) checkFingerprints(e *effect) error {
 		}
 	}
 
+	// Second rule: e's own fingerprint may change only if nothing that was validated against the old one remains.
 	if e.old == nil || e.old.fingerprint == e.new.fingerprint || e.revalidated {
 		return nil
 	}

@@ -30,7 +30,8 @@ type Pending struct {
 	Violated bool
 }
 
-// dropPendingSchemas deletes the pending schemas that the command completes, supersedes or violates.
+// dropPendingSchemas deletes the pending schemas that the command completes, supersedes or violates. That is the case
+// if it stores a document that violates one, or if it creates or deletes the collection, or changes its schema.
 func (p *plan) dropPendingSchemas() error {
 	for _, e := range p.order {
 		collection, ok := collectionOf(e)
@@ -81,5 +82,5 @@ func collectionOf(e *effect) (resource.Key, bool) {
 	if e.key.Kind != "document" || e.new == nil || len(e.new.refs) == 0 || !e.changed() {
 		return resource.Key{}, false
 	}
-	return e.new.refs[0].Target, true
+	return e.new.refs[0].Target, true // a document's first reference is to its collection
 }

@@ -117,7 +117,8 @@ func (p *plan) loadEffect(key resource.Key) (*effect, error) {
 	return e, nil
 }
 
-// addOperation applies one operation to the plan.
+// addOperation applies c, the command's operation number i, to the plan, and appends its result. A failed condition is
+// recorded in p.failures, and only database errors are returned.
 func (p *plan) addOperation(i int, c change) error {
 	e, err := p.loadEffect(c.key)
 	if err != nil {
@@ -137,7 +138,7 @@ func (p *plan) addOperation(i int, c change) error {
 
 	result := OpResult{Record: Record{Key: c.key}}
 	switch {
-	case c.typ == requireResource:
+	case c.typ == requireResource: // only a condition, so nothing is written
 		if e.new != nil {
 			result.Version = e.new.version
 			result.Record = e.new.record(c.key)
@@ -153,7 +154,7 @@ func (p *plan) addOperation(i int, c change) error {
 		result.Version = e.new.version
 		result.Record = e.new.record(c.key)
 		e.validatedRefs = c.refs
-	default:
+	default: // a put or an increment with new data
 		result.Created = e.new == nil
 		result.Changed = true
 		result.Version = p.version
@@ -206,7 +207,8 @@ func (c Condition) check(key resource.Key, s *storedValue) error {
 	return nil
 }
 
-// checkLinks checks a resource's references, claims and fingerprints against the command's final state.
+// checkLinks checks a resource's references, claims (values that must be unique) and fingerprints against the command's
+// final state. It records violations in p.failures, and returns only database errors.
 func (p *plan) checkLinks(e *effect) error {
 	if e.new == nil {
 		return p.checkUnused(e)
@@ -242,7 +244,7 @@ func (p *plan) exists(key resource.Key) (bool, error) {
 	return kind != nil && kind.Get(itemKey(key)) != nil, nil
 }
 
-// apply writes the plan's effects.
+// apply writes the plan's effects to the transaction, and updates the indexes of references, claims and expiry times.
 func (p *plan) apply() error {
 	// Remove all old index entries first, because resources may exchange claims.
 	for _, e := range p.order {

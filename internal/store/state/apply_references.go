@@ -160,6 +160,7 @@ func (p *plan) claimOwner(e *effect, token string) (string, bool) {
 		}
 	}
 
+	// Otherwise look among the resources that the command stores. The map is built on first use.
 	if p.claimed == nil {
 		p.claimed = map[string]*effect{}
 		for _, other := range p.order {

@@ -64,7 +64,8 @@ func (db *DB) BackupWith(
 func IsBackup(start []byte) bool { return strings.HasPrefix(string(start), backupMagic) }
 
 // VerifyBackup reads a whole backup and checks that it is complete and undamaged, and that this version understands
-// every resource in it. It returns the number of resources by kind.
+// every resource in it. It returns the number of resources by kind. The header's Level is the feature level (format
+// version) that a cluster needs to restore the backup.
 func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 	counts := map[string]int{}
 	level := 1
@@ -84,7 +85,7 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 		}
 		return err
 	}, func(s section, _, _ []byte) error {
-		level = max(level, LevelTrials)
+		level = max(level, LevelTrials) // history was added to backups at this level
 		if s == sectionUsage {
 			level = max(level, levelUsage)
 		}
