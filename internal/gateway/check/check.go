@@ -27,7 +27,7 @@ var checks = []func(*checker){
 	(*checker).compileRoutes,
 	(*checker).perResourceWarnings,
 	(*checker).checkConditions,
-	(*checker).checkUsage,
+	(*checker).checkTokenLimits,
 	(*checker).stepWarnings,
 	(*checker).planWarnings,
 	(*checker).missingServiceWarnings,
@@ -37,7 +37,7 @@ var checks = []func(*checker){
 	(*checker).checkDenials, // needs the programs
 	(*checker).checkResponders,
 	(*checker).checkLoginHooks,
-	(*checker).detourWarnings,
+	(*checker).skippedServiceStepWarnings,
 	(*checker).lateGuardWarnings,
 	(*checker).llmWarnings,
 	(*checker).unpricedCallWarnings,

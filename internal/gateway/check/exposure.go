@@ -138,7 +138,7 @@ func (c *checker) exposureWarnings() {
 	var warningSubject resource.Key // set only if lostStrictPaths is a single namespace
 	for _, d := range e.changedDrafts() {
 		e.findOpeningsIn(d)
-		if near := d.neighborhood(); near != nil { // the routes that may compete with the changed ones
+		if near := d.neighborhoodOfChange(); near != nil { // the routes that may compete with the changed ones
 			c.bypassWarning(d, near)
 			c.subtreeWarnings(d, near)
 		}
@@ -266,7 +266,7 @@ func (e *exposure) findOpeningsIn(d *namespaceDraft) {
 	if removed != nil || added != nil {
 		takeovers := e.newTakeovers(d.before, removed, added)
 		takeovers.pairWithUnmoved(d, slices.Concat(removed, added))
-		takeovers.confirm(func(host router.HostKey) []router.HostKey { return []router.HostKey{host} }) // hosts do not move within a namespace
+		takeovers.confirmPairs(func(host router.HostKey) []router.HostKey { return []router.HostKey{host} }) // hosts do not move within a namespace
 	}
 }
 
@@ -333,7 +333,7 @@ func (e *exposure) findOpeningsOfMove(move *hostMove, from *gateway.Namespace, t
 		move.examples = move.examples[:1] // all hosts are routed alike
 	}
 
-	e.newTakeovers(from, guarded, added).confirm(func(host router.HostKey) []router.HostKey {
+	e.newTakeovers(from, guarded, added).confirmPairs(func(host router.HostKey) []router.HostKey {
 		return move.movedHostsMatching(host, &e.budget)
 	})
 }

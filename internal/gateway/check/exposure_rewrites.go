@@ -23,7 +23,7 @@ func upstreamPathsOf(route *router.Route) *upstreamPaths {
 	u := &upstreamPaths{route: route}
 	switch {
 	case route.RewriteKey == "" && !route.Resource.StripPath:
-		u.prefix = laxPrefix(commonPrefix([]*router.Route{route}))
+		u.prefix = spellingPrefix(commonPathPrefix([]*router.Route{route}))
 		for _, pattern := range route.Patterns {
 			if strings.Contains(pattern.Text, "%") { // a template is compared in decoded form
 				return &upstreamPaths{route: route, prefix: u.prefix}
@@ -34,7 +34,7 @@ func upstreamPathsOf(route *router.Route) *upstreamPaths {
 		if rw, err := resource.ParseRewrite(route.Resource.Rewrite); err == nil {
 			if set := overlap.Template(rw); set != nil {
 				plain, _, _ := strings.Cut(rw.Literals[0], "%")
-				u.prefix = laxPrefix(plain)
+				u.prefix = spellingPrefix(plain)
 				u.sets = []*overlap.Set{set.Lax()}
 			}
 		}
@@ -42,8 +42,8 @@ func upstreamPathsOf(route *router.Route) *upstreamPaths {
 	return u
 }
 
-// laxPrefix returns what all spellings of the paths with a prefix begin with, in lower case.
-func laxPrefix(prefix string) string { return strings.ToLower(strings.TrimSuffix(prefix, "/")) }
+// spellingPrefix returns what all spellings of the paths with a prefix begin with, in lower case.
+func spellingPrefix(prefix string) string { return strings.ToLower(strings.TrimSuffix(prefix, "/")) }
 
 func prefixesOverlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
@@ -95,7 +95,7 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 	}
 
 	slices.SortFunc(rewriters, byName)
-	guarded := d.guardedPaths(routesWithGuardsMissingFrom(rewriters, routes))
+	guarded := d.guardedPathsByService(routesWithGuardsMissingFrom(rewriters, routes))
 
 	for _, route := range rewriters {
 		hasFixedRewrite := route.RewriteKey == route.Resource.Rewrite && !strings.Contains(route.RewriteKey, "{")
@@ -103,7 +103,7 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 			continue // it declares one path of the upstream public
 		}
 
-		e.fund(route)
+		e.grantBudgetFor(route)
 		stored := d.storedCounterpart(route)
 		e.checkRewrite(route, guarded[route.Resource.Service], func(g router.Guard) bool {
 			if destinationChanges(route) {
@@ -145,8 +145,8 @@ func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, is
 	}
 }
 
-// guardedPaths groups routes by their service and their known guards.
-func (d *namespaceDraft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths {
+// guardedPathsByService groups routes by their service and their known guards.
+func (d *namespaceDraft) guardedPathsByService(routes []*router.Route) map[string][]*guardedPaths {
 	type key struct {
 		service string
 		guard   router.Guard

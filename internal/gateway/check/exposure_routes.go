@@ -79,7 +79,7 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 
 	for _, route := range added {
 		t.contenders[route.Resource.Name] = route
-		t.fund(route)
+		t.grantBudgetFor(route)
 		for to := range endpoints(route) {
 			t.added.Add(to.key(nil), to)
 		}
@@ -91,7 +91,7 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 			continue // it has nothing to lose
 		}
 
-		t.fund(route)
+		t.grantBudgetFor(route)
 		for from := range endpoints(route) {
 			key := from.key(nil)
 			t.removed.Add(key, from)
@@ -103,9 +103,9 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 	return t
 }
 
-// fund adds the allowance for a route's patterns to the budget, once. Examining the route again, for another host,
-// costs a little instead.
-func (e *exposure) fund(route *router.Route) {
+// grantBudgetFor adds the allowance for a route's patterns to the budget, once. Examining the route again, for another
+// host, costs a little instead.
+func (e *exposure) grantBudgetFor(route *router.Route) {
 	count := len(route.Patterns) * len(route.HostKeys())
 	if e.funded[route] {
 		e.budget.Spend(count * patternBudget / 100)
@@ -154,7 +154,7 @@ func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 		}
 	}
 
-	t.stored.Router.VisitPrefix(moved, commonPrefix(moved), visit)
+	t.stored.Router.VisitPrefix(moved, commonPathPrefix(moved), visit)
 
 	servesHEAD := func(pair takeover) bool { return pair.from.route.Resource.Answers(http.MethodHead) }
 	if slices.ContainsFunc(t.pairs, servesHEAD) {
@@ -164,8 +164,8 @@ func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 	}
 }
 
-// commonPrefix returns plain ASCII text with which all paths of the routes begin.
-func commonPrefix(routes []*router.Route) string {
+// commonPathPrefix returns plain ASCII text with which all paths of the routes begin.
+func commonPathPrefix(routes []*router.Route) string {
 	plain := func(c byte) bool { return c < utf8.RuneSelf && strings.IndexByte("{*%", c) < 0 }
 	prefix := routes[0].Patterns[0].Text
 	for _, p := range routes {
@@ -231,9 +231,9 @@ func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 	}
 }
 
-// confirm records an opening for each pair that a request really moves between. hosts returns the hosts to try, given
-// the narrower host of a pair.
-func (t *takeovers) confirm(hosts func(router.HostKey) []router.HostKey) {
+// confirmPairs records an opening for each pair that a request really moves between. hosts returns the hosts to try,
+// given the narrower host of a pair.
+func (t *takeovers) confirmPairs(hosts func(router.HostKey) []router.HostKey) {
 	if len(t.pairs) == 0 {
 		return
 	}
@@ -268,21 +268,21 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 
 		headGoesToGETRoute := false
 		isGETRoute := func(entry *router.Entry) bool { return entry != nil && servesHEADThroughGET(entry.Route) }
-		rival := func(path string) *overlap.Set {
+		excludedPaths := func(path string) *overlap.Set {
 			if method == http.MethodHead && o.from.Resource.Answers(method) {
 				old := t.stored.Router.Find(probe, method, path)
 				next := after.Find(probe, method, path)
 				headGoesToGETRoute = headGoesToGETRoute || isGETRoute(old) || isGETRoute(next)
 			}
 			return cmp.Or(
-				pair.from.rival(t.stored.Router, probe, method, path),
-				pair.to.rival(after, probe, method, path),
+				pair.from.pathsGoingElsewhere(t.stored.Router, probe, method, path),
+				pair.to.pathsGoingElsewhere(after, probe, method, path),
 			)
 		}
 
-		example, ok := overlap.Find(from, to, &t.budget, rival)
+		example, ok := overlap.Find(from, to, &t.budget, excludedPaths)
 		if !ok && headGoesToGETRoute {
-			example, ok = t.findShadowedHEAD(pair, rival, func(path string) bool {
+			example, ok = t.findShadowedHEAD(pair, excludedPaths, func(path string) bool {
 				return t.stored.Router.Find(probe, method, path) != nil && after.Find(probe, method, path) != nil
 			})
 		}
@@ -298,11 +298,11 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 	return o.methods != nil
 }
 
-// rival returns nil if the router sends a request to the endpoint. Otherwise it returns a set of paths, including this
-// one, that go elsewhere, so that a search can exclude them together.
-func (ep endpoint) rival(rt *router.Router, probe router.Probe, method, path string) *overlap.Set {
+// pathsGoingElsewhere returns nil if the router sends a request to the endpoint. Otherwise it returns a set of paths,
+// including this one, that go elsewhere, so that a search can exclude them together.
+func (ep endpoint) pathsGoingElsewhere(rt *router.Router, probe router.Probe, method, path string) *overlap.Set {
 	if method == http.MethodHead && !ep.route.Resource.Answers(method) { // it gets HEAD only where it gets GET
-		if other := ep.rival(rt, probe, http.MethodGet, path); other != nil {
+		if other := ep.pathsGoingElsewhere(rt, probe, http.MethodGet, path); other != nil {
 			return other
 		}
 	}

@@ -43,8 +43,8 @@ type neighborhood struct {
 	router  *router.Router
 }
 
-// neighborhood returns nil if the change cannot open a way around a guard.
-func (d *namespaceDraft) neighborhood() *neighborhood {
+// neighborhoodOfChange returns nil if the change cannot open a way around a guard.
+func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 	var changed []*router.Route
 	for _, name := range d.affectedRouteNames() {
 		from := d.routeBefore(name)
@@ -64,7 +64,7 @@ func (d *namespaceDraft) neighborhood() *neighborhood {
 		return nil
 	}
 
-	n := &neighborhood{draft: d, prefix: laxPrefix(commonPrefix(changed))}
+	n := &neighborhood{draft: d, prefix: spellingPrefix(commonPathPrefix(changed))}
 	names := d.affectedRouteNames()
 	if d.before != nil {
 		d.before.Router.VisitPrefix(changed, n.prefix, func(entry *router.Entry) {
@@ -75,7 +75,7 @@ func (d *namespaceDraft) neighborhood() *neighborhood {
 
 	var near []*router.Route
 	for _, name := range slices.Compact(names) {
-		if p := d.routeAfter(name); p != nil && prefixesOverlap(n.prefix, laxPrefix(commonPrefix([]*router.Route{p}))) {
+		if p := d.routeAfter(name); p != nil && prefixesOverlap(n.prefix, spellingPrefix(commonPathPrefix([]*router.Route{p}))) {
 			near = append(near, p)
 		}
 	}
@@ -84,12 +84,12 @@ func (d *namespaceDraft) neighborhood() *neighborhood {
 	if n.guarded == nil {
 		return nil
 	}
-	n.router = d.laxRouter()
+	n.router = d.routerWithoutStrictPaths()
 	return n
 }
 
-// laxRouter returns the router of the draft, without strictPaths. It indexes only the affected routes.
-func (d *namespaceDraft) laxRouter() *router.Router {
+// routerWithoutStrictPaths returns the router of the draft, without strictPaths. It indexes only the affected routes.
+func (d *namespaceDraft) routerWithoutStrictPaths() *router.Router {
 	before := map[string]*router.Route{}
 	after := map[string]*router.Route{}
 	for _, name := range d.affectedRouteNames() {
@@ -173,7 +173,7 @@ func (d *namespaceDraft) shareAvoidsGuard(route, other *router.Route) bool {
 func findBypass(
 	rt *router.Router, route *router.Route, i int, avoids func(route, other *router.Route) bool,
 ) *audit.Bypass {
-	for probe, example := range examples(rt, route, i) {
+	for probe, example := range exampleRequestsFor(rt, route, i) {
 		for _, spelling := range laxSpellings(example.path) {
 			for _, method := range example.methods {
 				if other := rt.Find(probe, method, spelling); other != nil && avoids(route, other.Route) {
@@ -191,8 +191,8 @@ type exampleRequests struct {
 	path    string
 }
 
-// examples yields requests for the i-th path of a route, for each of its hosts and methods.
-func examples(rt *router.Router, route *router.Route, i int) iter.Seq2[router.Probe, exampleRequests] {
+// exampleRequestsFor yields requests for the i-th path of a route, for each of its hosts and methods.
+func exampleRequestsFor(rt *router.Router, route *router.Route, i int) iter.Seq2[router.Probe, exampleRequests] {
 	return func(yield func(router.Probe, exampleRequests) bool) {
 		for _, host := range route.HostKeys() {
 			ep := endpoint{route, i, host}
@@ -201,7 +201,7 @@ func examples(rt *router.Router, route *router.Route, i int) iter.Seq2[router.Pr
 			probe := router.Probe{Host: host, When: [2]string{route.Resource.When}}
 			for _, method := range route.Resource.Methods {
 				path, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set {
-					return ep.rival(rt, probe, method, path)
+					return ep.pathsGoingElsewhere(rt, probe, method, path)
 				})
 
 				methods := []string{method}

@@ -43,7 +43,7 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 		case !hasConditionalGuard && !d.all && (traits.MayReachUpstream || hasHandler(step.Module)):
 			fix := "set guard: true on it if it is one"
 			if step.Module != "" && hasHook(program(route, step.Module), hook.Authenticate) {
-				fix = loginAdvice(step.Module)
+				fix = authenticateAdvice(step.Module)
 			} else if step.When != "" {
 				fix += ", or public: true if anyone may get its responses"
 			}
@@ -56,7 +56,7 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 		}
 	}
 
-	login := unusedLogin(route, program)
+	unusedAuthModule := moduleWithUnusedAuth(route, program)
 	switch exempt := c.addressExemption(route); {
 	case hasConditionalGuard && d.reason != "":
 		return d
@@ -69,8 +69,8 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 		return denial{
 			reason: "each of its guards has a condition: add a guard without when, or set public: true to serve the other requests",
 		}
-	case login != "":
-		return denial{all: true, reason: "it has no guard: " + loginAdvice(login)}
+	case unusedAuthModule != "":
+		return denial{all: true, reason: "it has no guard: " + authenticateAdvice(unusedAuthModule)}
 	case possibleGuard != "":
 		return denial{
 			all: true,

@@ -9,13 +9,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// detourWarnings reports the guards and token limits of a service that requests skip, because a step such as llm or
-// mirror names the service. It covers the changed resources, and the stored routes that name a service whose steps
-// change.
-func (c *checker) detourWarnings() {
-	for _, run := range c.stepLists {
-		for _, ref := range resource.ServiceUses(run.holder) {
-			c.detourWarning(run.holder.Key(), run.steps, ref)
+// skippedServiceStepWarnings reports the guards and token limits of a service that requests skip, because a step such
+// as llm or mirror names the service. It covers the changed resources, and the stored routes that name a service whose
+// steps change.
+func (c *checker) skippedServiceStepWarnings() {
+	for _, list := range c.stepLists {
+		for _, ref := range resource.ServiceUses(list.holder) {
+			c.warnOfSkippedServiceSteps(list.holder.Key(), list.steps, ref)
 		}
 	}
 
@@ -33,15 +33,16 @@ func (c *checker) detourWarnings() {
 			}
 			for _, ref := range resource.ServiceUses(route.Resource) {
 				if d.services[ref.Target.Name] != nil {
-					c.detourWarning(route.Resource.Key(), route.Steps, ref)
+					c.warnOfSkippedServiceSteps(route.Resource.Key(), route.Steps, ref)
 				}
 			}
 		}
 	}
 }
 
-// detourWarning reports the protective steps of the service that ref names, unless the holder's steps have them too.
-func (c *checker) detourWarning(holder resource.Key, steps []resource.Step, ref resource.Reference) {
+// warnOfSkippedServiceSteps reports the protective steps of the service that ref names, unless the holder's steps have
+// them too.
+func (c *checker) warnOfSkippedServiceSteps(holder resource.Key, steps []resource.Step, ref resource.Reference) {
 	service := c.exposure.draftOf(ref.Target.Namespace).serviceAfter(ref.Target.Name)
 	if service == nil {
 		return

@@ -106,9 +106,9 @@ func (c traitCache) isUserQuota(step resource.Step) bool {
 	return calendar || c.traitsOf(asGuard(step)).NeedsUsage
 }
 
-// namesUser reports whether a step is a limit whose options depend on the user. Only the audit needs it, because a
+// isLimitByUser reports whether a step is a limit whose options depend on the user. Only the audit needs it, because a
 // change gets the warning step-before-authentication.
-func namesUser(step resource.Step) bool {
+func isLimitByUser(step resource.Step) bool {
 	options := gjson.Parse(step.OptionsText())
 	by := options.Get("by").Str
 	byPlan := by == "" && options.Get("plans").IsObject()

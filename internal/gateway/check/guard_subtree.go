@@ -36,7 +36,7 @@ func (d *namespaceDraft) findOpenSubtree(rt *router.Router, route *router.Route,
 		return nil
 	}
 
-	for probe, example := range examples(rt, route, i) {
+	for probe, example := range exampleRequestsFor(rt, route, i) {
 		below := strings.TrimSuffix(example.path, "/") + "/users" // an arbitrary segment
 		for _, method := range example.methods {
 			other := rt.Find(probe, method, below)

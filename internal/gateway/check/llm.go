@@ -9,9 +9,9 @@ import (
 
 // llmWarnings checks the routes with the policy llm that change, or whose inherited steps do.
 func (c *checker) llmWarnings() {
-	for _, run := range c.stepLists {
-		if route, ok := run.holder.(*resource.Route); ok {
-			c.llmRouteWarnings(route, run.steps)
+	for _, list := range c.stepLists {
+		if route, ok := list.holder.(*resource.Route); ok {
+			c.llmRouteWarnings(route, list.steps)
 		}
 	}
 

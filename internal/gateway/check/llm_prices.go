@@ -110,7 +110,7 @@ func isCostBudget(s resource.Step) bool {
 // unpricedCallWarnings reports the routes on which a module can call a model past a cost budget.
 func (c *checker) unpricedCallWarnings() {
 	c.warnOfRoutes(func(_ *namespaceDraft, p *router.Route) (lint.Finding, bool) {
-		module := ownCallerAfterLLM(p, c.exposure.programs.after)
+		module := responderModuleAfterLLM(p, c.exposure.programs.after)
 		if module == "" || !slices.ContainsFunc(p.Steps, isCostBudget) {
 			return lint.Finding{}, false
 		}
@@ -123,8 +123,8 @@ func (c *checker) unpricedCallWarnings() {
 	})
 }
 
-// ownCallerAfterLLM returns the first module after llm that responds in place of the service, or "".
-func ownCallerAfterLLM(p *router.Route, program programOf) string {
+// responderModuleAfterLLM returns the first module after llm that responds in place of the service, or "".
+func responderModuleAfterLLM(p *router.Route, program programOf) string {
 	llm := slices.IndexFunc(p.Steps, func(step resource.Step) bool { return step.Policy == "llm" })
 	if llm < 0 {
 		return ""

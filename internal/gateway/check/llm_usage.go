@@ -20,8 +20,8 @@ type usageCheck struct {
 // usageSteps says whether a resource has steps with the traits NeedsUsage and ReportsUsage.
 type usageSteps struct{ needs, reports bool }
 
-// checkUsage checks the routes that the changes put, and those whose namespace or service they put.
-func (c *checker) checkUsage() {
+// checkTokenLimits checks the routes that the changes put, and those whose namespace or service they put.
+func (c *checker) checkTokenLimits() {
 	u := usageCheck{
 		stored:  c.table,
 		changed: map[resource.Key]resource.PolicyHolder{},
@@ -84,7 +84,7 @@ func namespaceOf(key resource.Key) string {
 
 // mayAffectRoutes reports whether the change of a namespace or service can affect routes that do not change.
 func (u *usageCheck) mayAffectRoutes(key resource.Key) bool {
-	return u.stepsOf(key, nil) != usageSteps{} || usageOf(storedHolder(u.stored, key)).reports
+	return u.usageStepsOf(key, nil) != usageSteps{} || usageOf(storedHolder(u.stored, key)).reports
 }
 
 // lacksUsageReport reports whether a route has a limit of tokens but no step that counts them, and returns the changed
@@ -108,7 +108,7 @@ func (u *usageCheck) shareLacksUsageReport(route *resource.Route, all usageSteps
 		{Kind: "service", Namespace: route.Namespace, Name: route.Service},
 		route.Key(),
 	} {
-		own := u.stepsOf(key, route)
+		own := u.usageStepsOf(key, route)
 		all.needs = all.needs || own.needs
 		all.reports = all.reports || own.reports
 		if u.changed[key] != nil {
@@ -118,8 +118,8 @@ func (u *usageCheck) shareLacksUsageReport(route *resource.Route, all usageSteps
 	return culprit, all.needs && !all.reports && culprit.Kind != ""
 }
 
-// stepsOf returns the steps of a resource after the changes.
-func (u *usageCheck) stepsOf(key resource.Key, route *resource.Route) usageSteps {
+// usageStepsOf returns the steps of a resource after the changes.
+func (u *usageCheck) usageStepsOf(key resource.Key, route *resource.Route) usageSteps {
 	if key.Kind == "route" {
 		return usageOf(route)
 	}

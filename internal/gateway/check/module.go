@@ -208,7 +208,7 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 	if !use.Authenticates && use.step.Guard && !canIntercept(prog, asGuard(use.step)) {
 		fix := "export requestModifier from module " + use.Name + ", or remove guard"
 		if prog.Has(hook.Authenticate) {
-			fix = "remove guard, and " + loginAdvice(use.Name)
+			fix = "remove guard, and " + authenticateAdvice(use.Name)
 		}
 		reject("guard", "needs a hook that can stop a request: "+fix)
 	}

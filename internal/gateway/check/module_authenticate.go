@@ -58,8 +58,8 @@ func skippedHooks(route *router.Route, program programOf) (skipped []skippedHook
 	return skipped
 }
 
-// unusedLogin returns a module whose hook authenticate a route skips, or "".
-func unusedLogin(p *router.Route, program programOf) string {
+// moduleWithUnusedAuth returns a module whose hook authenticate a route skips, or "".
+func moduleWithUnusedAuth(p *router.Route, program programOf) string {
 	for _, s := range skippedHooks(p, program) {
 		if s.hook == hook.Authenticate {
 			return s.module
@@ -82,7 +82,7 @@ func guardModuleWithSkippedAuth(p *router.Route, program programOf) string {
 	return ""
 }
 
-func loginAdvice(module string) string {
+func authenticateAdvice(module string) string {
 	return fmt.Sprintf("add authenticate: { module: %s } to use, before the module", module)
 }
 
@@ -100,7 +100,7 @@ func (c *checker) checkLoginHooks() {
 		if module := guardModuleWithSkippedAuth(route, c.exposure.programs.after); module != "" {
 			problem := fmt.Sprintf(
 				"route %s: no step runs the hook authenticate of module %s, not even with guard: true: %s",
-				key.Name, module, loginAdvice(module),
+				key.Name, module, authenticateAdvice(module),
 			)
 			stored := d.routeBefore(key.Name)
 			isNew := c.changed[key] || stored == nil || guardModuleWithSkippedAuth(stored, c.exposure.programs.before) != module
@@ -119,7 +119,7 @@ func (c *checker) checkLoginHooks() {
 			case isLogin:
 				return lint.UnusedAuthenticate.At(key, "use",
 					"route %s: no step runs the hook authenticate of module %s: %s",
-					key.Name, skipped.module, loginAdvice(skipped.module)), true
+					key.Name, skipped.module, authenticateAdvice(skipped.module)), true
 			default:
 				return lint.SkippedHook.At(
 					key,
