@@ -137,7 +137,7 @@ func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, is
 			if paths.mayOverlap(target, &e.budget) {
 				var lost loss
 				lost.add(lint.GuardBypass, "", "may admit more clients: its rewritten path can lead to what route "+
-					target.route.Resource.Name+" guards with "+g.guard.String(), false)
+					target.route.Resource.Name+" guards with "+g.guard.String(), false /* certainGuard */)
 				e.recordRouteOpening(lost, route)
 				return
 			}
@@ -157,7 +157,7 @@ func (d *namespaceDraft) guardedPathsByService(routes []*router.Route) map[strin
 	for _, route := range routes {
 		var paths *upstreamPaths
 		for _, g := range route.Guards {
-			k := key{route.Resource.Service, g}
+			k := key{service: route.Resource.Service, guard: g}
 			if k.service == "" || !d.traits.isCertainGuard(route, g) {
 				continue
 			}

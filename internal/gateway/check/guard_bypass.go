@@ -104,7 +104,7 @@ func (d *namespaceDraft) routerWithoutStrictPaths() *router.Router {
 	if d.before == nil {
 		return routerOf(after)
 	}
-	rt := router.New(after, before, d.before.Router, false)
+	rt := router.New(after, before, d.before.Router, false /* strictPaths */)
 	rt.Methods = slices.Concat(d.before.Router.Methods, rt.Methods) // New has seen only the affected routes
 	return rt
 }
@@ -195,7 +195,7 @@ type exampleRequests struct {
 func exampleRequestsFor(rt *router.Router, route *router.Route, i int) iter.Seq2[router.Probe, exampleRequests] {
 	return func(yield func(router.Probe, exampleRequests) bool) {
 		for _, host := range route.HostKeys() {
-			ep := endpoint{route, i, host}
+			ep := endpoint{route: route, index: i, host: host}
 			paths := overlap.Path(ep.pattern())
 			budget := overlap.Budget(10 * patternBudget)
 			probe := router.Probe{Host: host, When: [2]string{route.Resource.When}}

@@ -117,7 +117,7 @@ func isLimitByUser(step resource.Step) bool {
 
 // withheldResponses reports the steps whose content strictGuards rejects.
 func (c traitCache) withheldResponses(route *router.Route, program programOf) (found lint.Findings) {
-	guard := c.stepOrderOf(route, true, program).lastRequiredGuard
+	guard := c.stepOrderOf(route, true /* strictGuards */, program).lastRequiredGuard
 	for _, step := range route.Steps[:max(guard, 0)] {
 		if !step.Public && c.servesContent(route, step, program) {
 			found.Add(lint.WithheldResponse, "",
