@@ -21,6 +21,7 @@ type upstreamPaths struct {
 // them, or does so only with its field rewrite.
 func upstreamPathsOf(route *router.Route) *upstreamPaths {
 	u := &upstreamPaths{route: route}
+	// RewriteKey is "" if nothing rewrites the path, and equals the field rewrite if only that does.
 	switch {
 	case route.RewriteKey == "" && !route.Resource.StripPath:
 		u.prefix = spellingPrefix(commonPathPrefix([]*router.Route{route}))
@@ -66,8 +67,8 @@ type guardedPaths struct {
 	all, newlyGuarded []*upstreamPaths // the latter are those that it did not protect before the change
 }
 
-// checkRewrites records an opening for each route whose rewritten paths can now lead to what another route to its
-// service guards: with stripPath, /public/admin/x reaches the upstream as /admin/x.
+// checkRewrites records an opening (requests that lose a guard) for each route whose rewritten paths can now lead to
+// what another route to its service guards: with stripPath, /public/admin/x reaches the upstream as /admin/x.
 func (e *exposure) checkRewrites(d *namespaceDraft) {
 	rewrites := func(p *router.Route) bool {
 		return p.RewriteKey != "" && p.Resource.Service != "" && !e.deniesAllRequests(p)
@@ -87,7 +88,7 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 
 	var routes []*router.Route
 	for p := range d.eachRoute {
-		routes = append(routes, p.Ways()...)
+		routes = append(routes, p.Ways()...) // the shares of a split, or else the route
 	}
 	rewriters := slices.DeleteFunc(slices.Clone(routes), func(p *router.Route) bool { return !rewrites(p) })
 	if len(rewriters) == 0 {
@@ -115,7 +116,8 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 	}
 }
 
-// checkRewrite is checkRewrites for one route. isNewBypass reports whether the route's way around a guard is new.
+// checkRewrite is checkRewrites for one route. isNewBypass reports whether the route's way around a guard is new. If it
+// is not, only paths that have just gained the guard are reported. The search stops when the budget of work runs out.
 func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, isNewBypass func(router.Guard) bool) {
 	paths := upstreamPathsOf(route)
 	for _, g := range guarded {
@@ -145,7 +147,7 @@ func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, is
 	}
 }
 
-// guardedPathsByService groups routes by their service and their known guards.
+// guardedPathsByService returns, for each service, the paths that each certain guard of the routes protects.
 func (d *namespaceDraft) guardedPathsByService(routes []*router.Route) map[string][]*guardedPaths {
 	type key struct {
 		service string

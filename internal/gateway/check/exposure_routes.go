@@ -87,7 +87,7 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 
 	for _, route := range removed {
 		t.moved[route] = true
-		if len(route.Protections) == 0 && !deniesUnguarded(route) && !e.anyMove {
+		if len(route.Protections) == 0 && !deniesUnguarded(route) && !e.anyMove { // Protections are its guards and the steps that set identity headers
 			continue // it has nothing to lose
 		}
 
@@ -116,14 +116,14 @@ func (e *exposure) grantBudgetFor(route *router.Route) {
 	e.budget.Grant(count * patternBudget)
 }
 
-// pairWithUnmoved pairs the removed and the added endpoints with those that stay. moved holds the routes of the removed
-// and added ones.
+// pairWithUnmoved pairs the removed and the added endpoints with the overlapping ones that stay. moved holds the routes
+// of the removed and added ones.
 func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 	t.budget.Grant(len(t.stored.Routes) * patternBudget)
 
 	var key overlap.Key
 	var found []endpoint
-	var getRoutes []string // whatever their rank, the guards of these routes decide where HEAD goes
+	var getRoutes []string // whatever their precedence, the guards of these routes decide where HEAD goes
 
 	visit := func(entry *router.Entry) {
 		route := entry.Route
@@ -147,9 +147,9 @@ func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 			next := d.routeAfter(route.Resource.Name)
 			t.contenders[route.Resource.Name] = next
 			if n < removedCount {
-				t.addPair(other, endpoint{route: next, index: entry.Index, host: entry.Host})
+				t.addPair(other, endpoint{route: next, index: entry.Index, host: entry.Host}) // the staying route may get the removed one's requests
 			} else {
-				t.addPair(staying, other)
+				t.addPair(staying, other) // the added route may take the staying one's requests
 			}
 		}
 	}
@@ -198,7 +198,7 @@ func outranks(a, b resource.Pattern) bool {
 	return atSegmentStart && isVariable(b.Text[i]) && !isVariable(a.Text[i])
 }
 
-// addPair keeps a pair of endpoints for confirm, if moving between them loses a guard and the budget allows it.
+// addPair keeps a pair of endpoints for confirmPairs, if moving between them loses a guard and the budget allows it.
 func (t *takeovers) addPair(from, to endpoint) {
 	how := handover{
 		acknowledged: t.isAcknowledged(from, to),
@@ -219,11 +219,11 @@ func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 	switch d := t.draftsByName[next.Namespace]; {
 	case !next.Public:
 		return false
-	case old.Namespace != next.Namespace:
+	case old.Namespace != next.Namespace: // a host moves, which only a new route acknowledges
 		return d.routeBefore(next.Name) == nil
-	case !t.moved[from.route]:
+	case !t.moved[from.route]: // it takes requests from a route that stays
 		return true
-	case t.unattended:
+	case t.unattended: // nobody reviews the change
 		return false
 	default:
 		return d.makesPublic(to.route) &&
@@ -253,8 +253,8 @@ func (t *takeovers) confirmPairs(hosts func(router.HostKey) []router.HostKey) {
 	}
 }
 
-// confirmOn is confirm for one pair and host. The request meets the conditions of the two routes and no others: any
-// further one could only take it elsewhere.
+// confirmOn looks for a request on host that moves between the endpoints of a pair, and records an opening if there is
+// one. The request meets the conditions of the two routes and no others: any further one could only take it elsewhere.
 func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.Router) bool {
 	from := overlap.Path(pair.from.pattern())
 	to := overlap.Path(pair.to.pattern())
@@ -268,6 +268,7 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 
 		headGoesToGETRoute := false
 		isGETRoute := func(entry *router.Entry) bool { return entry != nil && servesHEADThroughGET(entry.Route) }
+		// The search excludes paths until it finds one that went to pair.from, and now goes to pair.to.
 		excludedPaths := func(path string) *overlap.Set {
 			if method == http.MethodHead && o.from.Resource.Answers(method) {
 				old := t.stored.Router.Find(probe, method, path)

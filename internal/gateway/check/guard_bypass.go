@@ -43,7 +43,8 @@ type neighborhood struct {
 	router  *router.Router
 }
 
-// neighborhoodOfChange returns nil if the change cannot open a way around a guard.
+// neighborhoodOfChange returns the routes near those that get new requests, a new service or a new guard. It returns
+// nil if the change cannot open a way around a guard.
 func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 	var changed []*router.Route
 	for _, name := range d.affectedRouteNames() {
@@ -54,7 +55,7 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 		}
 
 		rerouted := from == nil || !router.SameRequests(from.Resource, to.Resource) ||
-			!slices.EqualFunc(from.Ways(), to.Ways(), sameService)
+			!slices.EqualFunc(from.Ways(), to.Ways(), sameService) // Ways are the shares of a split, or else the route
 		if rerouted || d.gainsGuard(to) {
 			changed = append(changed, to)
 		}
@@ -88,7 +89,7 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 	return n
 }
 
-// routerWithoutStrictPaths returns the router of the draft, without strictPaths. It indexes only the affected routes.
+// routerWithoutStrictPaths returns the router of the draft. It indexes only the affected routes.
 func (d *namespaceDraft) routerWithoutStrictPaths() *router.Router {
 	before := map[string]*router.Route{}
 	after := map[string]*router.Route{}
@@ -115,7 +116,8 @@ type routePath struct {
 	path  string
 }
 
-// newBypasses yields what find returns for the i-th path of a guarded route after the change, but not before it.
+// newBypasses yields each path of a guarded route for which find returns a bypass after the change, but not before it.
+// find gets the index of the path.
 func (n *neighborhood) newBypasses(
 	find func(rt *router.Router, p *router.Route, i int) *audit.Bypass,
 ) iter.Seq2[routePath, *audit.Bypass] {
@@ -200,6 +202,7 @@ func exampleRequestsFor(rt *router.Router, route *router.Route, i int) iter.Seq2
 			budget := overlap.Budget(10 * patternBudget)
 			probe := router.Probe{Host: host, When: [2]string{route.Resource.When}}
 			for _, method := range route.Resource.Methods {
+				// This finds a path of the pattern that no other route takes.
 				path, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set {
 					return ep.pathsGoingElsewhere(rt, probe, method, path)
 				})

@@ -20,7 +20,7 @@ type denial struct {
 	reason string // includes the fix
 }
 
-// denialOf judges a route as if its namespace had denyByDefault.
+// denialOf says which requests of a route denyByDefault would reject, and why, whether or not its namespace has it.
 func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) {
 	if route.Resource.Public {
 		return d
@@ -35,11 +35,11 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 		g := asGuard(step)
 		traits := c.traitsOf(g).Declared(step.Guard)
 		switch {
-		case traits.Admits && router.GuardsTheRest(route.Steps, i):
+		case traits.Admits && router.GuardsTheRest(route.Steps, i): // every request passes a guard
 			return d
 		case traits.Admits:
 			hasConditionalGuard = true
-		case traits.Guard != policyinfo.UnknownGuard, step.Public:
+		case traits.Guard != policyinfo.UnknownGuard, step.Public: // it certainly is no guard, or is meant for everyone
 		case !hasConditionalGuard && !d.all && (traits.MayReachUpstream || hasHandler(step.Module)):
 			fix := "set guard: true on it if it is one"
 			if step.Module != "" && hasHook(program(route, step.Module), hook.Authenticate) {
@@ -98,7 +98,7 @@ func (c traitCache) addressExemption(p *router.Route) *policyinfo.AddressTest {
 	return nil
 }
 
-// skippedStep names the first step that never runs because no guard precedes it, or returns "".
+// skippedStep names the first step that denyByDefault skips because no guard precedes it, or returns "".
 func (c traitCache) skippedStep(p *router.Route) string {
 	for _, step := range p.Steps {
 		g := asGuard(step)
@@ -148,7 +148,7 @@ func (c *checker) checkDenials() {
 			denied := e.denialOf(to, e.programs.after)
 			edited := c.changed[key] || from == nil
 			switch {
-			case denied.reason == "":
+			case denied.reason == "": // no request is denied, but a step may be skipped
 				if skipped := e.skippedStep(to); skipped != "" && (edited || e.skippedStep(from) != skipped) {
 					warnings++
 					if warnings <= maxOpenings {
@@ -167,7 +167,7 @@ func (c *checker) checkDenials() {
 					"denyByDefault of namespace %s would reject every request to this route%s, because %s",
 					key.Namespace, shareNote(to), denied.reason,
 				))
-			case edited || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
+			case edited || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied: // the route is edited, or the denial is new
 				warnings++
 				if warnings <= maxOpenings {
 					which := "some"

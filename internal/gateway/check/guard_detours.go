@@ -50,6 +50,7 @@ func (c *checker) warnOfSkippedServiceSteps(holder resource.Key, steps []resourc
 
 	for _, step := range service.Steps() {
 		traits := c.exposure.traitsOf(asGuard(step))
+		// NeedsUsage marks a limit of tokens.
 		mayGuard := traits.Guard != policyinfo.NoGuard && !step.NeverGuards
 		protects := mayGuard || (traits.NeedsUsage && !ref.IsModelEntry())
 		sameStep := func(own resource.Step) bool { return asGuard(own) == asGuard(step) }

@@ -44,8 +44,8 @@ func (c *checker) lateGuardWarnings() {
 	c.warn(found.Few()...)
 }
 
-// avoidedServiceGuards reports the modules that get around a guard of the route's service or share. Those guards run
-// after all steps of the route, an order that the user has not chosen.
+// avoidedServiceGuards reports the modules that get around a guard of the route's service, or of a share of its split.
+// Those guards run after all steps of the route, an order that the user has not chosen.
 func (c traitCache) avoidedServiceGuards(
 	route *router.Route, n *resource.Namespace, program programOf,
 ) (found lint.Findings) {
@@ -55,7 +55,7 @@ func (c traitCache) avoidedServiceGuards(
 		guard := asGuard(late)
 		traits := c.traitsOf(guard).Declared(late.Guard)
 		repeated := slices.ContainsFunc(common, func(step resource.Step) bool { return asGuard(step) == guard })
-		if repeated || (!traits.Admits && traits.Guard != policyinfo.PartialGuard) {
+		if repeated || (!traits.Admits && traits.Guard != policyinfo.PartialGuard) { // or it rejects no clients
 			continue
 		}
 

@@ -32,7 +32,7 @@ func (u *usageCheck) checkPrices(route *resource.Route) (culprit resource.Key, e
 	return culprit, err
 }
 
-// checkSharePrices is checkPrices for one service, with the steps of its share.
+// checkSharePrices is checkPrices for one service. share has the additional steps of its share of a split, or is nil.
 func (u *usageCheck) checkSharePrices(route *resource.Route, share []resource.Step) (culprit resource.Key, _ error) {
 	culprit = route.Key()
 
@@ -54,7 +54,7 @@ func (u *usageCheck) checkSharePrices(route *resource.Route, share []resource.St
 	// Only the first llm step that applies runs, so one whose condition an earlier step covers is skipped.
 	seenConditions := map[string]bool{}
 	for _, step := range slices.Concat(own, stepsOf("service", route.Namespace, route.Service), inherited) {
-		if step.Policy != "llm" || seenConditions[""] || seenConditions[step.When] {
+		if step.Policy != "llm" || seenConditions[""] || seenConditions[step.When] { // "" is a step without a condition
 			continue
 		}
 		seenConditions[step.When] = true

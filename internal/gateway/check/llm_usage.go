@@ -20,7 +20,8 @@ type usageCheck struct {
 // usageSteps says whether a resource has steps with the traits NeedsUsage and ReportsUsage.
 type usageSteps struct{ needs, reports bool }
 
-// checkTokenLimits checks the routes that the changes put, and those whose namespace or service they put.
+// checkUsage rejects routes that have a limit of tokens but nothing that counts them, or a cost budget but a model
+// without a price. It checks the changed routes, and those whose namespace or service changes.
 func (c *checker) checkTokenLimits() {
 	u := usageCheck{
 		stored:  c.table,
@@ -118,7 +119,7 @@ func (u *usageCheck) shareLacksUsageReport(route *resource.Route, all usageSteps
 	return culprit, all.needs && !all.reports && culprit.Kind != ""
 }
 
-// usageStepsOf returns the steps of a resource after the changes.
+// usageStepsOf describes the steps of a resource after the changes. route is used only if key is that of a route.
 func (u *usageCheck) usageStepsOf(key resource.Key, route *resource.Route) usageSteps {
 	if key.Kind == "route" {
 		return usageOf(route)
