@@ -249,7 +249,7 @@ func (c *converter) fieldToJSON(f *resource.Field, node *yaml.Node) (json.RawMes
 	switch value := resolveAlias(node); {
 	case f.Type == "strings" && value.Kind == yaml.SequenceNode:
 		return c.sequenceToJSON(value, c.textOrVariable)
-	case takesSecrets(f):
+	case acceptsSecretPlaceholders(f):
 		return c.stringToJSON(value)
 	case f.Type == "strings", f.Type == "string":
 		return c.textOrVariable(value)

@@ -116,8 +116,8 @@ type Files struct {
 	// Warnings are about what only the files show, so a server cannot report it.
 	Warnings lint.Findings
 
-	origin  *Resource // see [Files.CheckGuards]
-	guarded bool      // whether a moved resource restricts access
+	routesWrittenFor *Resource // see [Files.CheckGuards]
+	guarded          bool      // whether a moved resource restricts access
 }
 
 // Read reads the files that the glob patterns match, in the order of their names. A pattern without wildcards must name
@@ -155,17 +155,17 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	})
 	origin := l.warnOfLeftBehind()
 	return Files{
-		Project:    soleProject(l.project.declared),
-		Projects:   projects,
-		Resources:  l.resources,
-		Kinds:      l.kinds,
-		Unmatched:  unmatched,
-		Passed:     l.skipped,
-		Missing:    slices.Compact(l.missing),
-		Incomplete: incomplete,
-		Warnings:   l.warnings.Few(),
-		origin:     origin,
-		guarded:    l.moved.guarded,
+		Project:          soleProject(l.project.declared),
+		Projects:         projects,
+		Resources:        l.resources,
+		Kinds:            l.kinds,
+		Unmatched:        unmatched,
+		Passed:           l.skipped,
+		Missing:          slices.Compact(l.missing),
+		Incomplete:       incomplete,
+		Warnings:         l.warnings.Few(),
+		routesWrittenFor: origin,
+		guarded:          l.moved.guarded,
 	}, nil
 }
 

@@ -33,14 +33,14 @@ func (l *loader) assignNamespace(kind *resource.Kind, obj resource.Object, field
 // warnOfLeftBehind warns about the listed namespaces whose settings do not follow their resources to
 // [Reader.Namespace]. It returns the one that the routes were written for, or nil if there is none, or if the files
 // describe the new namespace too.
-func (l *loader) warnOfLeftBehind() (origin *Resource) {
+func (l *loader) warnOfLeftBehind() (writtenFor *Resource) {
 	selected := l.reader.Namespace
 	if selected == "" || selected == resource.DefaultNamespace || !l.moved.anything {
 		return nil
 	}
 
-	_, described := l.seen[resource.Key{Kind: "namespace", Name: selected}]
-	undescribedRoutes := l.moved.routes && !described
+	_, filesDescribeSelected := l.seen[resource.Key{Kind: "namespace", Name: selected}]
+	undescribedRoutes := l.moved.routes && !filesDescribeSelected
 
 	inUse := map[string]bool{}
 	var namespaces Resources
@@ -56,7 +56,7 @@ func (l *loader) warnOfLeftBehind() (origin *Resource) {
 		// Without -n, the routes would be in default. A single, empty namespace is that of another -n.
 		meantForRoutes := name == resource.DefaultNamespace || (len(namespaces) == 1 && !inUse[name])
 		if undescribedRoutes && meantForRoutes {
-			origin = &r
+			writtenFor = &r
 		} else if inUse[name] {
 			continue
 		}
@@ -66,26 +66,26 @@ func (l *loader) warnOfLeftBehind() (origin *Resource) {
 				"remove its name to apply them to %[2]s", name, selected,
 		))
 	}
-	return origin
+	return writtenFor
 }
 
 // CheckGuards fails if [Reader.Namespace] moves routes into a namespace that lacks guards which the files have for
 // them. destination returns that namespace, and is called only if the files do not list it.
 func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) error {
-	if f.origin == nil {
+	if f.routesWrittenFor == nil {
 		return nil
 	}
 
-	from := f.origin.Object.(*resource.Namespace)
-	lost := guardsOf(from)
-	hasConditional := slices.ContainsFunc(lost, func(guard string) bool {
+	from := f.routesWrittenFor.Object.(*resource.Namespace)
+	lostGuards := guardsOf(from)
+	hasConditional := slices.ContainsFunc(lostGuards, func(guard string) bool {
 		return strings.HasSuffix(guard, conditionSuffix)
 	})
 	// The settings keep requests from avoiding a guard, so they protect nothing if there is none to avoid.
 	if f.guarded || hasConditional {
-		lost = append(settingsOf(from), lost...)
+		lostGuards = append(guardSettingsOf(from), lostGuards...)
 	}
-	if len(lost) == 0 {
+	if len(lostGuards) == 0 {
 		return nil
 	}
 
@@ -98,24 +98,24 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	}
 
 	// Remove what the destination has too. A guard without a condition also replaces one with a condition.
-	for _, guard := range append(settingsOf(to), guardsOf(to)...) {
-		i := slices.Index(lost, guard)
+	for _, guard := range append(guardSettingsOf(to), guardsOf(to)...) {
+		i := slices.Index(lostGuards, guard)
 		if i < 0 {
-			i = slices.Index(lost, guard+conditionSuffix)
+			i = slices.Index(lostGuards, guard+conditionSuffix)
 		}
 		if i >= 0 {
-			lost = slices.Delete(lost, i, i+1)
+			lostGuards = slices.Delete(lostGuards, i, i+1)
 		}
 	}
-	if len(lost) == 0 {
+	if len(lostGuards) == 0 {
 		return nil
 	}
 
-	file, line := splitPlace(f.origin.Place)
+	file, line := splitPlace(f.routesWrittenFor.Place)
 	return &Error{File: file, Line: line, Err: fmt.Errorf(
 		"-n %s would leave the routes without these guards of the namespace %s: %s; "+
 			`remove "name: %[2]s", so that the entry describes the namespace of -n`,
-		to.Name, f.origin.Key().Name, strings.Join(lost, ", "),
+		to.Name, f.routesWrittenFor.Key().Name, strings.Join(lostGuards, ", "),
 	)}
 }
 
@@ -147,8 +147,8 @@ func restrictsAccess(obj resource.Object) bool {
 	return false
 }
 
-// settingsOf names the settings with which a namespace enforces guards.
-func settingsOf(n *resource.Namespace) (settings []string) {
+// guardSettingsOf names the settings with which a namespace enforces guards.
+func guardSettingsOf(n *resource.Namespace) (settings []string) {
 	for name, on := range map[string]bool{
 		"denyByDefault": n.DenyByDefault, "strictPaths": n.StrictPaths, "strictGuards": n.StrictGuards,
 	} {

@@ -65,13 +65,13 @@ func parseJSON(text []byte) ([]*yaml.Node, error) {
 		}
 		if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
 			offset := int(syntaxErr.Offset) - 1
-			return nil, &Error{Line: lines.lineAt(offset), Err: NotJSON(text[offset:], err)}
+			return nil, &Error{Line: lines.advanceTo(offset), Err: NotJSON(text[offset:], err)}
 		}
 		if err != nil {
-			return nil, &Error{Line: lines.lineAt(len(text)), Err: errors.New("unexpected end of JSON input")}
+			return nil, &Error{Line: lines.advanceTo(len(text)), Err: errors.New("unexpected end of JSON input")}
 		}
 
-		lines.lineAt(int(dec.InputOffset()) - len(value))
+		lines.advanceTo(int(dec.InputOffset()) - len(value))
 		tree, err := nodeFromJSON(value, lines.line)
 		if err != nil {
 			return nil, err
@@ -140,8 +140,8 @@ type lineCounter struct {
 	offset int
 }
 
-// lineAt advances to an offset, and returns its line. It never goes backwards.
-func (l *lineCounter) lineAt(offset int) int {
+// advanceTo advances to an offset, and returns its line. It never goes backwards.
+func (l *lineCounter) advanceTo(offset int) int {
 	offset = min(offset, len(l.text))
 	if offset > l.offset {
 		l.line += bytes.Count(l.text[l.offset:offset], []byte("\n"))

@@ -11,7 +11,7 @@ import (
 
 // lineOfKey returns the line of a key in a mapping, or that of the mapping itself if it has no such key.
 func lineOfKey(node *yaml.Node, field string) int {
-	if key, _ := child(node, field); key != nil {
+	if key, _ := childNode(node, field); key != nil {
 		return key.Line
 	}
 	return node.Line
@@ -41,7 +41,7 @@ func lineOfPath(kind *resource.Kind, node *yaml.Node, path string) int {
 			return line // the aliased value is elsewhere in the file
 		}
 
-		key, value := child(node, name)
+		key, value := childNode(node, name)
 		if key == nil {
 			return line
 		}
@@ -51,8 +51,9 @@ func lineOfPath(kind *resource.Kind, node *yaml.Node, path string) int {
 	return line
 }
 
-// child returns the key and value of a mapping's member. For a list, name is an index, and both results are the item.
-func child(node *yaml.Node, name string) (key, value *yaml.Node) {
+// childNode returns the key and value of a mapping's member. For a list, name is an index, and both results are the
+// item.
+func childNode(node *yaml.Node, name string) (key, value *yaml.Node) {
 	switch node.Kind {
 	case yaml.MappingNode:
 		for i := 0; i+1 < len(node.Content); i += 2 {

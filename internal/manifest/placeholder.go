@@ -45,7 +45,7 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 		if !known || !takesPlaceholders(f) {
 			continue
 		}
-		if literal && !takesSecrets(f) {
+		if literal && !acceptsSecretPlaceholders(f) {
 			continue
 		}
 
@@ -59,7 +59,7 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 			withoutValue = append(withoutValue, f)
 		}
 
-		l.noteTemplate(f, fields[i].value, value)
+		l.recordTemplate(f, fields[i].value, value)
 		fields[i].value = value
 	}
 	return replaceMissingValues(kind, fields, withoutValue), ok
@@ -71,8 +71,8 @@ const literalKey = "literal"
 
 func takesPlaceholders(f *resource.Field) bool { return f.Type != "bytes" }
 
-// takesSecrets reports whether a field accepts any variable, and also files.
-func takesSecrets(f *resource.Field) bool { return f.Quiet && f.Type == "string" }
+// acceptsSecretPlaceholders reports whether a field accepts any variable, and also files.
+func acceptsSecretPlaceholders(f *resource.Field) bool { return f.Quiet && f.Type == "string" }
 
 // replaceMissingValues makes a resource valid although some of its fields have placeholders without a value. It redacts
 // such a secret, and drops such a certificate together with its key.
@@ -96,7 +96,7 @@ func replaceMissingValues(kind *resource.Kind, fields []member, withoutValue []*
 // reject.
 func (l *loader) expandField(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
 	switch {
-	case !takesSecrets(f) && !variableStart.Match(value):
+	case !acceptsSecretPlaceholders(f) && !variableStart.Match(value):
 		return value, nil
 	case f.Type == "json":
 		// The copy is not Quiet, because anyone who reads resources sees steps and data.
@@ -146,7 +146,7 @@ func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 		hasNoValue := errors.Is(err, errUnset) || errors.Is(err, errEmpty) || errors.Is(err, fs.ErrNotExist)
 		if optional && hasNoValue {
 			l.missing = append(l.missing, placeholder)
-			return standIn(err)
+			return standInValue(err)
 		}
 
 		firstErr = cmp.Or(firstErr, err)
@@ -176,9 +176,9 @@ func (e *VariableError) Error() string {
 // Unwrap returns the cause.
 func (e *VariableError) Unwrap() error { return e.Err }
 
-// standIn returns a made-up value for the variable or file that an error names. Each gets a different one, because keys
-// must be unique.
-func standIn(missing error) string {
+// standInValue returns a made-up value for the variable or file that an error names. Each gets a different one, because
+// keys must be unique.
+func standInValue(missing error) string {
 	sum := sha256.Sum256([]byte(missing.Error()))
 	return hex.EncodeToString(sum[:])
 }
@@ -188,11 +188,11 @@ func standIn(missing error) string {
 func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (string, error) {
 	var value string
 	isData := f.Type == "json" && f.Name != useField
-	freeText := isData || (!l.reader.uploaded && (f.Name == "tags" || f.Name == useField))
+	isFreeText := isData || (!l.reader.uploaded && (f.Name == "tags" || f.Name == useField))
 	bareName, isList := strings.CutSuffix(name, listSuffix)
 
 	switch {
-	case freeText && !isList && !l.allowsVariable(name):
+	case isFreeText && !isList && !l.allowsVariable(name):
 		l.noteUnexpanded(f, name)
 		return "{env." + name + "}", nil
 	case l.reader.uploaded:

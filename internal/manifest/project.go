@@ -99,9 +99,9 @@ func (l *loader) assignProjects() map[string][]string {
 		file, _ := splitPlace(r.Place)
 		id, known := projectOf[file]
 		if !known {
-			id = l.project.inheritedBy(file)
+			id = l.project.inheritedProjectOf(file)
 			if id == "" {
-				l.failAt(r, `the files declare several projects; add the line "project: NAME" to this one too`)
+				l.recordErrorFor(r, `the files declare several projects; add the line "project: NAME" to this one too`)
 			}
 			projectOf[file] = id
 			filesOf[id] = append(filesOf[id], file)
@@ -111,8 +111,8 @@ func (l *loader) assignProjects() map[string][]string {
 	return filesOf
 }
 
-// inheritedBy returns the project of a file that declares none, or "" if that is ambiguous.
-func (ds declarations) inheritedBy(file string) string {
+// inheritedProjectOf returns the project of a file that declares none, or "" if that is ambiguous.
+func (ds declarations) inheritedProjectOf(file string) string {
 	near := ds.nearest(file)
 	// The package's file invites users to add such files, and they must keep working when a team adds its project.
 	if slices.ContainsFunc(near, func(d declaration) bool { return d.id == resource.PackagedProject }) {
@@ -162,9 +162,9 @@ func (l *loader) shareNamespaces() {
 			}
 			kept = append(kept, r)
 		case kept[i].Metadata().Project == r.Metadata().Project:
-			l.failAt(r, "%s is already defined at %s", r.Key(), kept[i].Place)
+			l.recordErrorFor(r, "%s is already defined at %s", r.Key(), kept[i].Place)
 		case !equalExceptProject(kept[i].Object, r.Object):
-			l.failAt(r, "%s has other settings at %s; make them equal, or remove one entry", r.Key(), kept[i].Place)
+			l.recordErrorFor(r, "%s has other settings at %s; make them equal, or remove one entry", r.Key(), kept[i].Place)
 		case kept[i].Metadata().Project == resource.PackagedProject:
 			kept[i] = r
 		}
@@ -179,8 +179,8 @@ func equalExceptProject(a, b resource.Object) bool {
 	return errA == nil && errB == nil && bytes.Equal(first, second)
 }
 
-// failAt records an error at the place of a resource.
-func (l *loader) failAt(r Resource, format string, args ...any) {
+// recordErrorFor records an error at the place of a resource.
+func (l *loader) recordErrorFor(r Resource, format string, args ...any) {
 	file, line := splitPlace(r.Place)
 	l.errs = append(l.errs, &Error{File: file, Line: line, Err: fmt.Errorf(format, args...)})
 }

@@ -24,12 +24,12 @@ func Unread(patterns []string) (warnings lint.Findings) {
 	for _, pattern := range patterns {
 		files, _ := matchPattern(pattern) // Read reports the error
 		for _, f := range files {
-			seen.add(f.name)
+			seen.addIfNew(f.name)
 		}
 	}
 
 	limit := len(seen) + maxVisited
-	roots := slices.DeleteFunc(directoriesOf(patterns), func(dir string) bool { return !seen.add(dir) })
+	roots := slices.DeleteFunc(directoriesOf(patterns), func(dir string) bool { return !seen.addIfNew(dir) })
 
 	// The search is breadth-first, so that a large tree of sources does not hide its siblings.
 	for i, dirs := 0, roots; i < len(dirs); i++ {
@@ -49,7 +49,7 @@ func Unread(patterns []string) (warnings lint.Findings) {
 			switch info, err := os.Stat(name); { // follows links, of which a ConfigMap consists
 			case len(seen) > limit:
 				return warnings.Few()
-			case err != nil || !seen.add(name):
+			case err != nil || !seen.addIfNew(name):
 			case info.IsDir():
 				dirs = append(dirs, name)
 			case info.Mode().IsRegular() && Eligible(e.Name()) && listsResources(name):
@@ -76,8 +76,8 @@ func directoriesOf(patterns []string) (dirs []string) {
 // realPaths is a set of files and directories, which identifies them by their paths without links.
 type realPaths map[string]bool
 
-// add adds a path to the set, and reports whether it exists and was new.
-func (s realPaths) add(path string) bool {
+// addIfNew adds a path to the set, and reports whether it exists and was new.
+func (s realPaths) addIfNew(path string) bool {
 	path, err := filepath.Abs(path)
 	if err == nil {
 		path, err = filepath.EvalSymlinks(path)

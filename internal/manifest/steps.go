@@ -21,14 +21,14 @@ var stepToken = regexp.MustCompile(`\{"env\.([^"\\{}]*)":null\}|"(?:[^"\\]|\\.)*
 func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
 	var out []byte
 	var brackets []byte // the opening brackets around the current token
-	end := 0            // how much of value has been consumed
+	consumed := 0       // how much of value has been consumed
 	for _, bounds := range stepToken.FindAllIndex(value, -1) {
-		out = append(out, value[end:bounds[0]]...)
+		out = append(out, value[consumed:bounds[0]]...)
 		token := value[bounds[0]:bounds[1]]
-		end = bounds[1]
+		consumed = bounds[1]
 
 		name, isList := strings.CutSuffix(variableName(token), listSuffix)
-		isKey := bytes.HasPrefix(value[end:], []byte(":"))
+		isKey := bytes.HasPrefix(value[consumed:], []byte(":"))
 		// "[{" means inside an item of a list: an entry of split, or a step of use.
 		isWeight := f.Name == "split" && string(brackets) == "[{" && bytes.HasSuffix(out, []byte(`"weight":`))
 
@@ -46,8 +46,8 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 			token, err = l.listVariableItems(f, name, token[0] == '{' || f.Type == "ints")
 			if !bytes.HasSuffix(brackets, []byte("[")) {
 				token = fmt.Appendf(nil, "[%s]", token)
-			} else if len(token) == 0 && value[end] == ',' {
-				end++ // drops the comma after an empty list
+			} else if len(token) == 0 && value[consumed] == ',' {
+				consumed++ // drops the comma after an empty list
 			}
 		default:
 			inStep := (f.Name == useField && string(brackets) == "[{") ||
@@ -61,7 +61,7 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 		}
 		out = append(out, token...)
 	}
-	return append(out, value[end:]...), nil
+	return append(out, value[consumed:]...), nil
 }
 
 // expandToken expands a string, or a variable without quotes, whose value then decides its type. isCondition is set for

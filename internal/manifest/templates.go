@@ -18,9 +18,9 @@ var (
 	urlTail = regexp.MustCompile(`://[^/?"]*([/?][^"]+)`)
 )
 
-// noteTemplate records a field as it is written in the file, if its variables may have put a credential into it. Plans
-// then show that instead of the expanded value.
-func (l *loader) noteTemplate(f *resource.Field, written, expanded json.RawMessage) {
+// recordTemplate records a field as it is written in the file, if its variables may have put a credential into it.
+// Plans then show that instead of the expanded value.
+func (l *loader) recordTemplate(f *resource.Field, written, expanded json.RawMessage) {
 	switch {
 	case bytes.Equal(written, expanded):
 		return

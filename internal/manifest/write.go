@@ -89,7 +89,7 @@ func (e *Encoder) Encode(obj resource.Object) (err error) {
 		e.kind = kind
 	}
 
-	fieldsToWrite, err := e.fields(kind, obj)
+	fields, err := e.fieldsToWrite(kind, obj)
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (e *Encoder) Encode(obj resource.Object) (err error) {
 	if e.writer.JSON {
 		render = jsonItem
 	}
-	item, err := render(previous, kind, encodeObject(fieldsToWrite))
+	item, err := render(previous, kind, encodeObject(fields))
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ const secretsComment = `# Secret values cannot be exported. ` + resource.Redacte
 `
 
 // fieldsToWrite returns the members of a resource, without those that only have their default value.
-func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, error) {
+func (e *Encoder) fieldsToWrite(kind *resource.Kind, obj resource.Object) ([]member, error) {
 	values, err := fieldValues(obj)
 	if err != nil {
 		return nil, err
@@ -214,7 +214,7 @@ func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, er
 			err = formatDuration(&m)
 		case f.Type == "bytes" && e.writer.File != nil:
 			err = e.moveToFile(&m, kind, obj)
-		case takesPlaceholders(&f) && !takesSecrets(&f):
+		case takesPlaceholders(&f) && !acceptsSecretPlaceholders(&f):
 			needsLiteral = needsLiteral || variableStart.Match(m.value)
 		}
 		if err != nil {

@@ -42,7 +42,7 @@ func (b *nodeBuilder) nextNode() (*yaml.Node, error) {
 		return nil, err
 	}
 
-	line := b.lines.lineAt(int(b.dec.InputOffset()))
+	line := b.lines.advanceTo(int(b.dec.InputOffset()))
 	switch v := token.(type) {
 	case json.Delim:
 		node := &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq", Line: line}
