@@ -31,8 +31,8 @@ func (l *loader) assignNamespace(kind *resource.Kind, obj resource.Object, field
 }
 
 // warnOfLeftBehind warns about the listed namespaces whose settings do not follow their resources to
-// [Reader.Namespace]. It returns the one that the routes were written for, or nil if there is none, or if the files
-// describe the new namespace too.
+// [Reader.Namespace], which the flag -n selects. It returns the namespace that the routes were written for, or nil if
+// there is none, or if the files describe the selected namespace too.
 func (l *loader) warnOfLeftBehind() (writtenFor *Resource) {
 	selected := l.reader.Namespace
 	if selected == "" || selected == resource.DefaultNamespace || !l.moved.anything {
@@ -53,12 +53,13 @@ func (l *loader) warnOfLeftBehind() (writtenFor *Resource) {
 
 	for _, r := range namespaces {
 		name := r.Key().Name
-		// Without -n, the routes would be in default. A single, empty namespace is that of another -n.
+		// Without -n, the routes would be in default. If the files list a single namespace and put nothing in it, they
+		// were written for another value of -n.
 		meantForRoutes := name == resource.DefaultNamespace || (len(namespaces) == 1 && !inUse[name])
 		if undescribedRoutes && meantForRoutes {
 			writtenFor = &r
 		} else if inUse[name] {
-			continue
+			continue // its own resources stay in it, so nothing is left behind
 		}
 		l.warnings = append(l.warnings, lint.NamespaceLeftBehind.At(
 			r.Key(), "name",
@@ -82,7 +83,7 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 		return strings.HasSuffix(guard, conditionSuffix)
 	})
 	// The settings keep requests from avoiding a guard, so they protect nothing if there is none to avoid.
-	if f.guarded || hasConditional {
+	if f.guarded || hasConditional { // guarded: a moved resource restricts access
 		lostGuards = append(guardSettingsOf(from), lostGuards...)
 	}
 	if len(lostGuards) == 0 {
@@ -94,7 +95,7 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 		return err
 	}
 	if f.Resources.Required().Has(to.Key()) {
-		to, _ = required.Complete(*to)
+		to, _ = required.Complete(*to) // storing the files adds the safe defaults
 	}
 
 	// Remove what the destination has too. A guard without a condition also replaces one with a condition.

@@ -71,7 +71,7 @@ func parseJSON(text []byte) ([]*yaml.Node, error) {
 			return nil, &Error{Line: lines.advanceTo(len(text)), Err: errors.New("unexpected end of JSON input")}
 		}
 
-		lines.advanceTo(int(dec.InputOffset()) - len(value))
+		lines.advanceTo(int(dec.InputOffset()) - len(value)) // the start of the value
 		tree, err := nodeFromJSON(value, lines.line)
 		if err != nil {
 			return nil, err

@@ -22,10 +22,11 @@ func lineOfKey(node *yaml.Node, field string) int {
 func lineOfPath(kind *resource.Kind, node *yaml.Node, path string) int {
 	name, rest := cutPath(path)
 	line := node.Line
+	// Find the field first, whose key may have another spelling, and then follow the rest of the path.
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := node.Content[i].Value
 		f, ok := kind.FieldByName(fieldOfKey(key))
-		if key == name || (ok && f.Name == name) { // it may have another spelling
+		if key == name || (ok && f.Name == name) {
 			line = node.Content[i].Line
 			node = node.Content[i+1]
 			break

@@ -111,8 +111,8 @@ func (l *loader) expandField(f *resource.Field, value json.RawMessage) (json.Raw
 	return l.expandScalar(f, value)
 }
 
-// placeholderPattern matches what is replaced in quiet fields, and variablePattern what is replaced in all others.
-// Their groups are the source and the name.
+// placeholderPattern matches what is replaced in quiet fields, whose values are never shown, and variablePattern what
+// is replaced in all others. Their groups are the source and the name.
 var (
 	placeholderPattern = regexp.MustCompile(`\{(env|file)\.([^{}]*)\}`)
 	variablePattern    = regexp.MustCompile(`\{(env)\.([^{}]*)\}`)
@@ -124,7 +124,8 @@ var variableStart = regexp.MustCompile(`\{"?env\.`)
 // foreignPlaceholder matches the placeholders of other programs: the shell and Docker, a Caddyfile, Caddy, and Helm.
 var foreignPlaceholder = regexp.MustCompile(`\$\{\w+\}|\{\$\w+(:[^{}]*)?\}|^\{[a-z_]+\.[^{}\s]+\}$|^\{\{.*\}\}$`)
 
-// expandString replaces the placeholders in one string of the field f. It returns the first error.
+// expandString replaces the placeholders in one string of the field f. It returns the first error. With
+// [Reader.WithoutSecrets], a secret's placeholder without a value gets a made-up one, and is noted in l.missing.
 func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 	pattern := variablePattern
 	if f.Quiet {
@@ -187,6 +188,7 @@ func standInValue(missing error) string {
 // empty. The error has only the name, never the value.
 func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (string, error) {
 	var value string
+	// In free text, a variable that is not allowed stays as it is written, instead of being an error.
 	isData := f.Type == "json" && f.Name != useField
 	isFreeText := isData || (!l.reader.uploaded && (f.Name == "tags" || f.Name == useField))
 	bareName, isList := strings.CutSuffix(name, listSuffix)

@@ -78,7 +78,7 @@ func taggedScalarJSON(node *yaml.Node, tag string) (json.RawMessage, error) {
 		return json.RawMessage(node.Value), nil
 	}
 	return nil, checkTag(node)
-}
+} // no tag is known, so this is an error
 
 func withoutSpace(text string) string { return strings.Join(strings.Fields(text), "") }
 
@@ -99,6 +99,7 @@ func jsonNumber(text string) json.RawMessage {
 	if phoneNumber.MatchString(text) {
 		return nil
 	}
+	// A number has a digit after its sign and dot.
 	if start := strings.TrimLeft(text, "+-."); start == "" || start[0] < '0' || start[0] > '9' {
 		return nil
 	}
@@ -118,7 +119,7 @@ func jsonNumber(text string) json.RawMessage {
 		text = strings.ReplaceAll(text, "_", "")
 	}
 	parts := decimal.FindStringSubmatch(text)
-	if parts == nil || parts[2]+parts[4] == "" {
+	if parts == nil || parts[2]+parts[4] == "" { // there are no digits
 		return nil
 	}
 

@@ -49,7 +49,7 @@ func Unread(patterns []string) (warnings lint.Findings) {
 			switch info, err := os.Stat(name); { // follows links, of which a ConfigMap consists
 			case len(seen) > limit:
 				return warnings.Few()
-			case err != nil || !seen.addIfNew(name):
+			case err != nil || !seen.addIfNew(name): // it is unreadable, or was seen before
 			case info.IsDir():
 				dirs = append(dirs, name)
 			case info.Mode().IsRegular() && Eligible(e.Name()) && listsResources(name):

@@ -25,6 +25,7 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 	for _, bounds := range stepToken.FindAllIndex(value, -1) {
 		out = append(out, value[consumed:bounds[0]]...)
 		token := value[bounds[0]:bounds[1]]
+		// value is compact JSON, so the text before a token shows its key, and the open brackets show its place.
 		consumed = bounds[1]
 
 		name, isList := strings.CutSuffix(variableName(token), listSuffix)
@@ -43,13 +44,14 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 			out = bytes.TrimSuffix(out, []byte(",")) // the last item may have expanded to nothing
 		case isList && !isKey && l.allowsVariable(name):
 			// Within a list, the variable's items are spliced in. Elsewhere, they form a list of their own.
-			token, err = l.listVariableItems(f, name, token[0] == '{' || f.Type == "ints")
+			token, err = l.listVariableItems(f, name, token[0] == '{' || f.Type == "ints") // without quotes, the items get the types that they look like
 			if !bytes.HasSuffix(brackets, []byte("[")) {
 				token = fmt.Appendf(nil, "[%s]", token)
 			} else if len(token) == 0 && value[consumed] == ',' {
 				consumed++ // drops the comma after an empty list
 			}
 		default:
+			// A step of split is inside the list use of an entry, hence the two levels.
 			inStep := (f.Name == useField && string(brackets) == "[{") ||
 				(f.Name == "split" && string(brackets) == "[{[{")
 			isCondition := inStep && bytes.HasSuffix(out, []byte(`"when":`))
@@ -67,6 +69,7 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 // expandToken expands a string, or a variable without quotes, whose value then decides its type. isCondition is set for
 // the value of a step's when.
 func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isCondition bool) (json.RawMessage, error) {
+	// YAML has read a variable without quotes as a mapping, so its token starts with a brace.
 	if name := variableName(token); token[0] == '{' || (name != "" && f.Type == "ints") {
 		text, err := l.resolvePlaceholder(f, "env", name)
 		switch {
@@ -87,6 +90,7 @@ func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isConditi
 		return token, nil
 	}
 
+	// A condition that is only one variable gets it as code. In any other, variables become values.
 	expand := l.expandString
 	if isCondition && variablePattern.FindString(text) != text {
 		expand = l.expandCondition

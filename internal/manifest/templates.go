@@ -25,6 +25,7 @@ func (l *loader) recordTemplate(f *resource.Field, written, expanded json.RawMes
 	case bytes.Equal(written, expanded):
 		return
 	case f.Name == "urls":
+		// A URL needs hiding only if a variable has supplied some of its path or query.
 		hasVariable := func(tail [][]byte) bool { return !bytes.Contains(written, tail[1]) }
 		if !slices.ContainsFunc(urlTail.FindAllSubmatch(expanded, -1), hasVariable) {
 			return

@@ -200,6 +200,7 @@ func (e *Encoder) fieldsToWrite(kind *resource.Kind, obj resource.Object) ([]mem
 	omitName := e.writer.Portable && obj.Key() == resource.Key{Kind: "namespace", Name: e.writer.Namespace}
 	for _, f := range kind.Fields {
 		m := member{name: f.Name, value: values[f.Name]}
+		// An explicit false of a toggle differs from no value, although both have the same JSON.
 		needed := f.Required || slices.Contains(keys, f.Name) || f.Value(obj) == resource.Off
 		if m.value == nil || (!needed && bytes.Equal(m.value, e.defaults[f.Name])) {
 			continue
