@@ -27,9 +27,9 @@ type project struct {
 	members   map[translate.Key]*member
 	// unconfirmed has the objects whose changes not every node is known to serve.
 	unconfirmed map[object.Ref]bool
-	// index is that of the last write, until every node has confirmed it.
-	index    string
-	warnings []Warning
+	// unconfirmedIndex is that of the last write, until every node has confirmed it.
+	unconfirmedIndex string
+	warnings         []Warning
 }
 
 // member is what the controller knows about a stored resource of a project.
@@ -79,13 +79,13 @@ type storedResource struct {
 	Payload       []byte
 }
 
-func lastValidKey() translate.Key {
+func lastValidModuleKey() translate.Key {
 	return translate.Key{Kind: "module", Name: translate.LastValidModule}
 }
 
-// read fetches the stored members, so that the next apply undoes the changes of others. namespace is the project's
-// stored namespace.
-func (p *project) read(ctx context.Context, namespace storedResource) error {
+// readMembers fetches the stored members, so that the next apply undoes the changes of others. namespace is the
+// project's stored namespace.
+func (p *project) readMembers(ctx context.Context, namespace storedResource) error {
 	members := map[translate.Key]*member{}
 	for _, kind := range kinds {
 		list := []storedResource{namespace}
@@ -109,7 +109,7 @@ func (p *project) read(ctx context.Context, namespace storedResource) error {
 				m.source = known.source
 				m.filler = known.filler
 			}
-			if key == lastValidKey() {
+			if key == lastValidModuleKey() {
 				m.payload = s.Payload
 			}
 			members[key] = m
@@ -119,10 +119,10 @@ func (p *project) read(ctx context.Context, namespace storedResource) error {
 	return nil
 }
 
-// diff returns the operations that make the nodes serve the resources. It also marks the wanted members, and the
+// markAndDiff returns the operations that make the nodes serve the resources. It also marks the wanted members, and the
 // objects whose changes are unconfirmed. It deletes only routes and domains, which decide where requests go, and leaves
 // other unused members to [project.collectGarbage].
-func (p *project) diff(resources []*translate.Resource) (ops []operation) {
+func (p *project) markAndDiff(resources []*translate.Resource) (ops []operation) {
 	for _, m := range p.members {
 		m.wanted = false
 	}
@@ -153,7 +153,7 @@ func (p *project) diff(resources []*translate.Resource) (ops []operation) {
 
 // apply stores the resources. If DGate rejects some, it also returns the reasons, by [translate.Resource.Cause].
 func (p *project) apply(ctx context.Context, resources []*translate.Resource) (map[translate.Digest]string, error) {
-	for _, batch := range splitTransactions(p.diff(resources)) {
+	for _, batch := range splitTransactions(p.markAndDiff(resources)) {
 		if err := p.commit(ctx, batch); err != nil {
 			return p.findRejectedResources(ctx, batch, err), err
 		}
@@ -191,12 +191,12 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 		return err
 	}
 
-	p.index = res.index
+	p.unconfirmedIndex = res.index
 	// DGate takes the step of a filler for a guard, so its warning about replacing one is dropped.
 	wasFiller := func(key translate.Key) bool { return p.members[key] != nil && p.members[key].filler }
-	wasClosed := wasFiller(translate.Key{Kind: "namespace", Name: p.namespace})
+	namespaceWasFiller := wasFiller(translate.Key{Kind: "namespace", Name: p.namespace})
 	res.Findings = slices.DeleteFunc(res.Findings, func(f finding) bool {
-		return f.Rule == "guard-removed" && (wasClosed || wasFiller(f.Resource))
+		return f.Rule == "guard-removed" && (namespaceWasFiller || wasFiller(f.Resource))
 	})
 
 	for i, result := range applied.Results {
@@ -214,7 +214,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 		}
 
 		var record storedResource
-		if resource.Key == lastValidKey() && json.Unmarshal(resource.Body, &record) == nil {
+		if resource.Key == lastValidModuleKey() && json.Unmarshal(resource.Body, &record) == nil {
 			p.members[resource.Key].payload = record.Payload
 		}
 		if result.Action != "unchanged" {
@@ -261,7 +261,7 @@ func (p *project) collectGarbage(ctx context.Context) error {
 		return nil
 	}
 
-	defer func() { p.index = "" }() // no status depends on these deletions
+	defer func() { p.unconfirmedIndex = "" }() // no status depends on these deletions
 	if err := p.commit(ctx, ops); asRejection(err) == nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func NewSyncer(client *Client, instances *Instances) *Syncer {
 func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outcome {
 	var readErr error
 	if audit || s.readIndex == "" {
-		readErr = s.read(ctx)
+		readErr = s.readStoredState(ctx)
 		if readErr == nil && audit {
 			clear(s.rejected)
 		}
@@ -72,7 +72,7 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 	in.Rejected = s.rejected
 	in.LastValid = map[string][]byte{}
 	for namespace, p := range s.projects {
-		if record := p.members[lastValidKey()]; record != nil {
+		if record := p.members[lastValidModuleKey()]; record != nil {
 			in.LastValid[namespace] = record.payload
 		}
 	}
@@ -92,12 +92,12 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 			if out.Err == nil {
 				failures[g.Namespace] = s.apply(ctx, g)
 			} else if p := s.projects[g.Namespace]; p != nil && len(p.members) > 0 {
-				p.diff(g.Resources) // marks the objects that have to wait
+				p.markAndDiff(g.Resources) // marks the objects that have to wait
 			}
 		}
 	}
 
-	s.finish(ctx, &out, failures)
+	s.confirmAndCleanUp(ctx, &out, failures)
 	if out.Err == nil && audit {
 		out.Err = s.instances.collectGarbage(ctx)
 	}
@@ -112,7 +112,7 @@ func (s *Syncer) prepare(ctx context.Context, gateways []*translate.Gateway) err
 		if slices.ContainsFunc(gateways, func(g *translate.Gateway) bool { return g.Namespace == name }) {
 			continue
 		}
-		if err := s.remove(ctx, p); err != nil {
+		if err := s.removeGateway(ctx, p); err != nil {
 			s.readIndex = ""
 			return err
 		}
@@ -129,8 +129,8 @@ func (s *Syncer) prepare(ctx context.Context, gateways []*translate.Gateway) err
 	return s.instances.writeNeededLists(ctx, gateways)
 }
 
-// remove deletes the resources of a deleted Gateway. Its namespace stays while it has consumers or other data.
-func (s *Syncer) remove(ctx context.Context, p *project) error {
+// removeGateway deletes the resources of a deleted Gateway. Its namespace stays while it has consumers or other data.
+func (s *Syncer) removeGateway(ctx context.Context, p *project) error {
 	if len(p.members) == 0 {
 		delete(s.projects, p.namespace)
 		return nil
@@ -156,17 +156,17 @@ func (s *Syncer) apply(ctx context.Context, g *translate.Gateway) error {
 	return err
 }
 
-// finish waits until the nodes serve the changes, and then deletes what they no longer need. It completes out. failures
-// has the errors so far, by namespace.
-func (s *Syncer) finish(ctx context.Context, out *Outcome, failures map[string]error) {
+// confirmAndCleanUp waits until the nodes serve the changes, and then deletes what they no longer need. It completes
+// out. failures has the errors so far, by namespace.
+func (s *Syncer) confirmAndCleanUp(ctx context.Context, out *Outcome, failures map[string]error) {
 	out.Pending = map[object.Ref]Pending{}
 	var confirmErr error
 	for _, g := range out.Gateways {
 		p := s.project(g.Namespace)
 		err := failures[g.Namespace]
-		if err == nil && p.index != "" {
+		if err == nil && p.unconfirmedIndex != "" {
 			if confirmErr == nil { // one wait for a lagging node is enough
-				confirmErr = s.client.awaitAllNodes(ctx, p.index)
+				confirmErr = s.client.awaitAllNodes(ctx, p.unconfirmedIndex)
 			}
 			err = confirmErr
 		}
@@ -176,7 +176,7 @@ func (s *Syncer) finish(ctx context.Context, out *Outcome, failures map[string]e
 				Err: err, Stored: failures[g.Namespace] == nil, Objects: maps.Clone(p.unconfirmed),
 			}
 		} else {
-			p.index = ""
+			p.unconfirmedIndex = ""
 			p.unconfirmed = map[object.Ref]bool{}
 			if err = p.collectGarbage(ctx); err != nil {
 				s.readIndex = ""
@@ -200,8 +200,8 @@ func (s *Syncer) project(namespace string) *project {
 	return s.projects[namespace]
 }
 
-// read fetches what DGate has stored, unless nothing has been written since the last read.
-func (s *Syncer) read(ctx context.Context) error {
+// readStoredState fetches what DGate has stored, unless nothing has been written since the last read.
+func (s *Syncer) readStoredState(ctx context.Context) error {
 	var namespaces []storedResource
 	r, err := s.client.call(ctx, http.MethodGet, "api/v1/namespace?consistency=strong", nil, &namespaces)
 	if err != nil || r.index == s.readIndex {
@@ -215,7 +215,7 @@ func (s *Syncer) read(ctx context.Context) error {
 
 	for _, namespace := range namespaces {
 		if strings.HasPrefix(namespace.Name, translate.NamespacePrefix) {
-			if err := s.project(namespace.Name).read(ctx, namespace); err != nil {
+			if err := s.project(namespace.Name).readMembers(ctx, namespace); err != nil {
 				return err
 			}
 		}

@@ -183,8 +183,8 @@ func (c *cluster) slicesOf(service object.Ref) []*discoveryv1.EndpointSlice {
 	return assertAll[*discoveryv1.EndpointSlice](all)
 }
 
-// nodes returns the addresses of the admin API on the ready nodes.
-func (c *cluster) nodes(service object.Ref) []string {
+// adminAddresses returns the addresses of the admin API on the ready nodes.
+func (c *cluster) adminAddresses(service object.Ref) []string {
 	return translate.Backend{Service: service, PortName: "admin"}.Addresses(c.slicesOf(service))
 }
 

@@ -47,7 +47,7 @@ func (c *Controller) newLeader(recorder record.EventRecorder) *leader {
 		Controller: c, instances: instances, syncer: dgate.NewSyncer(c.client, instances), services: services,
 		statuses:  &statusWriter{Controller: c, queue: newQueue()},
 		events:    &eventWriter{objects: c.cluster, recorder: recorder},
-		endpoints: newQueue(), configuration: newQueue(), ports: services.ports(), changed: map[object.Ref]bool{},
+		endpoints: newQueue(), configuration: newQueue(), ports: services.recoverPorts(), changed: map[object.Ref]bool{},
 	}
 }
 

@@ -79,7 +79,7 @@ func New(config *rest.Config, options Options) (*Controller, error) {
 	if c.leases, err = coordinationclient.NewForConfigAndClient(config, transport); err != nil {
 		return nil, err
 	}
-	c.client = dgate.NewClient(c.AdminToken, func() []string { return c.cluster.nodes(c.AdminService) })
+	c.client = dgate.NewClient(c.AdminToken, func() []string { return c.cluster.adminAddresses(c.AdminService) })
 	c.cluster, err = newCluster(config, transport)
 	return c, err
 }
@@ -90,8 +90,9 @@ func (c *Controller) Ready() bool { return c.cluster.synced() }
 // LastSync returns the Unix time at which this replica has last found all nodes up to date, or 0.
 func (c *Controller) LastSync() int64 { return c.lastSync.Load() }
 
-// followToken passes a rotated admin token to the client. The environment keeps the value from the start of the pod.
-func (c *Controller) followToken(_ string, _, o object.Object) {
+// updateTokenFromSecret passes a rotated admin token to the client. The environment keeps the value from the start of
+// the pod.
+func (c *Controller) updateTokenFromSecret(_ string, _, o object.Object) {
 	secret, ok := o.(*corev1.Secret)
 	if !ok || secret.Namespace != c.AdminService.Namespace || secret.Name != c.AdminSecret {
 		return
@@ -103,7 +104,7 @@ func (c *Controller) followToken(_ string, _, o object.Object) {
 
 // Run works until the context ends.
 func (c *Controller) Run(ctx context.Context) error {
-	if err := c.cluster.watch(ctx, c.followToken); err != nil {
+	if err := c.cluster.watch(ctx, c.updateTokenFromSecret); err != nil {
 		return err
 	}
 

@@ -75,8 +75,8 @@ func (s *services) owned() (services []*corev1.Service) {
 	return services
 }
 
-// ports recovers the port assignments of the previous leader from its Services.
-func (s *services) ports() translate.Ports {
+// recoverPorts recovers the port assignments of the previous leader from its Services.
+func (s *services) recoverPorts() translate.Ports {
 	ports := translate.Ports{}
 	for _, service := range s.owned() {
 		for _, port := range service.Spec.Ports {

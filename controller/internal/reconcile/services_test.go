@@ -56,8 +56,8 @@ func TestWhenGatewayGetsService(t *testing.T) {
 		for _, applied := range s.applied {
 			applied.result.Namespace = admin.Namespace
 			cached.Add(applied.result)
-			if !reflect.DeepEqual(s.ports(), result.Ports) {
-				t.Errorf("got the ports %v, want %v", s.ports(), result.Ports)
+			if !reflect.DeepEqual(s.recoverPorts(), result.Ports) {
+				t.Errorf("got the ports %v, want %v", s.recoverPorts(), result.Ports)
 			}
 		}
 	}
