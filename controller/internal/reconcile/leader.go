@@ -139,7 +139,7 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	}
 
 	exposures, err := l.services.sync(ctx, out)
-	l.statuses.publish(&report{out.Statuses, out.Pending, exposures})
+	l.statuses.publish(&report{statuses: out.Statuses, pending: out.Pending, exposures: exposures})
 	l.events.publish(out)
 
 	l.ports = out.Ports
