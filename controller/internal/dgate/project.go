@@ -27,7 +27,7 @@ type project struct {
 	members   map[translate.Key]*member
 	// unconfirmed has the objects whose changes not every node is known to serve.
 	unconfirmed map[object.Ref]bool
-	// unconfirmedIndex is that of the last write, until every node has confirmed it.
+	// unconfirmedIndex is the index of the last write, until every node has confirmed it. It is "" afterwards.
 	unconfirmedIndex string
 	warnings         []Warning
 }
@@ -38,9 +38,9 @@ type member struct {
 	// digest is zero unless the controller has written this version itself.
 	digest translate.Digest
 	source object.Ref // the Kubernetes object that it was translated from
-	filler bool       // see [translate.Resource.Filler]
+	filler bool       // it only responds with 404 or 500, in place of a real route
 	wanted bool       // whether the latest translation has it
-	// payload is set only for [translate.LastValidModule].
+	// payload is set only for [translate.LastValidModule], the module that records a Gateway's last valid Middleware.
 	payload []byte
 	// inUse is set if something outside the project prevents its deletion.
 	inUse bool
@@ -104,6 +104,7 @@ func (p *project) readMembers(ctx context.Context, namespace storedResource) err
 
 			key := translate.Key{Kind: kind, Name: s.Name}
 			m := &member{version: s.Version}
+			// If nobody has changed the resource since, what is known about it still holds.
 			if known := p.members[key]; known != nil && known.version == s.Version {
 				m.digest = known.digest
 				m.source = known.source
@@ -136,7 +137,8 @@ func (p *project) markAndDiff(resources []*translate.Resource) (ops []operation)
 			}
 		}
 		ops = append(ops, p.putOperation(r))
-		// After a restart, most resources turn out to be unchanged. Their objects stay programmed meanwhile.
+		// A zero digest means that the stored content is unknown, as after a restart. Most such resources turn out to
+		// be unchanged, so their objects keep the condition Programmed meanwhile.
 		if m == nil || m.digest != (translate.Digest{}) {
 			p.unconfirmed[r.Source] = true
 		}
@@ -192,7 +194,8 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 	}
 
 	p.unconfirmedIndex = res.index
-	// DGate takes the step of a filler for a guard, so its warning about replacing one is dropped.
+	// A filler's step responds with 404 or 500. DGate takes it for a guard, so its warning about replacing one is
+	// dropped.
 	wasFiller := func(key translate.Key) bool { return p.members[key] != nil && p.members[key].filler }
 	namespaceWasFiller := wasFiller(translate.Key{Kind: "namespace", Name: p.namespace})
 	res.Findings = slices.DeleteFunc(res.Findings, func(f finding) bool {
@@ -222,6 +225,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 		}
 	}
 
+	// A warning is passed on to the Kubernetes object that the resource was translated from, if there is one.
 	for _, finding := range res.Findings {
 		if m := p.members[finding.Resource]; m != nil && m.source.Kind != "" && !m.filler {
 			message := finding.messageForManifests() + " [" + finding.Rule + "]"
@@ -261,8 +265,8 @@ func (p *project) collectGarbage(ctx context.Context) error {
 		return nil
 	}
 
-	defer func() { p.unconfirmedIndex = "" }() // no status depends on these deletions
-	if err := p.commit(ctx, ops); asRejection(err) == nil {
+	defer func() { p.unconfirmedIndex = "" }()              // no status depends on these deletions
+	if err := p.commit(ctx, ops); asRejection(err) == nil { // success, or an error that is not about the content
 		return err
 	}
 

@@ -58,8 +58,8 @@ func NewSyncer(client *Client, instances *Instances) *Syncer {
 	}
 }
 
-// Sync makes DGate serve the objects. An audit also undoes the changes of others, and offers rejected resources again,
-// because the reason may have been outside the objects.
+// Sync makes DGate serve the objects. An audit, which is a periodic full check, also undoes the changes of others, and
+// offers rejected resources again, because the reason may have been outside the objects.
 func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outcome {
 	var readErr error
 	if audit || s.readIndex == "" {
@@ -79,7 +79,7 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 
 	var out Outcome
 	failures := map[string]error{} // by namespace
-	// Translate again for as long as DGate rejects further resources.
+	// Translate again for as long as DGate rejects further resources. -1 makes the loop run at least once.
 	for knownRejections := -1; knownRejections < len(s.rejected); {
 		knownRejections = len(s.rejected)
 		out.Result = translate.Translate(in)
@@ -113,7 +113,7 @@ func (s *Syncer) prepare(ctx context.Context, gateways []*translate.Gateway) err
 			continue
 		}
 		if err := s.removeGateway(ctx, p); err != nil {
-			s.readIndex = ""
+			s.readIndex = "" // the stored state is uncertain now
 			return err
 		}
 	}
@@ -136,6 +136,7 @@ func (s *Syncer) removeGateway(ctx context.Context, p *project) error {
 		return nil
 	}
 
+	// First reduce the project to an empty namespace, which deletes its routes and domains. Then delete the rest.
 	namespace := translate.EmptyNamespace(p.namespace)
 	if _, err := p.apply(ctx, []*translate.Resource{namespace}); err != nil {
 		return err
@@ -151,7 +152,7 @@ func (s *Syncer) apply(ctx context.Context, g *translate.Gateway) error {
 	reasons, err := s.project(g.Namespace).apply(ctx, g.Resources)
 	maps.Copy(s.rejected, reasons)
 	if err != nil && len(reasons) == 0 {
-		s.readIndex = ""
+		s.readIndex = "" // the stored state is uncertain now
 	}
 	return err
 }
@@ -179,7 +180,7 @@ func (s *Syncer) confirmAndCleanUp(ctx context.Context, out *Outcome, failures m
 			p.unconfirmedIndex = ""
 			p.unconfirmed = map[object.Ref]bool{}
 			if err = p.collectGarbage(ctx); err != nil {
-				s.readIndex = ""
+				s.readIndex = "" // the stored state is uncertain now
 			}
 		}
 
@@ -208,7 +209,7 @@ func (s *Syncer) readStoredState(ctx context.Context) error {
 		return err
 	}
 
-	s.readIndex = ""
+	s.readIndex = "" // until everything has been read
 	maps.DeleteFunc(s.projects, func(name string, _ *project) bool {
 		return !slices.ContainsFunc(namespaces, func(n storedResource) bool { return n.Name == name })
 	})

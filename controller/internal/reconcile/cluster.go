@@ -37,6 +37,7 @@ type cluster struct {
 	lacksListenerSets atomic.Bool
 }
 
+// newCluster creates a client and an informer for each kind. It does not start the informers.
 func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 	c := &cluster{
 		scheme: object.NewScheme(), clients: map[string]*rest.RESTClient{},
@@ -72,7 +73,7 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 		source.ListWithContextFunc = retryUntilReachable(source.ListWithContextFunc)
 		source.WatchFuncWithContext = retryUntilReachable(source.WatchFuncWithContext)
 		c.clients[name] = client
-		c.informers[name] = cache.NewSharedIndexInformer(source, kind.Object, 0, indexers)
+		c.informers[name] = cache.NewSharedIndexInformer(source, kind.Object, 0, indexers) // 0: no periodic resync
 		if err := c.informers[name].SetTransform(dropBookkeeping); err != nil {
 			return nil, err
 		}

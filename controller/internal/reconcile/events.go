@@ -38,6 +38,7 @@ func (w *eventWriter) publish(out dgate.Outcome) {
 				return
 			}
 			e := event{object: o.GetUID(), message: message}
+			// The time is carried over, so that only problems that still exist are remembered.
 			w.sent[e] = lastSent[e]
 			if time.Since(lastSent[e]) >= eventInterval {
 				w.sent[e] = time.Now()

@@ -58,7 +58,7 @@ func (l *leader) run(ctx context.Context) error {
 	}
 
 	var workers sync.WaitGroup
-	l.configuration.Add(l.AdminService)
+	l.configuration.Add(l.AdminService) // the queue's only key; its value has no meaning
 	workers.Go(func() { runWorker(ctx, l.Log, l.configuration, "cannot update the Gateways", l.reconcile) })
 	for range 4 {
 		workers.Go(func() { runWorker(ctx, l.Log, l.endpoints, "cannot update endpoints", l.instances.Update) })
@@ -81,6 +81,7 @@ func (l *leader) observe(kind string, before, o object.Object) {
 	ref := object.RefOf(kind, o)
 	if hasStatus(kind) {
 		l.statuses.queue.Add(ref)
+		// A change of only the status, such as the controller's own, needs no new translation.
 		sameSpec := before != nil && before.GetUID() == o.GetUID() && before.GetGeneration() == o.GetGeneration()
 		if sameSpec && maps.Equal(before.GetAnnotations(), o.GetAnnotations()) {
 			return
@@ -90,7 +91,7 @@ func (l *leader) observe(kind string, before, o object.Object) {
 	l.mu.Lock()
 	l.changed[ref] = true
 	l.mu.Unlock()
-	l.configuration.Add(l.AdminService)
+	l.configuration.Add(l.AdminService) // the queue's only key
 }
 
 // takeChanges clears the set of changed objects, and reports whether a new translation is needed. Most Secrets and
@@ -102,6 +103,7 @@ func (l *leader) takeChanges() bool {
 	l.mu.Unlock()
 
 	for ref := range changed {
+		// The Gateways' own Services are in the namespace of the nodes, and no translation reads them.
 		isOwnService := ref.Kind == "Service" && ref.Namespace == l.AdminService.Namespace
 		if (l.lastRead != nil && l.lastRead.wasRequested(ref)) || isOwnService {
 			return true
@@ -114,6 +116,7 @@ func (l *leader) takeChanges() bool {
 // schedules itself again after a second, to notice audits and restores.
 func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	defer l.configuration.AddAfter(key, time.Second)
+	// An audit is a full comparison with what DGate has stored. It is also due if a backup has been restored.
 	audit := time.Since(l.lastAudit) >= auditInterval
 	if !l.takeChanges() && !audit {
 		audit = l.syncer.Restored(ctx)

@@ -102,7 +102,7 @@ func (c *Controller) updateTokenFromSecret(_ string, _, o object.Object) {
 	}
 }
 
-// Run works until the context ends.
+// Run fills the caches, and then competes for leadership and leads whenever it is elected, until the context ends.
 func (c *Controller) Run(ctx context.Context) error {
 	if err := c.cluster.watch(ctx, c.updateTokenFromSecret); err != nil {
 		return err

@@ -80,6 +80,7 @@ func (s *services) recoverPorts() translate.Ports {
 	ports := translate.Ports{}
 	for _, service := range s.owned() {
 		for _, port := range service.Spec.Ports {
+			// A port's name is such as https-443; see serviceFor.
 			protocol, _, _ := strings.Cut(strings.ToUpper(port.Name), "-")
 			ports[port.TargetPort.IntVal] = translate.PortUser{
 				Namespace: service.Annotations[namespaceAnnotation], Protocol: protocol, Number: port.Port,
@@ -106,6 +107,7 @@ func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]
 		// Until its resources are stored, a new port may still lead to the Gateway that had it before.
 		pending, isPending := out.Pending[g.Ref]
 		isStored := !isPending || pending.Stored
+		// Unaddressable: the Gateway asks for a kind of address that no Service can have.
 		if isStored && !g.Unaddressable {
 			service, err = s.apply(ctx, ref, g, service)
 		}
@@ -152,7 +154,7 @@ func (s *services) apply(
 	request, err := json.Marshal(s.serviceFor(g, ref.Name, admin))
 	last := s.applied[ref]
 	untouched := current != nil && last.result != nil && current.ResourceVersion == last.result.ResourceVersion
-	if err != nil || (untouched && bytes.Equal(request, last.request)) {
+	if err != nil || (untouched && bytes.Equal(request, last.request)) { // nobody has changed the Service, and the request is the same
 		return current, err
 	}
 
