@@ -197,7 +197,7 @@ func (m Match) Resources(ran func(module string) bool, proxied bool) (keys []res
 		keys = append(keys, route.Service.Keys()...)
 	}
 
-	for _, bundle := range route.bundles() {
+	for _, bundle := range route.moduleLists() {
 		if ran(bundle[0].Name) {
 			for _, module := range bundle {
 				keys = append(keys, module.Key())

@@ -94,9 +94,9 @@ func TestTrialEnds(t *testing.T) {
 	}
 
 	for {
-		g.live.mu.Lock()
-		changed := g.live.changed
-		g.live.mu.Unlock()
+		g.liveProgress.mu.Lock()
+		changed := g.liveProgress.changed
+		g.liveProgress.mu.Unlock()
 		if trial := g.Table().Candidate(c.ID); trial != nil && !trial.Runs() {
 			return
 		}

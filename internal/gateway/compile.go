@@ -122,13 +122,13 @@ func (rt *Route) upToDate(route *resource.Route, n *Namespace, objs *namespaceOb
 	}
 
 	sameResources := rt.Resource == route && rt.namespace == n.Resource && rt.Service == n.Services[route.Service]
-	if !sameResources || rt.Chain.entriesChanged(objs) {
+	if !sameResources || rt.Chain.modelServicesChanged(objs) {
 		return false
 	}
 
 	// NeedsParams is set exactly for the routes that run modules.
 	changed := func(m *resource.Module) bool { return m != objs.modules[m.Name] }
-	return !rt.NeedsParams || !slices.ContainsFunc(slices.Concat(rt.bundles()...), changed)
+	return !rt.NeedsParams || !slices.ContainsFunc(slices.Concat(rt.moduleLists()...), changed)
 }
 
 // compileRoute compiles one route with its steps and modules. If the route splits its traffic, share is the part to

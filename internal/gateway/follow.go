@@ -48,7 +48,7 @@ func (g *Gateway) Load(db *state.DB) (*Follower, error) {
 func (f *Follower) Follow(ctx context.Context) (err error) {
 	defer func() {
 		if err == nil { // after an error, the gateway keeps serving by its last table
-			f.builder.gateway.live.end()
+			f.builder.gateway.liveProgress.end()
 		}
 	}()
 
@@ -80,7 +80,7 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 		var index uint64
 		err = f.db.ViewChanges(f.sub, func(r *state.Reader, more []state.Change, missed bool) error {
 			index = r.Index()
-			f.builder.followHistory(r)
+			f.builder.notifyStorageCache(r)
 			if resync || missed {
 				return f.builder.readAll(r)
 			}
@@ -115,7 +115,7 @@ type builder struct {
 	stored         storedCandidates
 	table          *Table
 
-	lastTransaction uint64 // the newest one that followHistory has seen
+	lastTransaction uint64 // the newest one that notifyStorageCache has seen
 }
 
 // readAll replaces the builder's resources with everything that is stored.
@@ -309,7 +309,7 @@ func (b *builder) publish(index uint64) {
 	}
 
 	b.gateway.pools.UseInstances()
-	b.gateway.live.reach(index, problem)
+	b.gateway.liveProgress.advanceTo(index, problem)
 }
 
 // warnOfClashes logs the clashes between routes that before, which may be nil, did not have.

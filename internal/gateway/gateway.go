@@ -93,15 +93,15 @@ type Gateway struct {
 	// request.
 	NewReplayGateway func() *Gateway
 
-	hosts   Hosts // or nil
-	options atomic.Pointer[Options]
-	table   atomic.Pointer[Table]
-	live    progress
-	pools   upstream.Pools
+	hosts        Hosts // or nil
+	options      atomic.Pointer[Options]
+	table        atomic.Pointer[Table]
+	liveProgress progress
+	pools        upstream.Pools
 
-	swapped     chan struct{} // signals a new table or new options
-	precompiled progress      // changes after each pass over the modules
-	started     atomic.Bool   // see Compiling
+	precompileWakeup chan struct{} // signals a new table or new options
+	precompiled      progress      // changes after each pass over the modules
+	startupCompiled  atomic.Bool   // see Compiling
 
 	rehearsing sync.Mutex
 	rehearsers map[string]*Rehearser // by the ID of their candidate
@@ -115,9 +115,9 @@ type Gateway struct {
 
 // New returns a gateway that has no table until [Gateway.Load].
 func New(engine js.Options, options Options) *Gateway {
-	g := &Gateway{Scripts: script.NewRuntime(engine), swapped: make(chan struct{}, 1)}
+	g := &Gateway{Scripts: script.NewRuntime(engine), precompileWakeup: make(chan struct{}, 1)}
 	g.Configure(options)
-	g.live.init()
+	g.liveProgress.init()
 	g.precompiled.init()
 	return g
 }

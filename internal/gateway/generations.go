@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// followHistory tells the cache of dgate/storage about the promotions and undos since the last call.
-func (b *builder) followHistory(r *state.Reader) {
+// notifyStorageCache tells the cache of dgate/storage about the promotions and undos since the last call.
+func (b *builder) notifyStorageCache(r *state.Reader) {
 	cache := b.gateway.Cache
 	seen := b.lastTransaction
 	b.lastTransaction = r.LastTransaction()

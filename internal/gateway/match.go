@@ -22,7 +22,7 @@ type Match struct {
 	Routing router.Match
 
 	namespace *Namespace // nil if the request has none
-	turn      uint64     // see [Match.Draw]
+	splitTurn uint64     // see [Match.Draw]
 	port      int        // see [PortOf]
 }
 
@@ -134,11 +134,11 @@ func (m Match) ScriptReason(scriptErr *js.Error) string {
 	if m.Route == nil {
 		return script.Reason(scriptErr, nil)
 	}
-	return script.Reason(scriptErr, slices.Concat(m.Route.bundles()...))
+	return script.Reason(scriptErr, slices.Concat(m.Route.moduleLists()...))
 }
 
-// bundles returns the modules of the route and of each of its steps.
-func (rt *Route) bundles() (all [][]*resource.Module) {
+// moduleLists returns the modules of the route and of each of its steps.
+func (rt *Route) moduleLists() (all [][]*resource.Module) {
 	for _, s := range rt.Scripts() {
 		all = append(all, s.Modules)
 	}

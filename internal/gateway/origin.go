@@ -27,7 +27,7 @@ type origin struct {
 func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundTripper {
 	o := &origin{
 		pools:      &d.gateway.pools,
-		request:    d.request(r),
+		request:    d.upstreamRequest(r),
 		chosen:     d.trace.Script.Decisions().URL,
 		path:       r.URL.Path,
 		remoteAddr: r.RemoteAddr,

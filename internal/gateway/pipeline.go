@@ -90,8 +90,8 @@ type destination struct {
 	traced  bool
 }
 
-// request describes what the service gets, after the steps and the hooks.
-func (d *destination) request(r *http.Request) upstream.Request {
+// upstreamRequest describes what the service gets, after the steps and the hooks.
+func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 	m := &d.match
 	decided := d.trace.Script.Decisions()
 	req := m.UpstreamRequest()
@@ -127,7 +127,7 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 		return err
 	}
 
-	req := d.request(r)
+	req := d.upstreamRequest(r)
 	decided := d.trace.Script.Decisions()
 	fw := d.fw
 	switch {

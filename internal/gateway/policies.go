@@ -58,29 +58,29 @@ type Chain struct {
 	// Authenticators are the modules whose hook authenticate a step calls, by the index of the step.
 	Authenticators map[int][]*script.Step
 
-	entries  []*resource.Service // the other services in the models of llm
-	scripted bool                // whether any step runs a module
+	modelServices []*resource.Service // the other services in the models of llm
+	runsModules   bool                // whether any step runs a module
 }
 
 // newChain returns the chain of a route, or nil if it has no steps. compiled supplies its condition, share and service.
 func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bundles script.Bundles) (*Chain, error) {
-	users := []resource.PolicyHolder{objs.namespace, route}
+	holders := []resource.PolicyHolder{objs.namespace, route}
 	if compiled.Share != nil {
-		users = append(users, compiled.Share)
+		holders = append(holders, compiled.Share)
 	}
 	if compiled.Service != nil {
-		users = append(users, compiled.Service.Resource)
+		holders = append(holders, compiled.Service.Resource)
 	}
 
 	var steps []resource.Step
 	var ids []string
 	var owners []resource.Key
 	var ends [4]int // where the steps of each user end: namespace, route, and so on
-	for i, user := range users {
-		own := user.Steps()
+	for i, holder := range holders {
+		own := holder.Steps()
 		steps = append(steps, own...)
-		ids = append(ids, stepIDs(user, own)...)
-		owners = append(owners, slices.Repeat([]resource.Key{user.Key()}, len(own))...)
+		ids = append(ids, stepIDs(holder, own)...)
+		owners = append(owners, slices.Repeat([]resource.Key{holder.Key()}, len(own))...)
 		ends[i] = len(steps)
 	}
 	if len(steps) == 0 {
@@ -88,17 +88,17 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 	}
 
 	// Of the other services that llm may use, only the steps that need token usage apply.
-	var entries []*resource.Service
+	var modelServices []*resource.Service
 	if slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Policy == "llm" }) {
-		entries = objs.entryServices(route, users)
+		modelServices = objs.modelServices(route, holders)
 	}
-	for _, entry := range entries {
-		own := entry.Steps()
-		for i, id := range stepIDs(entry, own) {
+	for _, service := range modelServices {
+		own := service.Steps()
+		for i, id := range stepIDs(service, own) {
 			if policyinfo.TraitsOf(own[i].Policy, own[i].Options).NeedsUsage {
 				steps = append(steps, own[i])
 				ids = append(ids, id)
-				owners = append(owners, entry.Key())
+				owners = append(owners, service.Key())
 			}
 		}
 	}
@@ -118,21 +118,21 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 
 	open := len(route.Modules) > 0 || slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Module != "" })
 	chain := &Chain{
-		Key:       sha256.Sum256(strconv.AppendBool(append(keyData, byte(ends[0])), open)),
-		Common:    ends[1],
-		Open:      open,
-		Captures:  captures,
-		Steps:     steps,
-		Inherited: ends[0],
-		IDs:       ids,
-		Users:     owners,
-		entries:   entries,
-		Scripts:   make([]*script.Step, len(steps)),
+		Key:           sha256.Sum256(strconv.AppendBool(append(keyData, byte(ends[0])), open)),
+		Common:        ends[1],
+		Open:          open,
+		Captures:      captures,
+		Steps:         steps,
+		Inherited:     ends[0],
+		IDs:           ids,
+		Users:         owners,
+		modelServices: modelServices,
+		Scripts:       make([]*script.Step, len(steps)),
 	}
 
 	for i, step := range steps {
 		for _, m := range step.Modules() {
-			chain.scripted = true
+			chain.runsModules = true
 			modules, err := objs.modulesWithImports(route, bundleOf(owners[i], route, m.Name))
 			if err != nil {
 				return nil, err
@@ -201,7 +201,7 @@ func stepIDs(holder resource.PolicyHolder, steps []resource.Step) []string {
 
 // ScriptSteps returns the modules that the chain runs. c may be nil.
 func (c *Chain) ScriptSteps() (all []*script.Step) {
-	if c == nil || !c.scripted {
+	if c == nil || !c.runsModules {
 		return nil
 	}
 	for i, s := range c.Scripts {

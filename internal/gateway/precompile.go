@@ -58,7 +58,7 @@ func (g *Gateway) precompile(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-g.swapped:
+		case <-g.precompileWakeup:
 		case <-retry.C:
 			retryFailed = true
 		}
@@ -72,15 +72,15 @@ func (g *Gateway) precompile(ctx context.Context) {
 			due := !tried || (retryFailed && err != nil)
 			if ctx.Err() == nil && due {
 				b.Precompile(ctx)
-				g.reportLoad(ctx, b)
+				g.reportLoadFailure(ctx, b)
 			}
 		}
-		g.precompiled.reach(0, nil)
+		g.precompiled.advanceTo(0, nil)
 	}
 }
 
-// reportLoad adds an event if a bundle has failed to load. The self-check reports it for as long as that lasts.
-func (g *Gateway) reportLoad(ctx context.Context, b *script.Bundle) {
+// reportLoadFailure adds an event if a bundle has failed to load. The self-check reports it for as long as that lasts.
+func (g *Gateway) reportLoadFailure(ctx context.Context, b *script.Bundle) {
 	_, err := b.Loaded()
 	if scriptErr, ok := errors.AsType[*js.Error](err); ok && ctx.Err() == nil {
 		subject := event.Subject{Namespace: b.Modules[0].Namespace, Task: "module", Name: b.Modules[0].Name}
@@ -91,7 +91,7 @@ func (g *Gateway) reportLoad(ctx context.Context, b *script.Bundle) {
 // wakePrecompile reports a new table or new options to [Gateway.precompile].
 func (g *Gateway) wakePrecompile() {
 	select {
-	case g.swapped <- struct{}{}:
+	case g.precompileWakeup <- struct{}{}:
 	default:
 	}
 }
@@ -109,10 +109,10 @@ func (g *Gateway) hasPendingModules() bool {
 // Compiling reports whether a starting node still compiles its modules. Call it only when the table has the cluster's
 // resources: once false, it stays false, because a later change must not take all nodes out of service together.
 func (g *Gateway) Compiling() bool {
-	if !g.started.Load() && g.Table() != nil && !g.hasPendingModules() {
-		g.started.Store(true)
+	if !g.startupCompiled.Load() && g.Table() != nil && !g.hasPendingModules() {
+		g.startupCompiled.Store(true)
 	}
-	return !g.started.Load()
+	return !g.startupCompiled.Load()
 }
 
 // AwaitModules waits until each module of the table has loaded or failed to load.

@@ -25,9 +25,9 @@ type progress struct {
 
 func (p *progress) init() { p.changed = make(chan struct{}) }
 
-// reach records that everything up to index is live, except for what problem describes. The index decreases if a
+// advanceTo records that everything up to index is live, except for what problem describes. The index decreases if a
 // diverged state has been replaced.
-func (p *progress) reach(index uint64, problem error) {
+func (p *progress) advanceTo(index uint64, problem error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.index = index
@@ -76,7 +76,7 @@ func (p *progress) wait(ctx context.Context, index uint64) error {
 // A closing node still completes the writes in flight, but no longer compiles them. Live then returns nil at once,
 // because that node accepts no more requests that it could route by the older table.
 func (g *Gateway) Live(ctx context.Context, index uint64) error {
-	err := g.live.wait(ctx, index)
+	err := g.liveProgress.wait(ctx, index)
 	if errors.Is(err, errClosing) {
 		return nil
 	}
@@ -85,9 +85,9 @@ func (g *Gateway) Live(ctx context.Context, index uint64) error {
 
 // Progress returns the revision of the store that was compiled last, and the error from compiling it.
 func (g *Gateway) Progress() (index uint64, problem error) {
-	g.live.mu.Lock()
-	defer g.live.mu.Unlock()
-	return g.live.index, g.live.problem
+	g.liveProgress.mu.Lock()
+	defer g.liveProgress.mu.Unlock()
+	return g.liveProgress.index, g.liveProgress.problem
 }
 
 // CurrentTable returns the table once it has every routing change in db, or nil if none is loaded.
@@ -114,7 +114,7 @@ func (g *Gateway) CurrentTable(ctx context.Context, db *state.DB) (*Table, error
 	}
 
 	// A table that failed to compile must not block the change that repairs it.
-	err = g.live.wait(ctx, index)
+	err = g.liveProgress.wait(ctx, index)
 	canceled := err != nil && ctx.Err() != nil
 	if canceled || errors.Is(err, errClosing) {
 		return nil, err

@@ -38,9 +38,9 @@ func scheduledOf(objs *namespaceObjects, prev *Namespace, bundles script.Bundles
 // Scheduled returns the modules with a schedule, by namespace and name, and a channel that is closed when they may
 // change.
 func (g *Gateway) Scheduled() ([]*resource.Module, <-chan struct{}) {
-	g.live.mu.Lock()
-	changed := g.live.changed
-	g.live.mu.Unlock()
+	g.liveProgress.mu.Lock()
+	changed := g.liveProgress.changed
+	g.liveProgress.mu.Unlock()
 
 	var all []*resource.Module
 	for _, n := range g.namespaces() {

@@ -51,16 +51,16 @@ func (m *Match) Draw(r *http.Request, live *Match) {
 	}
 
 	switch {
-	case live != nil && live.turn != 0:
-		m.turn = live.turn
+	case live != nil && live.splitTurn != 0:
+		m.splitTurn = live.splitTurn
 	case router.IsPreflight(r): // a preflight takes no turn away from real requests
-		m.turn = m.Route.stats.turns.Load() + 1
+		m.splitTurn = m.Route.stats.turns.Load() + 1
 	default:
-		m.turn = m.Route.stats.turns.Add(1)
+		m.splitTurn = m.Route.stats.turns.Add(1)
 	}
 
 	// Each share with a weight replaces the previous one, until the point lies within its interval.
-	rest := percentile(m.turn)
+	rest := percentile(m.splitTurn)
 	for _, share := range m.tableRoute().shares {
 		if share.Share.Weight > 0 && rest >= 0 {
 			m.Route = share

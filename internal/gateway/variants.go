@@ -140,7 +140,7 @@ func (m Match) Via(ctx context.Context, service string) (Match, error) {
 // modules. The original route does not list them.
 func (m Match) UseServiceModules(ctx context.Context) {
 	if view := overlay.ViewOf(ctx); view != nil {
-		for _, module := range slices.Concat(m.Route.bundles()...) {
+		for _, module := range slices.Concat(m.Route.moduleLists()...) {
 			view.Use(module.Key())
 		}
 	}
