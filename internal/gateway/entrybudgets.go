@@ -7,8 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// modelServices returns the services, other than the route's own, that the steps of users name in an entry of the
-// option models, as llm does.
+// modelServices returns the services, other than the route's own, that the steps of holders name in their option
+// models, as llm does.
 func (objs *namespaceObjects) modelServices(
 	route *resource.Route, holders []resource.PolicyHolder,
 ) (all []*resource.Service) {

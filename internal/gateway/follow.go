@@ -81,7 +81,7 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 		err = f.db.ViewChanges(f.sub, func(r *state.Reader, more []state.Change, missed bool) error {
 			index = r.Index()
 			f.builder.notifyStorageCache(r)
-			if resync || missed {
+			if resync || missed { // changes were lost, so read everything again
 				return f.builder.readAll(r)
 			}
 			return f.builder.readChanges(r, append(changes, more...))

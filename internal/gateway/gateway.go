@@ -4,12 +4,14 @@
 // The table is immutable and swapped whole. A request keeps the one that it started with, and a change that fails to
 // compile leaves the previous one in place.
 //
-//   - Building the table (table.go): follow.go follows the store, compile.go, policies.go and split.go compile
-//     namespaces, chains and splits, swap.go puts a table in use, and progress.go lets callers wait for that.
-//     precompile.go compiles modules in the background.
-//   - Serving: match.go finds the route, and pipeline.go runs its last module and proxies, with identity.go,
-//     observer.go and origin.go. variants.go and detour.go reach other services than the route's.
-//   - Candidates: candidate.go, candidatebuild.go, rehearser.go and generations.go.
+//   - Building the table (table.go): follow.go follows the store, compile.go compiles namespaces and routes, chain.go
+//     their `use` lists, and split.go traffic splits. swap.go puts a table in use, and progress.go lets callers wait
+//     until a change is live. precompile.go compiles modules in the background.
+//   - Serving: match.go finds the namespace and the route. pipeline.go enforces denyByDefault, runs the last module and
+//     proxies. identity.go drops forged identity headers, observer.go lets mirrors see the request, and origin.go sends
+//     the fetches of a Worker to the service. variants.go and detour.go reach other services than the route's.
+//   - Canaries and rehearsals: candidate.go, candidatebuild.go and rehearser.go. storagecache.go tells dgate/storage of
+//     promotions and undos. Their requests are handled in handlers/internal/rollout.
 //   - Reports: stats.go, servicehealth.go and inuse.go. scheduled.go runs the modules that have a schedule.
 package gateway
 
@@ -47,8 +49,8 @@ type Options struct {
 	AllowedDomains []resource.HostPattern
 	// NoDefault prevents requests for hosts that match no domain from going to the default namespace.
 	NoDefault bool
-	// Proxies, Scripted, Discover and Resolvers are as in [upstream.Options]. Without Scripted, scripts cannot call
-	// services.
+	// Proxies, Scripted, Discover and Resolvers are as in [upstream.Options]. Scripted forwards the requests that
+	// scripts make; without it, they cannot call services.
 	Proxies   upstream.Proxies
 	Scripted  upstream.Forwarder
 	Discover  bool
@@ -96,17 +98,17 @@ type Gateway struct {
 	hosts        Hosts // or nil
 	options      atomic.Pointer[Options]
 	table        atomic.Pointer[Table]
-	liveProgress progress
+	liveProgress progress // how far the table has followed the store
 	pools        upstream.Pools
 
-	precompileWakeup chan struct{} // signals a new table or new options
+	precompileWakeup chan struct{} // signals a new table or new options to precompile
 	precompiled      progress      // changes after each pass over the modules
-	startupCompiled  atomic.Bool   // see Compiling
+	startupCompiled  atomic.Bool   // the modules have been compiled once since the start
 
 	rehearsing sync.Mutex
 	rehearsers map[string]*Rehearser // by the ID of their candidate
 
-	building    sync.Mutex // see [variants]
+	building    sync.Mutex // held while a table or a variant of a route is compiled; see [variants]
 	swapping    sync.Mutex // held while the table or the options change
 	unmatched   RouteStats
 	noNamespace RouteStats // the unmatched requests without a namespace
@@ -143,7 +145,7 @@ func (g *Gateway) Configure(options Options) {
 	if len(options.AllowedDomains) > 0 {
 		var patterns []hosts.Ranked
 		for i, p := range options.AllowedDomains {
-			patterns = append(patterns, hosts.Ranked{HostPattern: p, Rank: i})
+			patterns = append(patterns, hosts.Ranked{HostPattern: p, Rank: i}) // a lower rank wins
 		}
 		options.allowed = hosts.NewIndex(patterns)
 	}

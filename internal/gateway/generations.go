@@ -18,8 +18,8 @@ func (b *builder) notifyStorageCache(r *state.Reader) {
 	}
 
 	index := r.Index()
-	// The history is read from the newest transaction back to the last one seen.
-	for tx, err := range r.History(0) {
+	// The history is read back to the last transaction seen.
+	for tx, err := range r.History(0) { // 0: from the newest
 		switch {
 		case err != nil: // it must not block changes
 			b.gateway.options.Load().Logger.Error("dgate/storage may keep outdated values", zap.Error(err))
@@ -41,7 +41,8 @@ func changedBy(t *state.Transaction) map[resource.Key]bool {
 	return keys
 }
 
-// announceCanaries tells the cache of dgate/storage which canaries are running. Each has its own generation of values.
+// announceCanaries tells the cache of dgate/storage which canaries are running, because it keeps the values of each
+// apart.
 func (b *builder) announceCanaries(running map[string]*Candidate) {
 	if b.gateway.Cache == nil {
 		return

@@ -13,6 +13,7 @@ func (b *builder) readInstances(r *state.Reader, key resource.Key) error {
 	rec, _, readErr := r.Get(key)
 	addresses, err := rec.Addresses()
 	if err = cmp.Or(readErr, err); err == nil {
+		// false: the lists of other services stay.
 		b.gateway.pools.StageInstances(upstream.InstanceLists{{key.Namespace, key.Name}: addresses}, false)
 	}
 	return err
@@ -28,6 +29,6 @@ func (b *builder) readAllInstances(r *state.Reader) error {
 		}
 		lists[[2]string{rec.Key.Namespace, rec.Key.Name}] = addresses
 	}
-	b.gateway.pools.StageInstances(lists, true)
+	b.gateway.pools.StageInstances(lists, true) // true: these replace all lists
 	return nil
 }

@@ -18,6 +18,7 @@ func (g *Gateway) InUse(ctx context.Context) map[resource.Key]bool {
 			used[resource.Key{Kind: "service", Namespace: series.Namespace, Name: series.Name}] = true
 		} else if n != nil {
 			allHooksRan := func(string) bool { return true }
+			// All hooks count as run, and the request as proxied (true).
 			for _, key := range (Match{Route: n.Routes[series.Name]}).Resources(allHooksRan, true) {
 				used[key] = true
 			}
@@ -27,7 +28,7 @@ func (g *Gateway) InUse(ctx context.Context) map[resource.Key]bool {
 	for _, n := range table.Namespaces {
 		for _, s := range n.scheduled {
 			for i, m := range s.modules {
-				if i == 0 || s.code.Imports(ctx, m.Name) {
+				if i == 0 || s.code.Imports(ctx, m.Name) { // the first is the scheduled module itself
 					used[m.Key()] = true
 				}
 			}

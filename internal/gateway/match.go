@@ -22,7 +22,7 @@ type Match struct {
 	Routing router.Match
 
 	namespace *Namespace // nil if the request has none
-	splitTurn uint64     // see [Match.Draw]
+	splitTurn uint64     // selects the share of a traffic split; see [Match.Draw]
 	port      int        // see [PortOf]
 }
 
@@ -41,7 +41,8 @@ func PortOf(ns string, r *http.Request) int {
 // MatchIn finds the route of a request in the namespace ns of t, or in that of its host if ns is empty. The error is a
 // *StatusError: 400 for a malformed host, 404 without a namespace, 403 if the host is not allowed, 421 for a TLS
 // request whose certificate existed only for a domain that is gone, or that of the router. With an error, the match
-// still has its namespace, if any. The match of a split has its first share until [Match.Draw] is called.
+// still has its namespace, if any. For a route that splits its traffic into shares, the match has the first until
+// [Match.Draw] is called.
 func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
 	return g.MatchWith(t, ns, r, g.options.Load())
 }
@@ -95,7 +96,8 @@ func (o *Options) Holds(route *router.Route, r *http.Request, reading router.Rea
 	return o.Policies.Holds(RouteOf(route).When, r, reading)
 }
 
-// HasSteps reports whether the request must pass steps, of its route or of another reading, before it is served.
+// HasSteps reports whether the request must pass steps before it is served: those of its route, or those of another
+// route that an upstream may take its path for.
 func (m Match) HasSteps() bool { return m.Route.Chain != nil || m.Routing.Ambiguity != nil }
 
 // Names returns the names of the resources behind the match.

@@ -11,11 +11,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// moduleEffects examines the entry module of the route and those of its steps, which may compile them.
+// moduleEffects returns, by module name, what the entry module of the route and those of its steps can do to a request.
+// It may have to compile them.
 func (rt *Route) moduleEffects() map[string]router.Effects {
 	all := map[string]router.Effects{}
 	for _, step := range rt.Scripts() {
 		effects := rt.effectsBeforeProxy(step.Bundle)
+		// On a route without a service, the only question about the final module is whether it can send requests.
 		if rt.Service == nil && rt.endsWith(step) {
 			effects = router.Effects{
 				OnlyResponds: hasOnlyHooks(step.Bundle, "requestHandler") &&

@@ -11,8 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// origin sends the requests of a Worker to its route's service, as the route would send the client's. It has copies of
-// what it needs from the client's request, which background work outlives.
+// origin sends the requests of a Worker (a module in the style of Cloudflare Workers) to its route's service, as the
+// route would send the client's. It has copies of what it needs from the client's request, which background work
+// outlives.
 type origin struct {
 	pools      *upstream.Pools
 	request    upstream.Request
@@ -53,6 +54,7 @@ func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
 	overlay.ViewOf(r.Context()).Use(req.Service.Keys()...)
 	switch rest, below := strings.CutPrefix(r.URL.EscapedPath(), o.prefix); {
 	case r.URL.Path == o.path: // the same path, so the route's rewriting applies
+		// A path below the stripped prefix loses that prefix too. Any other path is sent as it is.
 	case below && o.prefix != "":
 		req.Path = urlpath.Clean("/" + rest)
 		req.Slash = false

@@ -55,6 +55,7 @@ func (g *Gateway) Serve(
 		return err
 	}
 
+	// PastLast means that the route's last module has run already, and has chosen the service that this call is for.
 	dest := destination{gateway: g, match: m, trace: trace, fw: fw, steps: steps, traced: telemetry.Traced(r.Context())}
 	if dest.traced && !decided.PastLast {
 		ctx, span := telemetry.StartSpan(
@@ -66,11 +67,11 @@ func (g *Gateway) Serve(
 
 	// A chain has dropped these headers already, and its steps may have set them since.
 	if route.Chain == nil && !decided.PastLast {
-		m.DropReservedHeaders(r.Header, nil)
+		m.DropReservedHeaders(r.Header, nil) // nil: without steps, no header carries credentials
 	}
 
 	if route.Last == nil || decided.PastLast {
-		return dest.Forward(w, r, nil)
+		return dest.Forward(w, r, nil) // nil: no hooks on the response
 	}
 
 	if route.Chain == nil { // a chain has dropped them already
@@ -102,6 +103,7 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 		req.ClientHost = decided.ClientHost
 	}
 
+	// The proxy adds the stripped prefix to redirects, and needs to know which of them lead to other routes.
 	if req.ForwardPrefix && !m.Route.Resource.OwnRedirects {
 		routes := m.namespace.Router
 		own := m.Route.Route
@@ -121,7 +123,8 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 	return req
 }
 
-// Forward implements [script.Destination].
+// Forward implements [script.Destination]. It proxies the request to the route's service, or to the URL that a hook has
+// chosen. hooks is nil if no module handles the response.
 func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *script.Runner) error {
 	if err := d.trace.Script.Veto(r); err != nil {
 		return err

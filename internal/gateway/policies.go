@@ -29,8 +29,8 @@ type Policies interface {
 	Keep([]*Chain)
 }
 
-// Chain lists the steps of a route: those of its namespace, its own, those of its share and its service, and the token
-// limits of the other services in the models of llm.
+// Chain lists the steps of a route: those of its namespace, its own, those of its share (if it splits its traffic) and
+// its service, and the token limits of the other services in the models of llm.
 type Chain struct {
 	// Key is equal for chains that have the same steps.
 	Key [sha256.Size]byte
@@ -75,7 +75,7 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 	var steps []resource.Step
 	var ids []string
 	var owners []resource.Key
-	var ends [4]int // where the steps of each user end: namespace, route, and so on
+	var ends [4]int // where the steps of each holder end: namespace, route, and so on
 	for i, holder := range holders {
 		own := holder.Steps()
 		steps = append(steps, own...)
@@ -227,6 +227,7 @@ func (t *Table) Chains() (all []*Chain) {
 			all = append(all, n.cors)
 		}
 		all = append(all, n.chains...)
+		// A variant is a route compiled for another service, which a hook has chosen.
 		for _, variant := range n.compiledVariants() {
 			all = variant.appendChains(all)
 		}

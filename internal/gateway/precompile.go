@@ -35,7 +35,8 @@ func bundlesOf(namespaces iter.Seq[*Namespace]) map[*script.Bundle]bool {
 	return used
 }
 
-// bundlesInUse returns the bundles that must stay open for a table: also those of rehearsals and of variants.
+// bundlesInUse returns the bundles that must stay open for a table. That includes those of rehearsals, and those of
+// variants: routes compiled for a service that a hook has chosen.
 func bundlesInUse(t *Table) map[*script.Bundle]bool {
 	used := bundlesOf(t.allNamespaces())
 	for n := range t.allNamespaces() {
@@ -75,7 +76,7 @@ func (g *Gateway) precompile(ctx context.Context) {
 				g.reportLoadFailure(ctx, b)
 			}
 		}
-		g.precompiled.advanceTo(0, nil)
+		g.precompiled.advanceTo(0, nil) // only wakes AwaitModules; there is no index
 	}
 }
 
