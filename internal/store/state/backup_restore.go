@@ -31,19 +31,19 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 	}
 
 	r := &replacement{
-		window:  db.window,
-		bounds:  db.historyLimits,
-		entry:   e,
-		cmd:     &env.command,
-		restore: env.command.decodedRestore(),
-		meta:    db.currentMeta(),
-		oldDB:   db.handle.bolt,
+		dedupeWindow:  db.window,
+		historyLimits: db.historyLimits,
+		entry:         e,
+		cmd:           &env.command,
+		restore:       env.command.decodedRestore(),
+		meta:          db.currentMeta(),
+		oldDB:         db.handle.bolt,
 	}
-	err = r.begin(db.newPath())
+	err = r.createEmpty(db.newPath())
 	if err == nil {
 		err = r.build()
 	}
-	var unknown *unknownError
+	var newerFormat *newerFormatError
 	// On success, the new database replaces state.db. In all other cases it is dropped.
 	switch {
 	case err == nil && r.outcome.Err == nil && !r.isDuplicate:
@@ -51,15 +51,15 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 			err = os.Rename(db.newPath(), db.path())
 		}
 		if err == nil {
-			db.swap(r.newDB, r.meta)
+			db.swapDatabase(r.newDB, r.meta)
 			*outcome = r.outcome
 			return nil // the rename need not be synced, because the entry can be replayed from the log
 		}
-	case errors.As(err, &unknown):
+	case errors.As(err, &newerFormat):
 		err = &HaltError{Index: e.Index, Reason: err.Error()}
 	}
 
-	if dropErr := r.drop(db.newPath()); err == nil {
+	if dropErr := r.discard(db.newPath()); err == nil {
 		err = dropErr
 	}
 	if halted := (*HaltError)(nil); errors.As(err, &halted) {
@@ -81,21 +81,21 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 // replacement builds the database that replaces state.db when a backup is restored. It combines the backup with the
 // cluster-specific data of the old database, such as members and locks.
 type replacement struct {
-	window      int // number of command IDs kept for deduplication
-	bounds      historyLimits
-	entry       Entry
-	cmd         *Command
-	restore     *Restore
-	meta        meta // starts as the old state's metadata, and is updated for the new state
-	oldDB       *bolt.DB
-	newDB       *bolt.DB
-	outcome     Outcome
-	isDuplicate bool // the restore command is a duplicate of one already applied
-	changed     uint64
+	dedupeWindow  int // number of command IDs kept for deduplication
+	historyLimits historyLimits
+	entry         Entry
+	cmd           *Command
+	restore       *Restore
+	meta          meta // starts as the old state's metadata, and is updated for the new state
+	oldDB         *bolt.DB
+	newDB         *bolt.DB
+	outcome       Outcome
+	isDuplicate   bool // the restore command is a duplicate of one already applied
+	changedCount  uint64
 }
 
-// begin creates an empty database.
-func (r *replacement) begin(path string) (err error) {
+// createEmpty creates an empty database.
+func (r *replacement) createEmpty(path string) (err error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -105,8 +105,8 @@ func (r *replacement) begin(path string) (err error) {
 	return r.newDB.Update(func(tx *bolt.Tx) error { return createBuckets(tx, &meta{format: fileFormat}) })
 }
 
-// drop closes and deletes the unfinished database.
-func (r *replacement) drop(path string) error {
+// discard closes and deletes the unfinished database.
+func (r *replacement) discard(path string) error {
 	if r.newDB == nil {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (r *replacement) build() error {
 			return nil
 		}
 
-		backup, rejection, err := r.check(tx)
+		backup, rejection, err := r.verifyBackup(tx)
 		if err != nil {
 			return err
 		}
@@ -162,9 +162,9 @@ type contentError struct{ err error }
 func (e *contentError) Error() string { return e.err.Error() }
 func (e *contentError) Unwrap() error { return e.err }
 
-// check verifies the whole backup. If the command must be rejected, rejection gives the reason. err reports a database
-// failure or a backup in a newer format.
-func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
+// verifyBackup verifies the whole backup. If the command must be rejected, rejection gives the reason. err reports a
+// database failure or a backup in a newer format.
+func (r *replacement) verifyBackup(tx *bolt.Tx) (backup meta, rejection, err error) {
 	in := newPartReader(tx, r.restore.ID)
 	var highestVersion uint64
 	backup, err = readBackup(in, func(_ resource.Key, value []byte) error {
@@ -180,7 +180,7 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 		return nil
 	})
 
-	var unknown *unknownError
+	var newerFormat *newerFormatError
 	switch {
 	case in.err != nil:
 		return backup, nil, in.err
@@ -191,7 +191,7 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 			Code:    resource.Conflict,
 			Message: "parts of the backup are missing: another one was restored at the same time",
 		}, nil
-	case errors.As(err, &unknown):
+	case errors.As(err, &newerFormat):
 		return backup, nil, err
 	case err != nil:
 		return backup, &resource.Error{
@@ -210,7 +210,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	defer l.rollback()
 
 	_, err := readBackup(newPartReader(tx, r.restore.ID), func(key resource.Key, value []byte) error {
-		return r.put(l, tx, key, value)
+		return r.putResource(l, tx, key, value)
 	}, func(s section, key, value []byte) error {
 		if s == sectionUsage { // it is not part of the state
 			return nil
@@ -240,7 +240,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 		return err
 	}
 
-	b := &batch{tx: l.tx, meta: r.meta, dedupeWindow: r.window, historyLimits: r.bounds, rewind: new(rewindLog)}
+	b := &batch{tx: l.tx, meta: r.meta, dedupeWindow: r.dedupeWindow, historyLimits: r.historyLimits, rewind: new(rewindLog)}
 	if r.cmd.Origin != nil {
 		if err := b.addTransaction(
 			&Transaction{Index: b.meta.version(r.entry.Index), Time: r.cmd.Time, Origin: *r.cmd.Origin}, nil,
@@ -259,9 +259,9 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	return l.commit()
 }
 
-// put writes a resource from the backup. The resource gets a new version unless the old state, tx, holds an identical
-// value.
-func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte) error {
+// putResource writes a resource from the backup. The resource gets a new version unless the old state, tx, holds an
+// identical value.
+func (r *replacement) putResource(l *loader, tx *bolt.Tx, key resource.Key, value []byte) error {
 	var same bool
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind)); kind != nil {
 		current := kind.Get(itemKey(key))
@@ -278,7 +278,7 @@ func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte
 		}
 		s.version = r.meta.version(r.entry.Index)
 		value = s.encode()
-		r.changed++
+		r.changedCount++
 	}
 
 	return l.add(sectionResource, joinKey(key.Kind, key.Namespace, key.Name), value)
@@ -333,7 +333,7 @@ func (r *replacement) updateMeta(backup meta) {
 	m.term = r.entry.Term
 	m.latest = r.cmd.ID
 	m.latestIndex = r.entry.Index
-	m.changes += r.changed
+	m.changes += r.changedCount
 
 	m.originalID = backup.sealID()
 	if m.originalID == m.clusterID {

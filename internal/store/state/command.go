@@ -141,10 +141,10 @@ const (
 	MaxCommandSize = 24 << 20
 	// MaxOps bounds the operations of one command.
 	MaxOps = 10_000
-	// maxListed limits a command's operations on [Listed] records, which track the resources that resource files
+	// maxAuxiliaryOps limits a command's operations on [Listed] records, which track the resources that resource files
 	// declare. They do not count toward MaxOps, because loading the files takes one for each declared or removed
 	// resource, in addition to the actual changes. The same holds for [PendingSchema] records.
-	maxListed = 3 * MaxOps
+	maxAuxiliaryOps = 3 * MaxOps
 	// maxKeyPart is the maximum length of the kind, the namespace and the name in a key.
 	maxKeyPart = 1 << 10
 	// maxToken is the maximum length of [resource.Claim.Token]. The token becomes part of a key, and bbolt limits key
@@ -152,7 +152,7 @@ const (
 	maxToken = 16 << 10
 )
 
-// isAuxiliary reports whether operations on a kind count toward maxListed instead of [MaxOps].
+// isAuxiliary reports whether operations on a kind count toward maxAuxiliaryOps instead of [MaxOps].
 func isAuxiliary(kind string) bool { return kind == Listed || kind == PendingSchema }
 
 // changeType is the type of a change. Its values are part of the wire format.
@@ -208,14 +208,14 @@ type change struct {
 
 // toChanges converts the command's operations to their wire form.
 func (c *Command) toChanges() ([]change, error) {
-	listed := 0
+	auxiliaryOps := 0
 	for _, op := range c.Ops {
 		if isAuxiliary(op.Key.Kind) {
-			listed++
+			auxiliaryOps++
 		}
 	}
 
-	if len(c.Ops)-listed > MaxOps || listed > maxListed {
+	if len(c.Ops)-auxiliaryOps > MaxOps || auxiliaryOps > maxAuxiliaryOps {
 		return nil, resource.Errorf(resource.TooLarge, "a command must not have more than %d operations", MaxOps)
 	}
 

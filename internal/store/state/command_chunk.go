@@ -86,7 +86,7 @@ func decodeLarge(msg []byte) (*largeCommand, error) {
 			}
 			l.sums = append(l.sums, [sha256.Size]byte(b))
 		default:
-			return unknownField("a large command", f)
+			return unknownFieldError("a large command", f)
 		}
 		return err
 	})
@@ -102,7 +102,7 @@ type chunkHeader struct {
 
 const chunkHeaderSize = 12
 
-func (h chunkHeader) append(data []byte) []byte {
+func (h chunkHeader) prependTo(data []byte) []byte {
 	b := binary.BigEndian.AppendUint32(make([]byte, 0, chunkHeaderSize+len(data)), h.refCount)
 	b = binary.BigEndian.AppendUint64(b, h.index)
 	return append(b, data...)
@@ -141,7 +141,7 @@ func (b *batch) putChunk(index uint64, data []byte) error {
 	if err := order.Put(indexKey(index), sum[:]); err != nil {
 		return err
 	}
-	if err := chunks.Put(sum[:], header.append(data)); err != nil {
+	if err := chunks.Put(sum[:], header.prependTo(data)); err != nil {
 		return err
 	}
 	return b.dropAbandonedChunks(index)
@@ -160,8 +160,8 @@ func (b *batch) dropAbandonedChunks(index uint64) error {
 			return fmt.Errorf("order of chunks: %w", errMalformed)
 		}
 
-		old := binary.BigEndian.Uint64(key)
-		if b.meta.chunkBytes <= chunkBudget && old+chunkAge > index {
+		chunkIndex := binary.BigEndian.Uint64(key)
+		if b.meta.chunkBytes <= chunkBudget && chunkIndex+chunkAge > index {
 			return nil
 		}
 		if err := b.dropChunk(key, sum); err != nil {
@@ -216,7 +216,7 @@ func (b *batch) assembleChunks(l *largeCommand) (command []byte, rejection, err 
 		command = append(command, data...)
 		if header.refCount > 1 {
 			header.refCount--
-			err = chunks.Put(sum[:], header.append(data))
+			err = chunks.Put(sum[:], header.prependTo(data))
 		} else {
 			err = b.dropChunk(indexKey(header.index), sum[:])
 		}

@@ -150,7 +150,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 		return nil, errors.New("the entry is empty")
 	}
 	if entry[0] != formatPlain {
-		return nil, unknownf("the entry has the unknown format %d", entry[0])
+		return nil, newerFormatErrorf("the entry has the unknown format %d", entry[0])
 	}
 
 	body, err := cutChecksum(entry)
@@ -160,7 +160,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 
 	env := &envelope{}
 	cmd := &env.command
-	listed := 0 // how many changes count toward maxListed
+	auxiliaryOps := 0 // how many changes count toward maxAuxiliaryOps
 
 	// Check the feature level first, because a newer level may change the meaning of other fields.
 	if err := checkLevel(body[1:]); err != nil {
@@ -204,7 +204,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 			cmd.Proposer = string(p)
 			return err
 		case envChange:
-			if len(cmd.changes)-listed > MaxOps || listed > maxListed {
+			if len(cmd.changes)-auxiliaryOps > MaxOps || auxiliaryOps > maxAuxiliaryOps {
 				return fmt.Errorf("more than %d operations", MaxOps)
 			}
 			msg, err := f.bytes()
@@ -214,7 +214,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 			ch, err := decodeChange(msg)
 			cmd.changes = append(cmd.changes, ch)
 			if isAuxiliary(ch.key.Kind) {
-				listed++
+				auxiliaryOps++
 			}
 			return err
 		case envChunk:
@@ -228,7 +228,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 			env.large, err = decodeLarge(msg)
 			return err
 		default:
-			return unknownField("the command", f)
+			return unknownFieldError("the command", f)
 		}
 		return nil
 	})
@@ -239,7 +239,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 func checkLevel(body []byte) error {
 	return eachField(body, func(f field) error {
 		if f.number == envMinVersion && f.value > FeatureLevel {
-			return unknownf("the command needs feature level %d, this program has %d", f.value, FeatureLevel)
+			return newerFormatErrorf("the command needs feature level %d, this program has %d", f.value, FeatureLevel)
 		}
 		return nil
 	})
@@ -296,7 +296,7 @@ func decodeChange(msg []byte) (change, error) {
 			v, err = f.varint()
 			c.cond.Mode = Mode(v)
 			if v > uint64(AtVersion) {
-				return unknownf("the command has the unknown condition %d", v)
+				return newerFormatErrorf("the command has the unknown condition %d", v)
 			}
 		case changeVersion:
 			c.cond.Version, err = f.varint()
@@ -322,12 +322,12 @@ func decodeChange(msg []byte) (change, error) {
 			v, err = f.varint()
 			c.pending.Violated = v != 0
 		default:
-			return unknownField("an operation", f)
+			return unknownFieldError("an operation", f)
 		}
 		return err
 	})
 	if err == nil && (c.typ == 0 || c.typ > lastKnownChange) {
-		err = unknownf("the command has the unknown operation %d", c.typ)
+		err = newerFormatErrorf("the command has the unknown operation %d", c.typ)
 	}
 	return c, err
 }
@@ -348,7 +348,7 @@ func (c *change) decodeIncrement(f field) error {
 		case 2:
 			amount, err = f.varint()
 		default:
-			return unknownField("an increment", f)
+			return unknownFieldError("an increment", f)
 		}
 		return err
 	})
@@ -417,7 +417,7 @@ func decodeClaim(f field, claims *[]resource.Claim) error {
 func decodeStrings[T any](list []T, item *T, msg []byte, name string, dst ...*string) ([]T, error) {
 	err := eachField(msg, func(f field) (err error) {
 		if int(f.number) > len(dst) {
-			return unknownField(name, f)
+			return unknownFieldError(name, f)
 		}
 		*dst[f.number-1], err = f.string()
 		return err

@@ -21,12 +21,15 @@ const checksumField protowire.Number = 15
 
 var errMalformed = errors.New("malformed message")
 
-// unknownError reports a format, field or operation that this release does not know, presumably from a newer release.
-type unknownError struct{ what string }
+// newerFormatError reports a format, field or operation that this release does not know, presumably from a newer
+// release.
+type newerFormatError struct{ what string }
 
-func (e *unknownError) Error() string { return e.what }
+func (e *newerFormatError) Error() string { return e.what }
 
-func unknownf(format string, args ...any) error { return &unknownError{fmt.Sprintf(format, args...)} }
+func newerFormatErrorf(format string, args ...any) error {
+	return &newerFormatError{fmt.Sprintf(format, args...)}
+}
 
 // field is one decoded protobuf field. Varint and fixed-size values are in value, and length-delimited values are in
 // data.
@@ -89,12 +92,12 @@ func eachField(msg []byte, read func(field) error) error {
 	return nil
 }
 
-// unknownField returns the error for an unrecognized field, or nil if the field is ignorable.
-func unknownField(message string, f field) error {
+// unknownFieldError returns the error for an unrecognized field, or nil if the field is ignorable.
+func unknownFieldError(message string, f field) error {
 	if f.number >= firstIgnorableField {
 		return nil
 	}
-	return unknownf("%s has the unknown field %d", message, f.number)
+	return newerFormatErrorf("%s has the unknown field %d", message, f.number)
 }
 
 // appendVarint appends a varint field. As in protobuf, a zero is omitted.

@@ -145,7 +145,7 @@ func createBuckets(tx *bolt.Tx, m *meta) error {
 // corruption is found at startup. It returns the state's metadata.
 func verify(tx *bolt.Tx) (meta, error) {
 	m, err := readMeta(tx)
-	var unknown *unknownError
+	var unknown *newerFormatError
 	if errors.As(err, &unknown) || (err == nil && m.format != fileFormat) {
 		return m, fmt.Errorf("open state: state.db was written by a newer version of the program (format %d)", m.format)
 	}

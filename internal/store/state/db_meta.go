@@ -120,7 +120,7 @@ func decodeMeta(value []byte) (meta, error) {
 			v, err = f.varint()
 			m.taken = int64(v)
 		default:
-			return unknownField("the state metadata", f)
+			return unknownFieldError("the state metadata", f)
 		}
 		return err
 	})

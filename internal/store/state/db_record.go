@@ -116,7 +116,7 @@ func decodeStored(value []byte, links bool) (*storedValue, error) {
 			v, err = f.varint()
 			s.expires = int64(v)
 		default:
-			return unknownField("a stored resource", f)
+			return unknownFieldError("a stored resource", f)
 		}
 		return err
 	})

@@ -219,7 +219,7 @@ func decodeContent(value []byte) (refCount uint64, data []byte, err error) {
 		case 2:
 			data, err = f.bytes()
 		default:
-			return unknownField("a history value", f)
+			return unknownFieldError("a history value", f)
 		}
 		return err
 	})
@@ -291,7 +291,7 @@ func decodeTransaction(key, value []byte) (*Transaction, error) {
 			t.Large = f.value != 0
 			return nil
 		}
-		return unknownField("a history transaction", f)
+		return unknownFieldError("a history transaction", f)
 	})
 	return t, err
 }
@@ -312,7 +312,7 @@ func decodeRevision(msg []byte) (r Revision, err error) {
 		case 6:
 			r.Version, err = f.varint()
 		default:
-			return unknownField("a history change", f)
+			return unknownFieldError("a history change", f)
 		}
 		return err
 	})

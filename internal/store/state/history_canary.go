@@ -32,7 +32,7 @@ func (e *CanaryEvent) decode(msg []byte) error {
 		case 4:
 			e.Detail, err = f.string()
 		default:
-			return unknownField("a canary event", f)
+			return unknownFieldError("a canary event", f)
 		}
 		return err
 	})

@@ -120,7 +120,7 @@ func decodeOrigin(msg []byte) (*Origin, error) {
 		case 11:
 			o.Person, err = f.string()
 		default:
-			return unknownField("the author of a change", f)
+			return unknownFieldError("the author of a change", f)
 		}
 		return err
 	})

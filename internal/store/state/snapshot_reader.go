@@ -51,7 +51,7 @@ func readHeader(r byteReader, sum hash.Hash) (m meta, magic string, err error) {
 		return m, "", errors.New("it is neither a snapshot nor a backup")
 	}
 	if v := start[len(snapshotMagic)]; v != snapshotVersion {
-		return m, "", unknownf("it has the unknown version %d", v)
+		return m, "", newerFormatErrorf("it has the unknown version %d", v)
 	}
 	sum.Write(start)
 
@@ -61,7 +61,7 @@ func readHeader(r byteReader, sum hash.Hash) (m meta, magic string, err error) {
 	}
 	m, err = decodeMeta(msg)
 	if err == nil && m.format != fileFormat {
-		err = unknownf("it has the unknown format %d", m.format)
+		err = newerFormatErrorf("it has the unknown format %d", m.format)
 	}
 	return m, magic, err
 }
@@ -162,12 +162,12 @@ func decodeRecord(msg []byte) (s section, key, value []byte, err error) {
 		case 3:
 			value, err = f.bytes()
 		default:
-			return unknownField("a record", f)
+			return unknownFieldError("a record", f)
 		}
 		return err
 	})
 	if err == nil && (s < sectionResource || s > sectionUsage) {
-		err = unknownf("it has the unknown section %d", s)
+		err = newerFormatErrorf("it has the unknown section %d", s)
 	}
 	return s, key, value, err
 }

@@ -30,16 +30,16 @@ func (db *DB) Restore(r io.Reader) error {
 	db.mu.Lock()
 	db.halted = nil
 	db.mu.Unlock()
-	db.swap(b, m)
+	db.swapDatabase(b, m)
 	if err := atomicfile.SyncDir(db.dir); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
 	return nil
 }
 
-// swap makes b the current database, with metadata m. b's file must already have been renamed to state.db, and the
-// caller must hold db.applyMu. Readers of the old file are not interrupted.
-func (db *DB) swap(b *bolt.DB, m meta) {
+// swapDatabase makes b the current database, with metadata m. b's file must already have been renamed to state.db, and
+// the caller must hold db.applyMu. Readers of the old file are not interrupted.
+func (db *DB) swapDatabase(b *bolt.DB, m meta) {
 	old := db.handle
 	db.hashes.reset(m) // must come first, so that [DB.HashAt] has the hash once the new index is visible
 	db.rewind.reset(m.index)
