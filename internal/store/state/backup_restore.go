@@ -14,8 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// applyRestore applies an entry that restores a backup. It returns a *HaltError if this version does not understand the
-// entry, or a *StorageError if writing failed and the entry can be retried.
+// applyRestore applies an entry that restores a backup, by building a new database file and swapping it in. It returns
+// a *HaltError if this version does not understand the entry, or a *StorageError if writing failed and the entry can be
+// retried.
 func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -240,6 +241,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 		return err
 	}
 
+	// Record the restore in the history, and remember its command ID, as for any other command.
 	b := &batch{tx: l.tx, meta: r.meta, dedupeWindow: r.dedupeWindow, historyLimits: r.historyLimits, rewind: new(rewindLog)}
 	if r.cmd.Origin != nil {
 		if err := b.addTransaction(
@@ -265,7 +267,7 @@ func (r *replacement) putResource(l *loader, tx *bolt.Tx, key resource.Key, valu
 	var same bool
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind)); kind != nil {
 		current := kind.Get(itemKey(key))
-		if current != nil && key.Kind == Instances && r.cmd.KeepInstances {
+		if current != nil && key.Kind == Instances && r.cmd.KeepInstances { // Instances: a service's registered addresses
 			return nil // copySurviving copies the current list instead
 		}
 		same = bytes.Equal(current, value)
@@ -296,12 +298,12 @@ func (r *replacement) copySurviving(l *loader, tx *bolt.Tx) error {
 
 	for _, name := range kinds {
 		kind := resources.Bucket([]byte(name))
-		if kind == nil || name == Part || name == PendingSchema {
+		if kind == nil || name == Part || name == PendingSchema { // uploaded backups and pending schema changes do not survive
 			continue
 		}
 		err := kind.ForEach(func(k, v []byte) error {
 			if name == Setting && bytes.Equal(k, itemKey(restoredKey())) {
-				return nil
+				return nil // recordRestore writes a new one
 			}
 			return l.add(sectionResource, bytes.Join([][]byte{[]byte(name), k}, []byte{0}), v)
 		})
@@ -335,6 +337,7 @@ func (r *replacement) updateMeta(backup meta) {
 	m.latestIndex = r.entry.Index
 	m.changes += r.changedCount
 
+	// The backup's secrets are bound to the ID of the cluster that encrypted them (its seal ID), so remember that ID.
 	m.originalID = backup.sealID()
 	if m.originalID == m.clusterID {
 		m.originalID = ""

@@ -206,7 +206,7 @@ type change struct {
 	revalidated bool
 }
 
-// toChanges converts the command's operations to their wire form.
+// toChanges converts the command's operations to their wire form. A change of the cluster ID comes first.
 func (c *Command) toChanges() ([]change, error) {
 	auxiliaryOps := 0
 	for _, op := range c.Ops {
@@ -249,7 +249,7 @@ func (op Op) toChange() (change, error) {
 		return change{typ: requireResource, key: op.Key, cond: op.If}, nil
 	case op.Delete:
 		return change{typ: deleteResource, key: op.Key, cond: op.If}, nil
-	case Internal(op.Key.Kind):
+	case Internal(op.Key.Kind): // such as locks and members, whose data is not a user's resource
 		return change{typ: putResource, key: op.Key, data: op.Data, cond: op.If, refs: needsToRefs(op.Needs)}, nil
 	}
 

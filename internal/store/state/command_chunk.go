@@ -73,6 +73,7 @@ func (l *largeCommand) encode() []byte {
 	return b
 }
 
+// decodeLarge is the inverse of [largeCommand.encode].
 func decodeLarge(msg []byte) (*largeCommand, error) {
 	l := &largeCommand{}
 	err := eachField(msg, func(f field) (err error) {
@@ -117,7 +118,8 @@ func cutChunkHeader(value []byte) (chunkHeader, []byte, error) {
 	return header, value[chunkHeaderSize:], nil
 }
 
-// putChunk stores a chunk or increments its reference count.
+// putChunk stores a chunk, or increments its reference count if it is already stored. Either way it becomes the newest
+// chunk, and so the last to be dropped.
 func (b *batch) putChunk(index uint64, data []byte) error {
 	chunks := b.tx.Bucket(bucketChunks)
 	order := b.tx.Bucket(bucketChunkOrder)

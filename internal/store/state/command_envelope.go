@@ -160,7 +160,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 
 	env := &envelope{}
 	cmd := &env.command
-	auxiliaryOps := 0 // how many changes count toward maxAuxiliaryOps
+	auxiliaryOps := 0 // how many changes count toward maxAuxiliaryOps instead of MaxOps
 
 	// Check the feature level first, because a newer level may change the meaning of other fields.
 	if err := checkLevel(body[1:]); err != nil {
@@ -179,7 +179,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 			ns, err := f.varint()
 			cmd.Time = time.Unix(0, int64(ns)).UTC()
 			return err
-		case envMinVersion:
+		case envMinVersion: // checkLevel has handled it
 		case envSince:
 			var err error
 			cmd.Since, err = f.varint()

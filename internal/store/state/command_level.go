@@ -112,7 +112,8 @@ const (
 	LevelConcurrency = 18
 )
 
-// levelOfData returns the feature level that a resource needs, given its stored data.
+// levelOfData returns the feature level that a resource needs, given its stored data. It is 1 for internal kinds that
+// every release understands.
 func levelOfData(key resource.Key, data []byte) int {
 	if key.Kind == Candidate && key.Namespace != "" { // older nodes do not support a candidate per namespace
 		return max(LevelRollouts, levelOfCandidate(data))
@@ -146,6 +147,7 @@ func levelOfCandidate(data []byte) int {
 	if err != nil || record.Aborted != "" { // an undecodable or aborted candidate is never served
 		return LevelTrials
 	}
+	// The checks go from the newest feature to the oldest, so the first match is the highest level.
 	if record.Rules != 0 || record.Awaited != nil {
 		return max(LevelRules, levelOf(cmd.changes))
 	}
@@ -198,7 +200,8 @@ func levelOf(changes []change) int {
 	return level
 }
 
-// levelWith returns the level that the command needs with the given changes.
+// levelWith returns the feature level that the command needs with the given changes, including the level of its own
+// options and of its origin.
 func (c *Command) levelWith(changes []change) int {
 	level := levelOf(changes)
 	if c.KeepInstances {
