@@ -114,7 +114,7 @@ func (c *comparison) totals(l limits) pair {
 func (c *comparison) burst(l limits) pair {
 	p := c.filter.best.burst
 	usual := c.totals(l)[baseline]
-	if p[baseline].n < Enough || excess(p[baseline], usual, 0) < 3 {
+	if p[baseline].n < Enough || excessZScore(p[baseline], usual, 0) < 3 {
 		p[baseline] = usual
 	}
 	return p
@@ -124,19 +124,19 @@ func (c *comparison) burst(l limits) pair {
 // canary has served.
 func (c *comparison) showsCanaryWorse(l limits, requests uint64) bool {
 	switch {
-	case c.served >= Enough && c.judged <= c.served/4 && c.unfiltered.rejects(l.margin, alphaConcurrent/l.tests):
+	case c.served >= Enough && c.judged <= c.served/4 && c.unfiltered.showsCanaryWorse(l.margin, alphaConcurrent/l.tests):
 		// The canary has hardly any clients but those that fail, and no wider share will add others.
 		return true
 	case c.all[canary].failed < enoughFailures:
 		return false
-	case c.concurrent.rejects(l.margin, alphaConcurrent/l.tests):
+	case c.concurrent.showsCanaryWorse(l.margin, alphaConcurrent/l.tests):
 		return true
 	case !c.hasRunAlone || requests < Enough: // the concurrent test has seen all there is, or too little is known
 		return false
 	}
 
 	alpha := alphaTotals / l.tests
-	return c.totals(l).rejects(l.margin, alpha) || (c.filter.isLasting() && c.burst(l).rejects(l.margin, alpha))
+	return c.totals(l).showsCanaryWorse(l.margin, alpha) || (c.filter.isLasting() && c.burst(l).showsCanaryWorse(l.margin, alpha))
 }
 
 // isElevated reports whether the canary is above its limit, possibly by as much as [seriousRise]. A quiet route must be
@@ -147,7 +147,7 @@ func (c *comparison) isElevated(l limits) bool {
 
 	// If over a quarter of the canary's requests were set aside as bursts, judge it by all of them.
 	muchSetAside := p[canary].n < c.all[canary].n*3/4
-	if muchSetAside && excess(c.all[canary], p[baseline], l.margin) > 2 {
+	if muchSetAside && excessZScore(c.all[canary], p[baseline], l.margin) > 2 {
 		return true
 	}
 
@@ -155,16 +155,16 @@ func (c *comparison) isElevated(l limits) bool {
 		p = p.plus(c.filter.best.burst)
 	}
 
-	z := p.excess(l.margin)
+	z := p.excessZScore(l.margin)
 	harmful := sample{n: 1, failed: min(1, p[baseline].rate()+l.margin+seriousRise)}.times(p[baseline].n)
 	aboveLimit := z > 1 || (z > 0 && p[canary].n >= busyRequests)
-	return aboveLimit && excess(harmful, p[canary], 0) < 4 // four standard errors below harmful rule it out
+	return aboveLimit && excessZScore(harmful, p[canary], 0) < 4 // four standard errors below harmful rule it out
 }
 
 // isFailing reports whether the canary is in what may be a burst or the beginning of lasting harm.
 func (c *comparison) isFailing(l limits) bool {
 	p := c.burst(l)
-	return p[canary].failed >= finalFailures && p.excess(l.margin) > 3
+	return p[canary].failed >= finalFailures && p.excessZScore(l.margin) > 3
 }
 
 // showsCanaryWorseAtEnd reports whether the canary is above its limit, when no more requests will be awaited. A burst
@@ -178,7 +178,7 @@ func (c *comparison) showsCanaryWorseAtEnd(l limits) bool {
 		}
 	}
 
-	clearlyWorse := p[canary].failed >= finalFailures && p.differs(alphaFinal/l.tests) && p.excess(l.margin) > 2
+	clearlyWorse := p[canary].failed >= finalFailures && p.showsCanaryWorseOnce(alphaFinal/l.tests) && p.excessZScore(l.margin) > 2
 	return clearlyWorse || c.isFailing(l)
 }
 

@@ -8,9 +8,9 @@ import (
 // describeDoubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a
 // canary, it takes the rates as they are, with all clients and bursts. enough applies only to an unattended canary,
 // whose doubt needs evidence.
-func (j *Judge) describeDoubt(enough evidenceTest) string {
-	if j.allowsNoise {
-		return j.describeUnexplained(enough)
+func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
+	if j.doubtNeedsEvidence {
+		return j.describeUnexplained(hasEvidence)
 	}
 
 	for r, signal := range j.comparisons {
@@ -87,7 +87,7 @@ func (j *Judge) isBaselineDown(r *judgedRoute, signal int) bool {
 
 	usual := r.Live.Served
 	if signal == sigRejections || usual.Requests == 0 {
-		usual.add(j.earlier[r.direct()].Served)
+		usual.add(j.earlier[r.withoutIndirect()].Served)
 	}
 	responses := usual.Requests - usual.Failures
 	return responses < Enough && usual.Failures >= max(enoughFailures, responses)

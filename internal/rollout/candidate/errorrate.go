@@ -36,9 +36,9 @@ func (s sample) logLikelihood() float64 {
 	return s.failed*math.Log(p) + (s.n-s.failed)*math.Log1p(-p)
 }
 
-// excess returns the number of standard errors by which the rate of a exceeds that of b plus a margin, or 0. It is the
-// root of the G statistic, which is close to normal also for few failures.
-func excess(a, b sample, margin float64) float64 {
+// excessZScore returns the number of standard errors by which the rate of a exceeds that of b plus a margin, or 0. It
+// is the root of the G statistic, which is close to normal also for few failures.
+func excessZScore(a, b sample, margin float64) float64 {
 	if b.n == 0 || a.rate() <= b.rate()+margin {
 		return 0
 	}
@@ -59,13 +59,16 @@ func (p pair) plus(o pair) pair { return pair{p[0].plus(o[0]), p[1].plus(o[1])} 
 
 func (p pair) sum() sample { return p[0].plus(p[1]) }
 
-func (p pair) excess(margin float64) float64 { return excess(p[canary], p[baseline], margin) }
+func (p pair) excessZScore(margin float64) float64 {
+	return excessZScore(p[canary], p[baseline], margin)
+}
 
-// rejects is the mixture sequential probability ratio test (mSPRT) with a normal prior. However often it is evaluated
-// on growing samples, the probability that it ever rejects a difference within the margin is about alpha at most.
-func (p pair) rejects(margin, alpha float64) bool {
+// showsCanaryWorse is the mixture sequential probability ratio test (mSPRT) with a normal prior. However often it is
+// evaluated on growing samples, the probability that it ever rejects a difference within the margin is about alpha at
+// most.
+func (p pair) showsCanaryWorse(margin, alpha float64) bool {
 	const priorRequests = 10 // the precision of the prior
-	z := p.excess(margin)
+	z := p.excessZScore(margin)
 	if z == 0 {
 		return false
 	}
@@ -74,9 +77,9 @@ func (p pair) rejects(margin, alpha float64) bool {
 	return z*z*n/(n+priorRequests)-math.Log1p(n/priorRequests) > -2*math.Log(alpha)
 }
 
-// differs is the one-sided G-test, which may be evaluated only once.
-func (p pair) differs(alpha float64) bool {
-	return p.excess(0) > math.Sqrt2*math.Erfcinv(2*alpha)
+// showsCanaryWorseOnce is the one-sided G-test, which may be evaluated only once.
+func (p pair) showsCanaryWorseOnce(alpha float64) bool {
+	return p.excessZScore(0) > math.Sqrt2*math.Erfcinv(2*alpha)
 }
 
 // riskRatios are the alternatives of a [concurrentTest]: how many times as often the canary fails.
@@ -100,21 +103,21 @@ func (t *concurrentTest) add(p pair, margin float64) {
 
 	t.intervals++
 	t.recent = pair{t.recent[0].times(decay), t.recent[1].times(decay)}.plus(p)
-	share := p[canary].n / (p[canary].n + p[baseline].n)
+	canaryFraction := p[canary].n / (p[canary].n + p[baseline].n)
 	failed := p[canary].failed - margin*p[canary].n
 	prior := 1 / (t.intervals * (t.intervals + 1)) // these add up to 1
 
 	for i, risk := range riskRatios {
-		evidence := failed*math.Log(risk) - (failed+p[baseline].failed)*math.Log1p(share*(risk-1))
+		evidence := failed*math.Log(risk) - (failed+p[baseline].failed)*math.Log1p(canaryFraction*(risk-1))
 		t.ratios[i] = math.Exp(min(maxLog, math.Log(t.ratios[i]+prior)+evidence))
 	}
 }
 
-// rejects reports whether the mean likelihood ratio exceeds 1/alpha, and the canary is still above the margin.
-func (t *concurrentTest) rejects(margin, alpha float64) bool {
+// showsCanaryWorse reports whether the mean likelihood ratio exceeds 1/alpha, and the canary is still above the margin.
+func (t *concurrentTest) showsCanaryWorse(margin, alpha float64) bool {
 	mean := 0.0
 	for _, ratio := range t.ratios {
 		mean += ratio / float64(len(t.ratios))
 	}
-	return mean > 1/alpha && t.recent.excess(margin) > 0
+	return mean > 1/alpha && t.recent.excessZScore(margin) > 0
 }

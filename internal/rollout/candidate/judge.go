@@ -63,19 +63,19 @@ type Decision struct {
 // likely for a harmful change as for a harmless one, where 500 would do, and the canary is aborted. Had 27 of the other
 // 90 failed each second too, the canary would have had just its share of the failures, and continued.
 type Judge struct {
-	mu       sync.Mutex
-	earlier  map[Route]Earlier // the traffic of each route before the canary began
-	byRoute  map[Route]*judgedRoute
-	routes   []*judgedRoute // the total first
-	nodes    int            // the number of nodes in the last observation
-	second   int            // counts the observations
-	tested   uint64         // requests of the canary that record has not skipped
-	limits   [numSignals]limits
-	timeline Timeline
+	mu             sync.Mutex
+	earlier        map[Route]Earlier // the traffic of each route before the canary began
+	byRoute        map[Route]*judgedRoute
+	routes         []*judgedRoute // the total first
+	nodes          int            // the number of nodes in the last observation
+	second         int            // counts the observations
+	judgedRequests uint64         // requests of the canary that record has not skipped
+	limits         [numSignals]limits
+	timeline       Timeline
 
-	allowsNoise  bool // whether doubt needs evidence
-	weighsRoutes bool // whether that evidence must be stronger if there are many routes
-	needsSuccess bool // whether latency is limited, and the canary is not meant to reject every request
+	doubtNeedsEvidence bool // whether doubt needs evidence
+	weighsRoutes       bool // whether that evidence must be stronger if there are many routes
+	needsSuccess       bool // whether latency is limited, and the canary is not meant to reject every request
 
 	share           float64 // of the current step
 	earlierRequests uint64  // the canary's requests in earlier steps
@@ -105,12 +105,12 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 	defer j.mu.Unlock()
 
 	j.setMargins(rec)
-	j.enterStep(rec.Schedule, rec.Share)
+	j.noteStepChange(rec.Schedule, rec.Share)
 	backlog := c.Restarted && nodes > max(j.nodes, 1)
 	j.nodes = nodes
 	j.second++
 	for _, counts := range c.Routes {
-		j.record(rec, counts, backlog, now)
+		j.recordRoute(rec, counts, backlog, now)
 	}
 
 	if len(j.routes) == 0 {
@@ -153,22 +153,22 @@ func (j *Judge) setMargins(rec *Record) {
 		j.limits[sigRedirects].margin = j.limits[sigRejections].margin
 	}
 
-	j.allowsNoise = rec.Unattended && !rec.Conclusive
-	j.weighsRoutes = j.allowsNoise && rec.Rules >= Rules2
+	j.doubtNeedsEvidence = rec.Unattended && !rec.Conclusive
+	j.weighsRoutes = j.doubtNeedsEvidence && rec.Rules >= Rules2
 	j.needsSuccess = rec.MaxLatency > 0 && (rec.Max4xx == nil || *rec.Max4xx < 1)
 
 	for signal := sigAboveMedian; signal <= sigAboveP95; signal++ {
 		l := &j.limits[signal]
 		l.margin = 1
-		l.harmlessRate = percentiles[signal].above
+		l.harmlessRate = percentiles[signal].fractionAbove
 		if rec.MaxLatency > 0 {
 			l.margin = slowMargin
 		}
 	}
 }
 
-// enterStep notes, once the share has widened, whether the previous step has served no request.
-func (j *Judge) enterStep(schedule *Schedule, share float64) {
+// noteStepChange notes, once the share has widened, whether the previous step has served no request.
+func (j *Judge) noteStepChange(schedule *Schedule, share float64) {
 	if schedule == nil || share <= j.share {
 		return
 	}
@@ -183,10 +183,10 @@ func (j *Judge) enterStep(schedule *Schedule, share float64) {
 	j.share = share
 }
 
-// record adds what a route has counted since the last call. A backlog is what other nodes counted before this one
+// recordRoute adds what a route has counted since the last call. A backlog is what other nodes counted before this one
 // restarted. They have judged it, and its bursts cannot be recognized here, so only its baseline is kept.
-func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.Time) {
-	r := j.routeFor(counts.Route)
+func (j *Judge) recordRoute(rec *Record, counts RouteCounts, backlog bool, now time.Time) {
+	r := j.findOrAddRoute(counts.Route)
 	live, liveOK := counts.Live.since(r.Live)
 	canaryGroup, canaryOK := counts.Canary.since(r.Canary)
 	r.RouteCounts = counts
@@ -197,30 +197,30 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 	if backlog {
 		canaryGroup = Group{}
 	} else if counts.Route == (Route{}) {
-		j.tested += canaryGroup.Requests
+		j.judgedRequests += canaryGroup.Requests
 		j.timeline.add(Groups{Live: live, Canary: canaryGroup}, rec.Share, now)
 	}
 
 	for signal, l := range j.limits {
-		forLaterLimit := signal == sigFailures || (signal == sigRejections && r.Live.Rejected+r.Canary.Rejected > 0)
-		if total := j.routes[0]; l.margin < 1 || forLaterLimit {
+		mayBeLimitedLater := signal == sigFailures || (signal == sigRejections && r.Live.Rejected+r.Canary.Rejected > 0)
+		if total := j.routes[0]; l.margin < 1 || mayBeLimitedLater {
 			p := pair{sampleOf(live.Judged[signal]), sampleOf(canaryGroup.Judged[signal])}
 			r.bySignal[signal].add(p, j.second, l.margin, r != total && total.bySignal[signal].inOutage())
-			if !rec.widens() {
+			if !rec.hasWiderShare() {
 				r.bySignal[signal].addUnfiltered(pair{live.sample(signal), canaryGroup.sample(signal)}, p, l.margin)
 			}
 		}
 	}
 }
 
-// maxUsual caps the rates that stand in for a baseline. They may be those of an outage, or of an earlier canary.
-var maxUsual = [...]float64{
+// maxUsualRate caps the rates that stand in for a baseline. They may be those of an outage, or of an earlier canary.
+var maxUsualRate = [...]float64{
 	sigFailures: 0.1, sigRejections: 0.5, sigAboveMedian: 0.5, sigAboveP95: 0.05, sigRedirects: 1,
 }
 
-// routeFor returns the state of a route. If it is new, its traffic from before the canary is added to it and to the
-// total.
-func (j *Judge) routeFor(route Route) *judgedRoute {
+// findOrAddRoute returns the state of a route. If it is new, its traffic from before the canary is added to it and to
+// the total.
+func (j *Judge) findOrAddRoute(route Route) *judgedRoute {
 	if r := j.byRoute[route]; r != nil {
 		return r
 	}
@@ -229,7 +229,7 @@ func (j *Judge) routeFor(route Route) *judgedRoute {
 	}
 
 	r := new(judgedRoute)
-	earlier := j.earlier[route.direct()]
+	earlier := j.earlier[route.withoutIndirect()]
 	j.byRoute[route] = r
 	j.routes = append(j.routes, r)
 
@@ -241,7 +241,7 @@ func (j *Judge) routeFor(route Route) *judgedRoute {
 		if signal == sigRejections || signal == sigRedirects {
 			n -= float64(earlier.Failures)
 		}
-		s := sample{n: n, failed: min(float64(failed), n*maxUsual[signal])}
+		s := sample{n: n, failed: min(float64(failed), n*maxUsualRate[signal])}
 		total := &j.routes[0].bySignal[signal]
 		r.bySignal[signal].earlier, total.earlier = s, total.earlier.plus(s) // r may be the total itself
 	}
@@ -272,7 +272,7 @@ func (j *Judge) updateLimits() {
 		l := &j.limits[signal]
 		l.hasLittleHistory = j.routes[0].bySignal[signal].hasLittleHistory()
 		l.tests = max(tests, 1)
-		l.usualRate = min(j.routes[0].Live.Judged[signal].Rate(), maxUsual[signal])
+		l.usualRate = min(j.routes[0].Live.Judged[signal].Rate(), maxUsualRate[signal])
 	}
 }
 
@@ -337,17 +337,17 @@ func (r *judgedRoute) routeSuffix() string {
 // holdReason returns why a step that is due must continue, or "". Only a lack of requests holds it without a time
 // limit. awaiting are the changes that have yet to be tried.
 func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string {
-	widens := rec.widens()
+	hasWiderShare := rec.hasWiderShare()
 	total := j.routes[0].Canary
 	held := now.Sub(j.heldSince)
-	total.Requests = min(total.Requests, j.tested) // requests that record has skipped are no evidence for a promotion
+	total.Requests = min(total.Requests, j.judgedRequests) // requests that record has skipped are no evidence for a promotion
 
 	if r := j.hangingRoute(rec, false); r != nil && held < maxWait {
 		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.routeSuffix())
 	}
 
 	// Only the last step waits for MinRequests. An earlier, smaller share may have no clients at all.
-	if !widens && j.hangingRoute(rec, true) == nil && total.Requests < rec.Schedule.MinRequests {
+	if !hasWiderShare && j.hangingRoute(rec, true) == nil && total.Requests < rec.Schedule.MinRequests {
 		if total.Unanswered == 0 {
 			j.heldSince = now
 		}
@@ -357,12 +357,12 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 	}
 
 	// There is no need to wait if the calls so far have gone wrong.
-	if !widens && len(awaiting) > 0 && j.hangingRoute(rec, true) == nil && j.describeDoubt(beyondChance) == "" {
+	if !hasWiderShare && len(awaiting) > 0 && j.hangingRoute(rec, true) == nil && j.describeDoubt(isBeyondChance) == "" {
 		j.heldSince = now
 		return "waiting for a successful request that uses " + strings.Join(awaiting, ", ")
 	}
 
-	extend := held < extraSteps*rec.Schedule.Step || (!widens && total.Requests+total.Overdue < Enough)
+	extend := held < extraSteps*rec.Schedule.Step || (!hasWiderShare && total.Requests+total.Overdue < Enough)
 	awaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
 	for r, signal := range j.comparisons {
 		c := &r.bySignal[signal]
@@ -373,8 +373,8 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 		}
 	}
 
-	if rec.abortsInDoubt() && !widens && held < extraSteps*rec.Schedule.Step {
-		if doubt := j.describeDoubt(suspicious); doubt != "" {
+	if rec.abortsInDoubt() && !hasWiderShare && held < extraSteps*rec.Schedule.Step {
+		if doubt := j.describeDoubt(isSuspicious); doubt != "" {
 			return "waiting for more requests, because " + doubt
 		}
 	}
@@ -405,12 +405,12 @@ func (j *Judge) finalReason(rec *Record) string {
 			maxWait.Minutes(), r.routeSuffix(),
 		)
 	}
-	if rec.widens() {
+	if rec.hasWiderShare() {
 		return ""
 	}
 
 	reason := j.describeFirst(func(_ *judgedRoute, c *comparison, l limits) bool { return c.showsCanaryWorseAtEnd(l) })
-	if doubt := j.describeDoubt(beyondChance); reason == "" && doubt != "" && rec.abortsInDoubt() {
+	if doubt := j.describeDoubt(isBeyondChance); reason == "" && doubt != "" && rec.abortsInDoubt() {
 		return inconclusivePrefix + doubt
 	}
 	return reason
@@ -436,19 +436,19 @@ func (j *Judge) Describe(r *Report) {
 	})
 	r.Routes = r.Routes[:min(len(r.Routes), shownRoutes)]
 	for i := range r.Routes {
-		r.Routes[i].Groups = r.Routes[i].public()
+		r.Routes[i].Groups = r.Routes[i].withoutInternalCounts()
 	}
 
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	r.Timeline = Timeline{Step: j.timeline.Step, Points: slices.Clone(j.timeline.Points)}
-	j.enterStep(r.Schedule, r.Share)
+	j.noteStepChange(r.Schedule, r.Share)
 	r.EmptySteps = slices.Clone(j.emptySteps)
 	if r.State != Running {
 		return
 	}
 
-	if doubt := j.describeDoubt(beyondChance); doubt != "" {
+	if doubt := j.describeDoubt(isBeyondChance); doubt != "" {
 		r.Doubts = []string{doubt}
 	}
 	r.Warning = j.describeFirst(func(_ *judgedRoute, c *comparison, l limits) bool {

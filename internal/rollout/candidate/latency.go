@@ -57,8 +57,8 @@ func (h *histogram) add(bucket int, n uint64) {
 	h.n += float64(n)
 }
 
-// atRank returns the upper bound of the bucket with the request of the given rank, counted from the fastest.
-func (h *histogram) atRank(rank float64) time.Duration {
+// nthFastest returns the upper bound of the bucket with the request of the given rank, counted from the fastest.
+func (h *histogram) nthFastest(rank float64) time.Duration {
 	rank = min(rank, h.n)
 	for i, n := range h.buckets {
 		rank -= float64(n)
@@ -70,15 +70,15 @@ func (h *histogram) atRank(rank float64) time.Duration {
 }
 
 func (h *histogram) summary() Latency {
-	return Latency{P50: h.atRank(h.n / 2), P95: h.atRank(h.n * 0.95)}
+	return Latency{P50: h.nthFastest(h.n / 2), P95: h.nthFastest(h.n * 0.95)}
 }
 
 // percentiles turn latencies into rates, which the tests for error rates can judge: the canary's median is too high
 // if more than half of its requests take longer than the baseline's median plus the limit.
 var percentiles = [...]struct {
-	name   string
-	above  float64 // the share of the requests that take longer
-	enough float64 // how many requests it takes to estimate
+	name          string
+	fractionAbove float64 // the share of the requests that take longer
+	minRequests   float64 // how many requests it takes to estimate
 }{
 	sigAboveMedian: {"median", 0.5, 10},
 	sigAboveP95:    {"95th percentile", 0.05, 100},
@@ -88,9 +88,9 @@ var percentiles = [...]struct {
 // yet. It errs on the high side by three standard errors, because at a share of 100% no new request corrects it.
 func (h *histogram) threshold(signal int, earlier Earlier) time.Duration {
 	switch p := percentiles[signal]; {
-	case h.n >= p.enough:
-		return h.atRank(h.n*(1-p.above) + 3*math.Sqrt(h.n*p.above*(1-p.above)))
-	case float64(earlier.Requests) < p.enough:
+	case h.n >= p.minRequests:
+		return h.nthFastest(h.n*(1-p.fractionAbove) + 3*math.Sqrt(h.n*p.fractionAbove*(1-p.fractionAbove)))
+	case float64(earlier.Requests) < p.minRequests:
 		return 0
 	case signal == sigAboveMedian:
 		return earlier.P50
@@ -102,12 +102,12 @@ func (h *histogram) threshold(signal int, earlier Earlier) time.Duration {
 // that it can show a canary to be within its limit, but not to be above it.
 func (h *histogram) lowerBound(signal int, earlier Earlier) (low time.Duration) {
 	const fewest = 3 // so that one slow request is not the median
-	if p := percentiles[signal]; h.n >= p.enough {
-		return h.atRank(h.n * (1 - p.above))
+	if p := percentiles[signal]; h.n >= p.minRequests {
+		return h.nthFastest(h.n * (1 - p.fractionAbove))
 	}
 
 	if h.n >= fewest {
-		low = h.atRank(h.n / 2)
+		low = h.nthFastest(h.n / 2)
 	} else if earlier.Requests >= fewest {
 		low = earlier.P50
 	}

@@ -47,7 +47,7 @@ func (j *Judge) countRoutes(wanted func(*judgedRoute) bool) (n float64) {
 
 // chanceOf returns the probability that a harmless change gives a route at least as many bad requests as it has.
 func (j *Judge) chanceOf(r *judgedRoute, signal int) float64 {
-	p := j.plainRates(r, signal)
+	p := j.unfilteredSamples(r, signal)
 
 	// The redirects of one route say nothing about those of another.
 	rate := p[baseline].rate()

@@ -12,31 +12,31 @@ const (
 // evidenceTest reports whether a rate above its limit matters. p has the rates of a route, or of the total.
 type evidenceTest func(p pair, total bool, l limits) bool
 
-// suspicious is the evidenceTest for extending the last step. Waiting is cheap, and more requests separate noise from
+// isSuspicious is the evidenceTest for extending the last step. Waiting is cheap, and more requests separate noise from
 // harm.
-func suspicious(p pair, _ bool, _ limits) bool { return p.excess(0) > 1 }
+func isSuspicious(p pair, _ bool, _ limits) bool { return p.excessZScore(0) > 1 }
 
-// beyondChance is the evidenceTest for aborting a canary. The total needs less, because it is not one comparison among
-// many.
-func beyondChance(p pair, total bool, l limits) bool {
+// isBeyondChance is the evidenceTest for aborting a canary. The total needs less, because it is not one comparison
+// among many.
+func isBeyondChance(p pair, total bool, l limits) bool {
 	surplus := math.Round(p[canary].failed - p[canary].n*p[baseline].rate())
 	if surplus < surplusRequests {
 		return false
 	}
-	return (total && p.excess(0) > 2) || p.differs(alphaNoise/l.tests)
+	return (total && p.excessZScore(0) > 2) || p.showsCanaryWorseOnce(alphaNoise/l.tests)
 }
 
 // describeUnexplained is [Judge.describeDoubt] for an unattended canary. On a quiet route, a single failure is above
 // any limit, so the excess also needs some evidence.
-func (j *Judge) describeUnexplained(enough evidenceTest) string {
+func (j *Judge) describeUnexplained(isEvidence evidenceTest) string {
 	for r, signal := range j.comparisons {
 		l := j.limits[signal]
-		p := j.plainRates(r, signal)
+		p := j.unfilteredSamples(r, signal)
 		if p[canary].rate() <= max(p[baseline].rate(), l.harmlessRate)+l.margin {
 			continue
 		}
 
-		hasEvidence := enough(p, r == j.routes[0], l) && !j.isOneOfMany(r, signal)
+		hasEvidence := isEvidence(p, r == j.routes[0], l) && !j.isOneOfMany(r, signal)
 		isBroken := neverSucceeds(p, signal) && !j.isOneOfManyQuiet(r, signal)
 		if !hasEvidence && !isBroken {
 			continue
@@ -50,16 +50,16 @@ func (j *Judge) describeUnexplained(enough evidenceTest) string {
 	return ""
 }
 
-// plainRates returns the requests of both groups, with all clients and bursts. The baseline hardly grows in the last
-// step, so it is filled up with what else is known.
-func (j *Judge) plainRates(r *judgedRoute, signal int) pair {
-	fill := func(s sample, rate float64) sample {
+// unfilteredSamples returns the requests of both groups, with all clients and bursts. The baseline hardly grows in the
+// last step, so it is filled up with what else is known.
+func (j *Judge) unfilteredSamples(r *judgedRoute, signal int) pair {
+	fillToEnough := func(s sample, rate float64) sample {
 		return s.plus(sample{n: 1, failed: rate}.times(max(0, Enough-s.n)))
 	}
 	if isLatency(signal) {
 		usual := sampleOf(r.Live.Slow[signal])
 		if r == j.routes[0] { // a single route without a baseline may always have been slow
-			usual = fill(usual, usual.rate())
+			usual = fillToEnough(usual, usual.rate())
 		}
 		return pair{usual, sampleOf(r.Canary.Slow[signal])}
 	}
@@ -67,7 +67,7 @@ func (j *Judge) plainRates(r *judgedRoute, signal int) pair {
 	// The requests from before the canary count as baseline, unless their rate is clearly different.
 	usual := r.Live.sample(signal)
 	earlier := r.bySignal[signal].earlier
-	if differ := max(excess(usual, earlier, 0), excess(earlier, usual, 0)) > 2; !differ {
+	if differ := max(excessZScore(usual, earlier, 0), excessZScore(earlier, usual, 0)) > 2; !differ {
 		usual = usual.plus(earlier)
 	}
 
@@ -75,7 +75,7 @@ func (j *Judge) plainRates(r *judgedRoute, signal int) pair {
 	if signal != sigRedirects { // the redirects of one route say nothing about another
 		rate = max(rate, j.limits[signal].usualRate)
 	}
-	return pair{fill(usual, rate), r.Canary.sample(signal)}
+	return pair{fillToEnough(usual, rate), r.Canary.sample(signal)}
 }
 
 // neverSucceeds reports whether all requests of the canary have gone wrong, where most usually succeed. One failure is

@@ -88,8 +88,8 @@ func (t *Tally) Finish(giveUp bool, reason string) {
 	clear(t.open)
 }
 
-// unanswered counts the affected requests that still wait for their response header.
-func (t *Tally) unanswered() map[Route]Groups {
+// countUnanswered counts the affected requests that still wait for their response header.
+func (t *Tally) countUnanswered() map[Route]Groups {
 	t.openMu.Lock()
 	defer t.openMu.Unlock()
 	waiting := map[Route]Groups{}

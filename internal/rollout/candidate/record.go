@@ -168,8 +168,8 @@ func (r *Record) KeepLimits(running *Record) {
 
 func (r *Record) abortsInDoubt() bool { return r.Conclusive || r.Unattended }
 
-// widens reports whether a wider share is scheduled.
-func (r *Record) widens() (more bool) {
+// hasWiderShare reports whether a wider share is scheduled.
+func (r *Record) hasWiderShare() (more bool) {
 	if r.Schedule != nil {
 		_, more = r.Schedule.After(r.Share)
 	}

@@ -37,7 +37,7 @@ type Route struct {
 	Indirect bool `json:"indirect,omitempty"`
 }
 
-func (r Route) direct() Route { return Route{Namespace: r.Namespace, Name: r.Name} }
+func (r Route) withoutIndirect() Route { return Route{Namespace: r.Namespace, Name: r.Name} }
 
 // Group counts the requests of the baseline or of the canary.
 type Group struct {
@@ -224,8 +224,8 @@ func (rt *routeTallies) latencySample(request *Open, usual *histogram, signal in
 		return Served{}
 	}
 
-	earlier := rt.earlier[request.Route.direct()]
-	if request.HasCache || earlier.Rate() > maxUsual[sigFailures] { // its latency includes cache hits and failures
+	earlier := rt.earlier[request.Route.withoutIndirect()]
+	if request.HasCache || earlier.Rate() > maxUsualRate[sigFailures] { // its latency includes cache hits and failures
 		earlier = Earlier{}
 	}
 
@@ -249,9 +249,9 @@ func (rt *routeTallies) countSlow(request *Open, took time.Duration, route *rout
 	usual := &own.baselineLatency
 	uncached := &own.uncached
 	for signal := sigAboveMedian; signal <= sigAboveP95; signal++ {
-		limit := usual.lowerBound(signal, rt.earlier[request.Route.direct()])
-		if p := percentiles[signal]; usual.n < p.enough { // a warm cache may leave the baseline without any miss
-			limit = max(limit, uncached.atRank(uncached.n*(1-p.above)))
+		limit := usual.lowerBound(signal, rt.earlier[request.Route.withoutIndirect()])
+		if p := percentiles[signal]; usual.n < p.minRequests { // a warm cache may leave the baseline without any miss
+			limit = max(limit, uncached.nthFastest(uncached.n*(1-p.fractionAbove)))
 		}
 		one := oneRequest(took > limit+request.maxLatency)
 		rt.total.of(request.InCanary).Slow[signal].add(one)

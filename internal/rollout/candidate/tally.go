@@ -232,7 +232,7 @@ func (t *Tally) Counts() Counts {
 		Latency:   t.routes.latencies(),
 	}
 
-	c.Routes = t.routes.counts(t.unanswered())
+	c.Routes = t.routes.counts(t.countUnanswered())
 	liveTotal := c.Routes[0].Live
 	canaryTotal := c.Routes[0].Canary
 	c.Live = liveTotal.Served

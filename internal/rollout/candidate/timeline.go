@@ -43,14 +43,14 @@ func (t *Timeline) add(g Groups, share float64, now time.Time) {
 		t.Points = t.Points[:maxPoints/2]
 	}
 
-	t.last().add(g.public())
+	t.last().add(g.withoutInternalCounts())
 	t.last().Share = share
 }
 
 func (t *Timeline) last() *Point { return &t.Points[len(t.Points)-1] }
 
-// public returns the counts without those that only nodes exchange.
-func (g Groups) public() Groups {
+// withoutInternalCounts returns the counts without those that only nodes exchange.
+func (g Groups) withoutInternalCounts() Groups {
 	g.Live.Judged = [numSignals]Served{}
 	g.Canary.Judged = [numSignals]Served{}
 	g.Canary.Slow = [numSignals]Served{}
