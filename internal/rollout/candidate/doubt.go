@@ -6,8 +6,10 @@ import (
 )
 
 // describeDoubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a
-// canary, it takes the rates as they are, with all clients and bursts. enough applies only to an unattended canary,
-// whose doubt needs evidence.
+// canary, it takes the rates as they are, with all clients and bursts. hasEvidence applies only to an unattended
+// canary, whose doubt needs evidence.
+//
+// A signal is a rate that is compared: of failures, 4xx statuses, redirects or slow responses. Live is the baseline.
 func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
 	if j.doubtNeedsEvidence {
 		return j.describeUnexplained(hasEvidence)
@@ -23,7 +25,7 @@ func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
 		}
 
 		usual := r.Live.sample(signal)
-		if usual.n < Enough {
+		if usual.n < Enough { // too small a baseline: add the requests from before the canary
 			usual = usual.plus(r.bySignal[signal].earlier)
 		}
 		if r.Canary.sample(signal).rate() > usual.rate()+l.margin {
@@ -59,7 +61,7 @@ func (r *judgedRoute) describeSlow(signal int) string {
 // names a route is more useful.
 func (j *Judge) comparisons(yield func(*judgedRoute, int) bool) {
 	for signal, l := range j.limits {
-		if l.margin >= 1 {
+		if l.margin >= 1 { // the signal is not limited
 			continue
 		}
 

@@ -98,14 +98,15 @@ func (j *Judge) setEarlier(routes map[Route]Earlier) {
 	j.earlier = routes
 }
 
-// Observe takes the [Sum] of what the nodes have counted since the canary began, and the number of those nodes. Each
-// call counts as one second.
+// Observe takes the [Sum] of what the nodes have counted since the canary began, and the number of those nodes, and
+// decides about the canary in the stages that [Judge] lists. Each call counts as one second.
 func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decision {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
 	j.setMargins(rec)
 	j.noteStepChange(rec.Schedule, rec.Share)
+	// After this node has restarted, the first counts of another node cover more than one second.
 	backlog := c.Restarted && nodes > max(j.nodes, 1)
 	j.nodes = nodes
 	j.second++
@@ -128,7 +129,7 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 	if rec.Schedule == nil || now.Before(rec.Schedule.Due) {
 		return Decision{}
 	}
-	if !j.due.Equal(rec.Schedule.Due) {
+	if !j.due.Equal(rec.Schedule.Due) { // the step has just become due
 		j.due = rec.Schedule.Due
 		j.heldSince = now
 	}
@@ -167,7 +168,8 @@ func (j *Judge) setMargins(rec *Record) {
 	}
 }
 
-// noteStepChange notes, once the share has widened, whether the previous step has served no request.
+// noteStepChange records, once the canary's share of the traffic has widened, whether the previous step has served no
+// request.
 func (j *Judge) noteStepChange(schedule *Schedule, share float64) {
 	if schedule == nil || share <= j.share {
 		return
@@ -183,20 +185,21 @@ func (j *Judge) noteStepChange(schedule *Schedule, share float64) {
 	j.share = share
 }
 
-// recordRoute adds what a route has counted since the last call. A backlog is what other nodes counted before this one
-// restarted. They have judged it, and its bursts cannot be recognized here, so only its baseline is kept.
+// recordRoute adds what a route has counted since the last call to its comparisons. A backlog is what other nodes
+// counted before this one restarted. They have judged it, and its bursts cannot be recognized here, so only its
+// baseline is kept.
 func (j *Judge) recordRoute(rec *Record, counts RouteCounts, backlog bool, now time.Time) {
 	r := j.findOrAddRoute(counts.Route)
 	live, liveOK := counts.Live.since(r.Live)
 	canaryGroup, canaryOK := counts.Canary.since(r.Canary)
 	r.RouteCounts = counts
-	if !liveOK || !canaryOK {
+	if !liveOK || !canaryOK { // a node has lost its counts meanwhile
 		return
 	}
 
 	if backlog {
 		canaryGroup = Group{}
-	} else if counts.Route == (Route{}) {
+	} else if counts.Route == (Route{}) { // the total
 		j.judgedRequests += canaryGroup.Requests
 		j.timeline.add(Groups{Live: live, Canary: canaryGroup}, rec.Share, now)
 	}
@@ -340,16 +343,17 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 	hasWiderShare := rec.hasWiderShare()
 	total := j.routes[0].Canary
 	held := now.Sub(j.heldSince)
-	total.Requests = min(total.Requests, j.judgedRequests) // requests that record has skipped are no evidence for a promotion
+	// Requests that recordRoute has skipped are no evidence for a promotion.
+	total.Requests = min(total.Requests, j.judgedRequests)
 
-	if r := j.hangingRoute(rec, false); r != nil && held < maxWait {
+	if r := j.hangingRoute(rec, false); r != nil && held < maxWait { // overdue or not
 		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.routeSuffix())
 	}
 
 	// Only the last step waits for MinRequests. An earlier, smaller share may have no clients at all.
 	if !hasWiderShare && j.hangingRoute(rec, true) == nil && total.Requests < rec.Schedule.MinRequests {
 		if total.Unanswered == 0 {
-			j.heldSince = now
+			j.heldSince = now // the time limits for holding have not begun
 		}
 		return fmt.Sprintf(
 			"waiting for requests that exercise the changes: %d of %d so far", total.Requests, rec.Schedule.MinRequests,
@@ -362,6 +366,7 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 		return "waiting for a successful request that uses " + strings.Join(awaiting, ", ")
 	}
 
+	// Hold for a limited time while a rate looks elevated, and for longer while a burst of failures is in progress.
 	extend := held < extraSteps*rec.Schedule.Step || (!hasWiderShare && total.Requests+total.Overdue < Enough)
 	awaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
 	for r, signal := range j.comparisons {
@@ -418,6 +423,7 @@ func (j *Judge) finalReason(rec *Record) string {
 
 // Describe adds what the judge knows to a concluded report, and reduces its routes to those with the most failures.
 func (j *Judge) Describe(r *Report) {
+	// A route without a name is the total. Only a canary's report lists routes.
 	r.Routes = slices.DeleteFunc(r.Routes, func(c RouteCounts) bool { return c.Name == "" || r.Mode != Canary })
 	for i := range r.Routes {
 		r.Routes[i].Indirect = false

@@ -57,7 +57,7 @@ func (h *histogram) add(bucket int, n uint64) {
 	h.n += float64(n)
 }
 
-// nthFastest returns the upper bound of the bucket with the request of the given rank, counted from the fastest.
+// nthFastest returns the upper bound of the bucket with the request at a position, counted from the fastest.
 func (h *histogram) nthFastest(rank float64) time.Duration {
 	rank = min(rank, h.n)
 	for i, n := range h.buckets {
@@ -90,7 +90,7 @@ func (h *histogram) threshold(signal int, earlier Earlier) time.Duration {
 	switch p := percentiles[signal]; {
 	case h.n >= p.minRequests:
 		return h.nthFastest(h.n*(1-p.fractionAbove) + 3*math.Sqrt(h.n*p.fractionAbove*(1-p.fractionAbove)))
-	case float64(earlier.Requests) < p.minRequests:
+	case float64(earlier.Requests) < p.minRequests: // nor is enough known from before the canary
 		return 0
 	case signal == sigAboveMedian:
 		return earlier.P50

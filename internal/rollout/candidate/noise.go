@@ -26,8 +26,8 @@ func isBeyondChance(p pair, total bool, l limits) bool {
 	return (total && p.excessZScore(0) > 2) || p.showsCanaryWorseOnce(alphaNoise/l.tests)
 }
 
-// describeUnexplained is [Judge.describeDoubt] for an unattended canary. On a quiet route, a single failure is above
-// any limit, so the excess also needs some evidence.
+// describeUnexplained is [Judge.describeDoubt] for an unattended canary, which the command deploy runs. On a quiet
+// route, a single failure is above any limit, so the excess also needs some evidence.
 func (j *Judge) describeUnexplained(isEvidence evidenceTest) string {
 	for r, signal := range j.comparisons {
 		l := j.limits[signal]

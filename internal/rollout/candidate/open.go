@@ -67,7 +67,7 @@ func (t *Tally) Idle() bool {
 }
 
 // Finish stops registering requests. With giveUp, it drops the open ones; if reason is set, the affected ones among
-// them count as undecided.
+// them count as undecided for that reason.
 func (t *Tally) Finish(giveUp bool, reason string) {
 	t.openMu.Lock()
 	defer t.openMu.Unlock()

@@ -3,13 +3,14 @@
 //
 // The files are:
 //
-//   - record.go and expected.go: the stored candidate
+//   - record.go and expected.go: the stored candidate, which clients a canary serves, and the errors that it is meant
+//     to cause
 //   - tally.go, routes.go, open.go, latency.go and awaited.go: what each node counts
-//   - difference.go, coverage.go and untested.go: the findings of a rehearsal
-//   - judge.go, comparison.go, doubt.go, noise.go and manyroutes.go: the decision about a canary
+//   - difference.go, coverage.go and untested.go: the findings of a rehearsal, and the changes that it has not tested
+//   - judge.go, comparison.go, doubt.go, noise.go and manyroutes.go: whether a canary is aborted, held or promoted
 //   - errorrate.go and bursts.go: the statistical tests behind that decision
 //   - reason.go: what the reason of an abort says about its cause
-//   - report.go and timeline.go: the report
+//   - report.go and timeline.go: the report, and the verdict of a rehearsal
 package candidate
 
 import (

@@ -138,7 +138,8 @@ func NewReport(rec *Record, now time.Time) *Report {
 	return r
 }
 
-// Conclude completes a report whose state, nodes and counts are set.
+// Conclude completes a report whose state, nodes and counts are set. For a rehearsal, it decides the verdict, and
+// removes the counts that only nodes exchange.
 func (r *Report) Conclude(rec *Record, now time.Time) {
 	if r.Mode == Canary {
 		if r.Stopped != "" && r.State == Running {
@@ -157,9 +158,9 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 	r.InUse = nil
 	r.Unanswered = ByGroup{}
 	reasons := r.inconclusiveReasons(rec, untested)
-	r.Doubts = append([]string{}, reasons...)
+	r.Doubts = append([]string{}, reasons...) // not nil even if empty: see Doubts
 
-	if r.Counts.Changed > r.ChangedUpstream {
+	if r.Counts.Changed > r.ChangedUpstream { // some difference reaches clients, not just the upstream
 		r.Verdict = Changed
 		r.Impact = ImpactResponse
 		return
