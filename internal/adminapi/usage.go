@@ -34,18 +34,18 @@ var UsageColumns = []string{
 
 // UsageCells returns the values of [UsageColumns].
 func UsageCells(u *ratelimit.PeriodUsage) []string {
-	number := func(n int64) string { return ratelimit.Format(u.Count, n) }
+	formatAmount := func(n int64) string { return ratelimit.Format(u.Count, n) }
 	start := u.Start.Format(time.RFC3339)
 	end := u.End.Format(time.RFC3339)
 
 	if u.ModelUsage == nil {
 		return []string{
-			u.Consumer, u.Plan, u.Quota, "", u.Window, start, end, u.Count, number(int64(u.Limit)), number(u.Used),
+			u.Consumer, u.Plan, u.Quota, "", u.Window, start, end, u.Count, formatAmount(int64(u.Limit)), formatAmount(u.Used),
 			"", "", "", "", "", u.Issuer, u.User,
 		}
 	}
 	return []string{
-		u.Consumer, u.Plan, "", u.Model, u.Window, start, end, u.Count, "", number(u.Used), number(u.Input),
-		number(u.Cached), number(u.Output), number(u.CacheWrite), number(u.Estimated), u.Issuer, u.User,
+		u.Consumer, u.Plan, "", u.Model, u.Window, start, end, u.Count, "", formatAmount(u.Used), formatAmount(u.Input),
+		formatAmount(u.Cached), formatAmount(u.Output), formatAmount(u.CacheWrite), formatAmount(u.Estimated), u.Issuer, u.User,
 	}
 }

@@ -19,17 +19,17 @@ func explainYAMLError(text []byte, err error) error {
 		return err
 	}
 
-	at := textPosition{text: text, Mark: loadErr.Mark}
-	from := textPosition{text: text, Mark: loadErr.ContextMark}
+	failure := textPosition{text: text, Mark: loadErr.Mark}
+	constructStart := textPosition{text: text, Mark: loadErr.ContextMark}
 	if loadErr.Mark.Line == 0 {
-		at.Line = bytes.Count(text[:min(loadErr.Mark.Index, len(text))], []byte("\n")) + 1
+		failure.Line = bytes.Count(text[:min(loadErr.Mark.Index, len(text))], []byte("\n")) + 1
 	}
 	lastLine := bytes.Count(bytes.TrimSpace(text), []byte("\n")) + 1
 
-	line := min(at.Line, lastLine)
-	message, pointsAtStart := describeYAMLError(loadErr, at, from)
+	line := min(failure.Line, lastLine)
+	message, pointsAtStart := describeYAMLError(loadErr, failure, constructStart)
 	if pointsAtStart {
-		line = from.Line
+		line = constructStart.Line
 	}
 	return &Error{Line: line, Err: errors.New(message)}
 }
@@ -86,24 +86,24 @@ const indicators = "*&!%@`|>"
 // describeYAMLError guesses the cause of a parser error from its message and the text around it. at is where the parser
 // has failed, and from is where the construct that it was reading begins. pointsAtStart is true if the
 // description is about the line of from.
-func describeYAMLError(loadErr *yaml.LoadError, at, from textPosition) (description string, pointsAtStart bool) {
+func describeYAMLError(loadErr *yaml.LoadError, failure, start textPosition) (description string, pointsAtStart bool) {
 	message := loadErr.Message
 	mentions := func(part string) bool { return strings.Contains(message, part) }
-	before, _ := at.splitLine()
-	first := at.char()
-	if !strings.ContainsRune(indicators, first) {
-		first = from.char()
+	before, _ := failure.splitLine()
+	firstChar := failure.char()
+	if !strings.ContainsRune(indicators, firstChar) {
+		firstChar = start.char()
 	}
 
 	switch {
-	case at.lineMatches(noBreakSpace) || from.lineMatches(noBreakSpace) || lineAbove(at).lineMatches(noBreakSpace):
+	case failure.lineMatches(noBreakSpace) || start.lineMatches(noBreakSpace) || lineAbove(failure).lineMatches(noBreakSpace):
 		return "there is a no-break space (U+00A0) on this line or the one above; replace it with a regular space",
 			false
-	case at.lineMatches(codeFence):
+	case failure.lineMatches(codeFence):
 		return errFence.Error(), false
-	case at.lineMatches(slashComment) || lineAbove(at).lineMatches(slashComment):
+	case failure.lineMatches(slashComment) || lineAbove(failure).lineMatches(slashComment):
 		return "a comment begins with #, not with //", false
-	case strings.TrimLeft(before, " \t") == "" && strings.Contains(before+string(at.char()), "\t"):
+	case strings.TrimLeft(before, " \t") == "" && strings.Contains(before+string(failure.char()), "\t"):
 		return "this line begins with a tab; YAML is indented with spaces", false
 	case mentions("unknown anchor"):
 		return "a string that begins with * needs quotes (or else an anchor of that name is missing)", false
@@ -112,26 +112,26 @@ func describeYAMLError(loadErr *yaml.LoadError, at, from textPosition) (descript
 	case mentions("end of stream") && strings.Contains(loadErr.ContextMsg, "quoted"):
 		return "the quoted string that begins here is not closed", true
 	case mentions("',' or"):
-		return describeFlowError(at, from)
+		return describeFlowError(failure, start)
 	case mentions("control characters"):
 		return `there is a control character on this line; in double quotes it can be written as an escape, such as "\x0b"`,
 			false
 	case mentions("mapping values are not allowed") && strings.Contains(before, ": "):
 		return `a string with ": " in it needs quotes`, false
-	case mentions("mapping values are not allowed") && lineAbove(at).lineMatches(missingSpace):
+	case mentions("mapping values are not allowed") && lineAbove(failure).lineMatches(missingSpace):
 		return "on the line above, a space is missing after the colon", false
 	case mentions("mapping values are not allowed"):
 		return "this line is indented further than the one above, which has a value already", false
 	case mentions("block sequence entries are not allowed"):
 		return "a list begins on a line of its own; a string that begins with - needs quotes", false
-	case mentions("node content") && at.char() == 0:
+	case mentions("node content") && failure.char() == 0:
 		return "a list in [ ] or a mapping in { } is not closed", false
 	case mentions("node content"):
-		return fmt.Sprintf("%c is not expected here; a string that begins with it needs quotes", at.char()), false
+		return fmt.Sprintf("%c is not expected here; a string that begins with it needs quotes", failure.char()), false
 	case mentions("'-' indicator"):
 		return `list items begin with "- "; this line is indented like one, but has no dash`, false
-	case first != 0 && strings.ContainsRune(indicators, first):
-		return fmt.Sprintf("a string that begins with %c needs quotes", first), false
+	case firstChar != 0 && strings.ContainsRune(indicators, firstChar):
+		return fmt.Sprintf("a string that begins with %c needs quotes", firstChar), false
 	case mentions("expected key") && strings.ContainsAny(lastChar(before), `'"`):
 		return "unexpected text after the closing quote; quote the whole value, and double any ' inside '…'", false
 	case mentions("expected key"), mentions("document start"):
@@ -143,9 +143,9 @@ func describeYAMLError(loadErr *yaml.LoadError, at, from textPosition) (descript
 }
 
 // describeFlowError describes an error in a flow list [a, b] or a flow mapping {a: b}, like [describeYAMLError].
-func describeFlowError(at, from textPosition) (description string, pointsAtStart bool) {
-	open := from.char()
-	if c := at.char(); at.Line == from.Line && strings.ContainsRune("{}[]", c) && c != 0 {
+func describeFlowError(failure, start textPosition) (description string, pointsAtStart bool) {
+	open := start.char()
+	if c := failure.char(); failure.Line == start.Line && strings.ContainsRune("{}[]", c) && c != 0 {
 		return fmt.Sprintf(
 			`between %c and its closing bracket, a string with %c needs quotes, as in ["/hello/{name}"]`, open, c,
 		), false

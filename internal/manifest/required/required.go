@@ -85,7 +85,7 @@ func (n Namespace) Meet(stored *resource.Namespace, routes Owners) (*resource.Na
 	}
 
 	if len(missing) > 0 {
-		return next, n.checkOwners(stored, missing, routes)
+		return next, n.checkNoForeignRoutes(stored, missing, routes)
 	}
 	if next.Project == stored.Project {
 		return nil, nil
@@ -93,9 +93,9 @@ func (n Namespace) Meet(stored *resource.Namespace, routes Owners) (*resource.Na
 	return next, nil
 }
 
-// checkOwners fails if the namespace has routes that the requiring projects neither list nor own, because turning on
-// the missing settings would affect them.
-func (n Namespace) checkOwners(stored *resource.Namespace, missing []string, routes Owners) error {
+// checkNoForeignRoutes fails if the namespace has routes that the requiring projects neither list nor own, because
+// turning on the missing settings would affect them.
+func (n Namespace) checkNoForeignRoutes(stored *resource.Namespace, missing []string, routes Owners) error {
 	owners, err := routes()
 	if err != nil {
 		return err
