@@ -38,7 +38,7 @@ func UsageCells(u *ratelimit.PeriodUsage) []string {
 	start := u.Start.Format(time.RFC3339)
 	end := u.End.Format(time.RFC3339)
 
-	if u.ModelUsage == nil {
+	if u.ModelUsage == nil { // the row of a quota, not of a model
 		return []string{
 			u.Consumer, u.Plan, u.Quota, "", u.Window, start, end, u.Count, formatAmount(int64(u.Limit)), formatAmount(u.Used),
 			"", "", "", "", "", u.Issuer, u.User,

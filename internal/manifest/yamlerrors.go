@@ -21,7 +21,7 @@ func explainYAMLError(text []byte, err error) error {
 
 	failure := textPosition{text: text, Mark: loadErr.Mark}
 	constructStart := textPosition{text: text, Mark: loadErr.ContextMark}
-	if loadErr.Mark.Line == 0 {
+	if loadErr.Mark.Line == 0 { // the error has only a byte offset
 		failure.Line = bytes.Count(text[:min(loadErr.Mark.Index, len(text))], []byte("\n")) + 1
 	}
 	lastLine := bytes.Count(bytes.TrimSpace(text), []byte("\n")) + 1
@@ -83,13 +83,14 @@ func (p textPosition) splitLine() (before, after string) {
 // indicators are the characters that a string can begin with only if it is quoted.
 const indicators = "*&!%@`|>"
 
-// describeYAMLError guesses the cause of a parser error from its message and the text around it. at is where the parser
-// has failed, and from is where the construct that it was reading begins. pointsAtStart is true if the
-// description is about the line of from.
+// describeYAMLError guesses the cause of a parser error from its message and the text around it. failure is where the
+// parser has failed, and start is where the construct that it was reading begins. pointsAtStart is true if the
+// description is about the line of start. The first case that fits wins.
 func describeYAMLError(loadErr *yaml.LoadError, failure, start textPosition) (description string, pointsAtStart bool) {
 	message := loadErr.Message
 	mentions := func(part string) bool { return strings.Contains(message, part) }
 	before, _ := failure.splitLine()
+	// An indicator may be at the failure, or at the start of the construct.
 	firstChar := failure.char()
 	if !strings.ContainsRune(indicators, firstChar) {
 		firstChar = start.char()

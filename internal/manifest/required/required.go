@@ -78,8 +78,8 @@ func (n Namespace) Meet(stored *resource.Namespace, routes Owners) (*resource.Na
 	}
 
 	next, missing := Complete(*stored)
-	// Pruning keeps any other namespace while it has resources, but resets this one. If it stayed a member, removing
-	// the line "edition" would turn its settings off.
+	// Pruning keeps any other namespace while it has resources, but resets the namespace default. So that one leaves
+	// the project: as a member, it would lose its settings when the line "edition" is removed.
 	if n.Name == resource.DefaultNamespace && n.RequiredBy(stored.Project) {
 		next.Project = ""
 	}
@@ -88,7 +88,7 @@ func (n Namespace) Meet(stored *resource.Namespace, routes Owners) (*resource.Na
 		return next, n.checkNoForeignRoutes(stored, missing, routes)
 	}
 	if next.Project == stored.Project {
-		return nil, nil
+		return nil, nil // nothing to change
 	}
 	return next, nil
 }
