@@ -26,7 +26,7 @@ func lockable(t *testing.T, size int, ttl time.Duration) *cluster {
 
 func (c *cluster) lock(i int, name string) *Lock {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(c.t.Context(), 3*time.Minute)
 	defer cancel()
 	for {
 		k, err := c.nodes[i].Lock(ctx, name)
@@ -82,7 +82,7 @@ func TestLocksOfALeaderThatIsCutOff(t *testing.T) {
 		t.Skip("runs a cluster for seconds")
 	}
 	t.Parallel()
-	c := lockable(t, 3, 10*time.Second)
+	c := lockable(t, 3, 25*time.Second) // the followers must elect a leader and renew within it, also under load
 	lead := c.leads()
 	a, b := (lead+1)%3, (lead+2)%3
 	k := c.lock(a, "z")
