@@ -103,10 +103,10 @@ func addressOf(u *url.URL) string {
 	return net.JoinHostPort(u.Hostname(), port)
 }
 
-// candidateNames returns the keys under which a test may have registered the fake upstream for address. In order of
+// fakeNamesFor returns the keys under which a test may have registered the fake upstream for address. In order of
 // precedence, they are the names of the services that use the address (the given service first), the address itself,
 // and its host.
-func (f *fakes) candidateNames(address, service string) []string {
+func (f *fakes) fakeNamesFor(address, service string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	names := slices.Clone(f.services[address])
@@ -153,7 +153,7 @@ func (f *fakes) awaitResponse(r *http.Request) (fakeResponse, error) {
 	}
 
 	result := make(chan fakeResponse, 1)
-	testCtx := f.inbox.post(func() { f.call(r, content, func(a fakeResponse) { result <- a }) })
+	testCtx := f.inbox.post(func() { f.callFake(r, content, func(a fakeResponse) { result <- a }) })
 	select {
 	case a := <-result:
 		return a, a.err
@@ -164,8 +164,8 @@ func (f *fakes) awaitResponse(r *http.Request) (fakeResponse, error) {
 	}
 }
 
-// call invokes the test's fake for a request. It runs on the VM's event loop.
-func (f *fakes) call(r *http.Request, content []byte, done func(fakeResponse)) {
+// callFake invokes the test's fake for a request. It runs on the VM's event loop.
+func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResponse)) {
 	vm := f.vm
 	conn := offline.ConnOf(r)
 	u := &url.URL{Scheme: "http", Host: r.Host, Path: r.URL.Path, RawPath: r.URL.RawPath, RawQuery: r.URL.RawQuery}
@@ -178,7 +178,7 @@ func (f *fakes) call(r *http.Request, content []byte, done func(fakeResponse)) {
 		done(fakeResponse{err: errors.New("the fake upstream failed")})
 	}
 
-	fake := f.find(conn.Address, r.Header.Get("X-Dgate-Service"))
+	fake := f.findFake(conn.Address, r.Header.Get("X-Dgate-Service"))
 	if fake == nil {
 		fail(vm.Error(f.missingFakeError(conn.Address, u)), false)
 		return
@@ -186,12 +186,12 @@ func (f *fakes) call(r *http.Request, content []byte, done func(fakeResponse)) {
 
 	init := fetch.RequestInit{Method: r.Method, URL: u, Header: r.Header, Host: r.Host}
 	init.Client = r.Header.Get("Cf-Connecting-Ip") // the fake sees the client address that the gateway has sent
-	if len(content) > 0 {
-		init.Body = bytes.NewReader(content)
-		init.Size = int64(len(content))
+	if len(requestBody) > 0 {
+		init.Body = bytes.NewReader(requestBody)
+		init.Size = int64(len(requestBody))
 	}
 
-	script.Call(vm, "call", fake, fetch.NewRequest(vm, init),
+	gatewayScript.Call(vm, "call", fake, fetch.NewRequest(vm, init),
 		vm.Func("answered", 1, func(call goja.FunctionCall) goja.Value {
 			answer, err := fetch.AnswerOf(r.Context(), call.Argument(0))
 			switch {
@@ -222,9 +222,9 @@ func (f *fakes) call(r *http.Request, content []byte, done func(fakeResponse)) {
 	)
 }
 
-// find returns the fake for an address, or nil.
-func (f *fakes) find(address, service string) goja.Value {
-	for _, name := range f.candidateNames(address, service) {
+// findFake returns the fake for an address, or nil.
+func (f *fakes) findFake(address, service string) goja.Value {
+	for _, name := range f.fakeNamesFor(address, service) {
 		if v := f.byName.Get(name); !native.Missing(v) {
 			return v
 		}
@@ -234,7 +234,7 @@ func (f *fakes) find(address, service string) goja.Value {
 
 // missingFakeError returns the error for a request to an address that has no fake. The message explains how to add it.
 func (f *fakes) missingFakeError(address string, u *url.URL) error {
-	name := f.candidateNames(address, "")[0]
+	name := f.fakeNamesFor(address, "")[0]
 	if name == address {
 		name = u.Hostname()
 	}

@@ -39,8 +39,8 @@ type file struct {
 	vm        *js.VM
 	gateways  []*gateway
 
-	mu      sync.Mutex
-	missing []string // the placeholders of secrets and keys that had no value
+	mu                  sync.Mutex
+	missingPlaceholders []string // the placeholders of secrets and keys that had no value
 
 	// bundles spares each gateway of the file from bundling all modules again.
 	bundles  npm.Cache
@@ -145,8 +145,8 @@ type scope struct{}
 // Namespace returns the namespace in which tests access a gateway's data.
 func (scope) Namespace() string { return "default" }
 
-// list returns the tests that the file defines.
-func (f *file) list(ctx context.Context) (tests []test.Test, err error) {
+// listTests returns the tests that the file defines.
+func (f *file) listTests(ctx context.Context) (tests []test.Test, err error) {
 	run := f.vm.Start(ctx, 0, scope{})
 	defer run.End()
 	v, err := run.Wait()
@@ -157,8 +157,8 @@ func (f *file) list(ctx context.Context) (tests []test.Test, err error) {
 	return tests, err
 }
 
-// run runs the test with the given index, after resetting the clock and the rate limits.
-func (f *file) run(ctx context.Context, number int) error {
+// runTest runs the test with the given index, after resetting the clock and the rate limits.
+func (f *file) runTest(ctx context.Context, number int) error {
 	if f.vm == nil {
 		return errors.New("not run: the file could not be reloaded after an earlier test failed")
 	}
@@ -174,14 +174,14 @@ func (f *file) run(ctx context.Context, number int) error {
 		err = unhandledRejections(run)
 	}
 
-	call := f.vm.Call()
+	testCall := f.vm.Call()
 	run.End()
 	for _, g := range f.gateways {
 		err = cmp.Or(err, g.fakes.takeLateFailure())
 	}
 
 	// Gateways that the test has created end with it. A VM that has been interrupted cannot run the next test.
-	err = cmp.Or(err, f.closeGateways(func(g *gateway) bool { return g.call == call }))
+	err = cmp.Or(err, f.closeGateways(func(g *gateway) bool { return g.creatorCall == testCall }))
 	switch js.KindOf(err) {
 	case js.CPU, js.Timeout, js.Heap, js.Stack, js.Panic, js.Cancelled:
 		return cmp.Or(f.replaceVM(ctx), err)

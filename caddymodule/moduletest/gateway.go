@@ -25,16 +25,16 @@ import (
 )
 
 //go:embed gateway.js
-var source string
+var gatewayScriptSource string
 
-var script = native.NewScript("gateway", source, nil) //nolint:gochecknoglobals // a constant
+var gatewayScript = native.NewScript("gateway", gatewayScriptSource, nil) //nolint:gochecknoglobals // a constant
 
 // gateway backs the object that gateway(…) returns to a test. The real gateway is opened on first use, so that loading
 // a file just to list its tests opens nothing.
 type gateway struct {
 	log         *zap.Logger
 	env         map[string]string
-	call        uint64 // identifies the test that created the gateway; 0 if it was created outside a test
+	creatorCall uint64 // identifies the test that created the gateway; 0 if it was created outside a test
 	fakes       *fakes
 	upstreamNet *offline.Network // carries the gateway's requests to the fake upstreams
 	clientNet   *offline.Network // carries the test's requests to the gateway
@@ -47,10 +47,10 @@ type gateway struct {
 
 // newGateway implements the JavaScript function gateway(resources, options) of the "dgate/test" module.
 func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
-	g := &gateway{log: f.log, env: map[string]string{}, call: vm.Call()}
+	g := &gateway{log: f.log, env: map[string]string{}, creatorCall: vm.Call()}
 	maps.Copy(g.env, f.env)
 	if vm.Scope() == nil {
-		g.call = 0
+		g.creatorCall = 0
 	}
 
 	upstreams := vm.Runtime().NewObject()
@@ -69,7 +69,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 	g.clientNet = offline.NewNetwork(g)
 	f.gateways = append(f.gateways, g)
 
-	return script.Call(vm, "make", vm.Lazy([]js.Export{
+	return gatewayScript.Call(vm, "make", vm.Lazy([]js.Export{
 		{Name: "upstreams", New: func(*js.VM) goja.Value { return upstreams }},
 		native.Function("fake", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			functions, ok := call.Argument(0).(*goja.Object)
@@ -87,27 +87,27 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 		{Name: "send", New: fetch.New(fetch.Options{Network: g.clientNet}).Global().New},
 		native.Function("failure", 0, func(*js.VM, goja.FunctionCall) goja.Value { return g.fakes.takeFailure() }),
 		native.Function("open", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-			inboxOf(vm).open()
-			return g.async(vm, func(context.Context, *offline.Gateway) error { return nil })
+			inboxOf(vm).startTest()
+			return g.openAndRunAsync(vm, func(context.Context, *offline.Gateway) error { return nil })
 		}),
 		native.Function("runScheduled", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			inboxOf(vm).open()
+			inboxOf(vm).startTest()
 			module := call.Argument(0).String()
-			return g.async(vm, func(ctx context.Context, inner *offline.Gateway) error {
+			return g.openAndRunAsync(vm, func(ctx context.Context, inner *offline.Gateway) error {
 				return inner.RunScheduled(ctx, resource.DefaultNamespace, module)
 			})
 		}),
 		native.Function("apply", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			more := f.parseResourceArgs(vm, call.Argument(0), g.env)
-			return g.async(vm, func(ctx context.Context, inner *offline.Gateway) error {
+			return g.openAndRunAsync(vm, func(ctx context.Context, inner *offline.Gateway) error {
 				return g.apply(ctx, inner, more)
 			})
 		}),
 	}))
 }
 
-// async opens the gateway and calls work in the background. It returns a promise that resolves to undefined.
-func (g *gateway) async(vm *js.VM, work func(context.Context, *offline.Gateway) error) goja.Value {
+// openAndRunAsync opens the gateway and calls work in the background. It returns a promise that resolves to undefined.
+func (g *gateway) openAndRunAsync(vm *js.VM, work func(context.Context, *offline.Gateway) error) goja.Value {
 	return js.Async(vm, func(ctx context.Context) (struct{}, error) {
 		inner, err := g.open(ctx)
 		if err == nil {

@@ -25,8 +25,8 @@ func inboxOf(vm *js.VM) *inbox {
 	return vm.Value(inboxKey{}, func(vm *js.VM) any { return &inbox{vm: vm} }).(*inbox)
 }
 
-// open prepares the inbox for the current test.
-func (b *inbox) open() {
+// startTest prepares the inbox for the current test.
+func (b *inbox) startTest() {
 	if b.call == b.vm.Call() {
 		return
 	}

@@ -52,7 +52,7 @@ func (r *Report) File(f File) {
 				r.Style.Paint(codeframe.Gray, formatDuration(t.Took)),
 			)
 		}
-		r.printLines(t.Lines, t.Err != nil)
+		r.printLogLines(t.Lines, t.Err != nil)
 	}
 
 	if f.Err != nil {
@@ -60,7 +60,7 @@ func (r *Report) File(f File) {
 		fmt.Fprintf(r.Out, "  %s the file cannot be run\n", r.Style.Paint(codeframe.Red, "✗"))
 		r.printFailure(f.Path, f.Err)
 	}
-	r.printLines(f.Lines, f.Err != nil)
+	r.printLogLines(f.Lines, f.Err != nil)
 }
 
 // End prints the summary.
@@ -148,8 +148,8 @@ func (r *Report) printExcerpt(file string, line, column int) {
 	}
 }
 
-// printLines prints log output. Gateway errors are shown only for failed tests.
-func (r *Report) printLines(all []Line, failed bool) {
+// printLogLines prints log output. Gateway errors are shown only for failed tests.
+func (r *Report) printLogLines(all []Line, failed bool) {
 	for _, line := range all {
 		if line.Reason && !failed {
 			continue

@@ -20,16 +20,16 @@ import (
 
 // resourceArgs holds the resources that a test passes to a gateway, as files or inline objects.
 type resourceArgs struct {
-	file   *file
-	files  []string
-	inline [][]byte // each inline object, as JSON
-	env    map[string]string
+	testFile *file
+	paths    []string
+	inline   [][]byte // each inline object, as JSON
+	env      map[string]string
 }
 
 // parseResourceArgs parses the resources argument of gateway(…) or apply(…): a file name, an object, or an array of
 // these.
 func (f *file) parseResourceArgs(vm *js.VM, v goja.Value, env map[string]string) resourceArgs {
-	r := resourceArgs{file: f, env: env}
+	r := resourceArgs{testFile: f, env: env}
 	if native.TypeName(v) == "Array" {
 		vm.Runtime().ForOf(v, func(item goja.Value) bool {
 			r.add(vm, item)
@@ -46,9 +46,9 @@ func (r *resourceArgs) add(vm *js.VM, v goja.Value) {
 	if goja.IsString(v) {
 		path := filepath.FromSlash(v.String())
 		if !filepath.IsAbs(path) {
-			path = filepath.Join(r.file.dir, path)
+			path = filepath.Join(r.testFile.dir, path)
 		}
-		r.files = append(r.files, path)
+		r.paths = append(r.paths, path)
 		return
 	}
 
@@ -102,28 +102,28 @@ func (r resourceArgs) load() (all manifest.Resources, err error) {
 		}
 		reader.Listed = slices.Collect(maps.Keys(r.env))
 		reader.WithoutSecrets = true
-		reader.Bundles = &r.file.bundles
+		reader.Bundles = &r.testFile.bundles
 
-		r.file.bundling.Lock()
+		r.testFile.bundling.Lock()
 		files, err := reader.Read(patterns)
-		r.file.bundling.Unlock()
+		r.testFile.bundling.Unlock()
 
-		r.file.mu.Lock()
-		defer r.file.mu.Unlock()
-		r.file.missing = append(r.file.missing, files.Missing...)
+		r.testFile.mu.Lock()
+		defer r.testFile.mu.Unlock()
+		r.testFile.missingPlaceholders = append(r.testFile.missingPlaceholders, files.Missing...)
 		return withoutMissingSecrets(files.Resources), err
 	}
 
-	if len(r.files) > 0 {
-		found, err := read(manifest.Reader{}, r.files...)
+	if len(r.paths) > 0 {
+		found, err := read(manifest.Reader{}, r.paths...)
 		all = append(all, found...)
 		errs = append(errs, err)
 	}
 
 	for _, data := range r.inline {
-		found, err := read(manifest.Reader{Stdin: bytes.NewReader(data), StdinFile: r.file.path}, manifest.Stdin)
+		found, err := read(manifest.Reader{Stdin: bytes.NewReader(data), StdinFile: r.testFile.path}, manifest.Stdin)
 		for i := range found {
-			found[i].Place = r.file.path // inline objects have no line numbers
+			found[i].Place = r.testFile.path // inline objects have no line numbers
 		}
 		for _, cause := range manifest.Mistakes(err) {
 			if fileErr, ok := errors.AsType[*manifest.Error](cause); ok {
@@ -152,21 +152,21 @@ func withoutMissingSecrets(all manifest.Resources) manifest.Resources {
 	})
 }
 
-// missingValues returns a hint that lists the secret placeholders that had no value, as a possible cause of a test's
-// failure. It returns nil if the test passed or no value was missing.
-func (f *file) missingValues(failure error) []Line {
+// missingValuesHint returns a hint that lists the secret placeholders that had no value, as a possible cause of a
+// test's failure. It returns nil if the test passed or no value was missing.
+func (f *file) missingValuesHint(failure error) []Line {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if failure == nil || len(f.missing) == 0 {
+	if failure == nil || len(f.missingPlaceholders) == 0 {
 		return nil
 	}
 
-	slices.Sort(f.missing)
-	f.missing = slices.Compact(f.missing)
+	slices.Sort(f.missingPlaceholders)
+	f.missingPlaceholders = slices.Compact(f.missingPlaceholders)
 	return []Line{
 		{
 			Reason: true,
-			Text: "no value for " + strings.Join(f.missing, ", ") +
+			Text: "no value for " + strings.Join(f.missingPlaceholders, ", ") +
 				"; set the variables that this test needs in .env or the gateway's env option",
 		},
 	}

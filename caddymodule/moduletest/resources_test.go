@@ -22,7 +22,7 @@ func TestModulesAreBundledOnce(t *testing.T) {
 		}
 	}
 
-	r := resourceArgs{file: &file{dir: dir}, files: []string{filepath.Join(dir, "resources.yaml")}}
+	r := resourceArgs{testFile: &file{dir: dir}, paths: []string{filepath.Join(dir, "resources.yaml")}}
 
 	if _, err := r.load(); err != nil {
 		t.Fatal(err)

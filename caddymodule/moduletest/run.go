@@ -66,7 +66,7 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 	if result.Err != nil {
 		return result
 	}
-	tests, err := f.list(ctx)
+	tests, err := f.listTests(ctx)
 	if err != nil {
 		result.Err = err
 		return result
@@ -81,8 +81,8 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		res := Result{Name: t.Name, Skipped: t.Mode == "skip" || (hasOnly && t.Mode != "only")}
 		if !res.Skipped {
 			began := time.Now()
-			res.Err = f.run(ctx, number)
-			res.Lines = append(takeLines(logs), f.missingValues(res.Err)...)
+			res.Err = f.runTest(ctx, number)
+			res.Lines = append(takeLines(logs), f.missingValuesHint(res.Err)...)
 			res.Took = time.Since(began)
 		}
 		result.Tests = append(result.Tests, res)

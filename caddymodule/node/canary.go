@@ -33,7 +33,7 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 	report := n.sumCounts(cand)
 	decision := cand.Tally.Judge.Observe(rec, report.Counts, len(report.Nodes), time.Now())
 	cand.Tally.Judge.Describe(report)
-	n.lastReports.Store(rec.Namespace, report)
+	n.lastReportByNamespace.Store(rec.Namespace, report)
 
 	switch reason := cmp.Or(report.Stopped, decision.Abort); {
 	case reason != "":
@@ -69,8 +69,8 @@ func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, r
 	}
 }
 
-// trafficBefore returns the request counts of the busiest routes for the 15 minutes before a canary began.
-func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[candidate.Route]candidate.Earlier {
+// trafficBeforeCanary returns the request counts of the busiest routes for the 15 minutes before a canary began.
+func (n *Node) trafficBeforeCanary(ctx context.Context, rec *candidate.Record) map[candidate.Route]candidate.Earlier {
 	ctx, cancel := context.WithTimeout(ctx, countsInterval)
 	defer cancel()
 

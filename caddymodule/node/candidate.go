@@ -69,16 +69,16 @@ func (n *Node) Candidate() *candidate.Report {
 	if len(all) == 0 {
 		return nil
 	}
-	return n.reportOf(all[len(all)-1])
+	return n.judgedReport(all[len(all)-1])
 }
 
 // CandidateReport returns the results of the rehearsal or canary with the given ID, summed over all nodes. It
 // returns nil if this node does not know that ID. For a canary that was removed, it is the last report of its run.
 func (n *Node) CandidateReport(id string) *candidate.Report {
 	if t := n.Gateway.Table().Candidate(id); t != nil {
-		return n.reportOf(t)
+		return n.judgedReport(t)
 	}
-	for _, value := range n.lastReports.Range {
+	for _, value := range n.lastReportByNamespace.Range {
 		if last := *value.(*candidate.Report); last.ID == id {
 			return &last
 		}
@@ -86,7 +86,7 @@ func (n *Node) CandidateReport(id string) *candidate.Report {
 	return nil
 }
 
-func (n *Node) reportOf(cand *gateway.Candidate) *candidate.Report {
+func (n *Node) judgedReport(cand *gateway.Candidate) *candidate.Report {
 	r := n.sumCounts(cand)
 	cand.Tally.Judge.Describe(r)
 	return r
@@ -140,15 +140,15 @@ func (n *Node) followCandidates(ctx context.Context) {
 	defer wg.Wait()
 
 	changes := n.Store.DB().Subscribe(0)
-	known := map[string]bool{}
+	followed := map[string]bool{}
 	for {
 		table := n.Gateway.Table()
-		maps.DeleteFunc(known, func(id string, _ bool) bool { return table.Candidate(id) == nil })
+		maps.DeleteFunc(followed, func(id string, _ bool) bool { return table.Candidate(id) == nil })
 		n.peerCounts.prune(table)
 
 		for _, cand := range table.Candidates() {
-			if !known[cand.Record.ID] {
-				known[cand.Record.ID] = true
+			if !followed[cand.Record.ID] {
+				followed[cand.Record.ID] = true
 				wg.Go(func() { n.followCandidate(ctx, cand) })
 			}
 		}
@@ -170,7 +170,7 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 	var controller *canaryController
 	if cand.Record.Mode == candidate.Canary && cand.Record.Aborted == "" {
 		controller = &canaryController{node: n}
-		earlier := n.trafficBefore(ctx, cand.Record)
+		earlier := n.trafficBeforeCanary(ctx, cand.Record)
 		subtractCanary(earlier, cand.Tally.Counts())
 		cand.Tally.SetEarlier(earlier)
 	}
@@ -179,20 +179,20 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 		inUse := n.changesInUse(ctx, cand)
 		cand.Tally.SetInUse(inUse)
 		if cand.Record.Unattended {
-			cand.Tally.SetCoverage(n.coverage(ctx, cand, inUse))
+			cand.Tally.SetCoverage(n.rehearsalCoverage(ctx, cand, inUse))
 		}
 	}
 
-	for last := cand.Record; ctx.Err() == nil; cand = n.Gateway.Table().Candidate(id) {
+	for lastRecord := cand.Record; ctx.Err() == nil; cand = n.Gateway.Table().Candidate(id) {
 		if controller != nil && (cand == nil || cand.Record.Aborted != "") {
-			controller.recordEnd(last, cand)
+			controller.recordEnd(lastRecord, cand)
 			controller = nil
 		}
 		if cand == nil {
 			return
 		}
 
-		last = cand.Record
+		lastRecord = cand.Record
 		message := nodeCounts{Candidate: id, Final: finishIfOver(cand), Counts: cand.Tally.Counts()}
 		if message.Final {
 			n.Gateway.EndRehearsal(id)

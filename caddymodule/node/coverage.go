@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// coverage returns what the earlier traffic of this node says about the changes of a rehearsal.
-func (n *Node) coverage(ctx context.Context, cand *gateway.Candidate, inUse []int) candidate.Coverage {
+// rehearsalCoverage returns what the earlier traffic of this node says about the changes of a rehearsal.
+func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, inUse []int) candidate.Coverage {
 	changes, err := change.ChangesOf(cand.Record)
 	diversions, complete := check.Changes{Gateway: n.Gateway}.Diversions(changes)
 	cov := candidate.Coverage{InUse: inUse, Diverts: err != nil || !complete}
@@ -31,7 +31,7 @@ func (n *Node) coverage(ctx context.Context, cand *gateway.Candidate, inUse []in
 	}
 
 	used := n.Gateway.InUse(ctx)
-	recent := n.trafficBefore(ctx, cand.Record)
+	recent := n.trafficBeforeCanary(ctx, cand.Record)
 	shadowing := map[resource.Key]bool{}
 	for _, d := range diversions {
 		if !used[d.From] {

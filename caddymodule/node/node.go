@@ -79,15 +79,15 @@ type Node struct {
 	// FirstLoad ends when that table has routes, or the resource files have been stored, skipped or rejected.
 	FirstLoad *FirstLoad
 
-	serving     atomic.Bool // whether the last CheckServing succeeded
-	probes      probeState
-	key         Key
-	processID   string     // identifies this process in stored records
-	fetchMu     sync.Mutex // serializes calls to Fetch.Configure
-	metrics     *metrics
-	peerCounts  peerCounts
-	lastReports sync.Map                 // by namespace, the last *candidate.Report of its latest canary
-	settings    atomic.Pointer[Settings] // the settings in effect; set by Use and Prepare
+	serving               atomic.Bool // whether the last CheckServing succeeded
+	probes                probeState
+	key                   Key
+	processID             string     // identifies this process in stored records
+	fetchMu               sync.Mutex // serializes calls to Fetch.Configure
+	metrics               *metrics
+	peerCounts            peerCounts
+	lastReportByNamespace sync.Map                 // by namespace, the last *candidate.Report of its latest canary
+	settings              atomic.Pointer[Settings] // the settings in effect; set by Use and Prepare
 
 	configuring sync.Mutex                // serializes changes to settings and configs
 	configs     atomic.Pointer[[]*Config] // the running configurations, oldest first
