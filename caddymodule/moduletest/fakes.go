@@ -180,7 +180,8 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 
 	fake := f.findFake(conn.Address, r.Header.Get("X-Dgate-Service"))
 	if fake == nil {
-		fail(vm.Error(f.missingFakeError(conn.Address, u)), false)
+		const thrownByTest = false
+		fail(vm.Error(f.missingFakeError(conn.Address, u)), thrownByTest)
 		return
 	}
 
@@ -216,7 +217,8 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 			return goja.Undefined()
 		}),
 		vm.Func("failed", 1, func(call goja.FunctionCall) goja.Value {
-			fail(call.Argument(0), true)
+			const thrownByTest = true
+			fail(call.Argument(0), thrownByTest)
 			return goja.Undefined()
 		}),
 	)

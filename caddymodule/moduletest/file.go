@@ -145,9 +145,13 @@ type scope struct{}
 // Namespace returns the namespace in which tests access a gateway's data.
 func (scope) Namespace() string { return "default" }
 
+// runnerHook is the index of the only hook, test.Run. Without arguments it lists the tests, and with an index it runs
+// one.
+const runnerHook = 0
+
 // listTests returns the tests that the file defines.
 func (f *file) listTests(ctx context.Context) (tests []test.Test, err error) {
-	run := f.vm.Start(ctx, 0, scope{})
+	run := f.vm.Start(ctx, runnerHook, scope{})
 	defer run.End()
 	v, err := run.Wait()
 	if err != nil {
@@ -168,7 +172,7 @@ func (f *file) runTest(ctx context.Context, number int) error {
 		g.resetLimits()
 	}
 
-	run := f.vm.Start(ctx, 0, scope{}, f.vm.Runtime().ToValue(number))
+	run := f.vm.Start(ctx, runnerHook, scope{}, f.vm.Runtime().ToValue(number))
 	_, err := run.Wait()
 	if err == nil {
 		err = unhandledRejections(run)

@@ -39,9 +39,11 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 	case reason != "":
 		cand.Tally.Stop(reason) // stop locally first, because storing the abort needs a leader
 		cand.Overlay.End()
-		c.abort(ctx, rec, reason, false)
+		const outdated = false
+		c.abort(ctx, rec, reason, outdated)
 	case cand.Outdated:
-		c.abort(ctx, rec, cand.Problem.Error(), true)
+		const outdated = true
+		c.abort(ctx, rec, cand.Problem.Error(), outdated)
 	case !n.Store.Leads(): // only the leader advances a canary
 	case report.State == candidate.Running && decision.Advance:
 		c.advance(ctx, rec, report)

@@ -230,12 +230,11 @@ func finishIfOver(cand *gateway.Candidate) bool {
 	case !cand.Record.Over(now):
 		return false
 	case cand.Record.Mode == candidate.Canary:
-		cand.Tally.Finish(true, "")
+		const dropOpenRequests = true
+		cand.Tally.Finish(dropOpenRequests, "")
 	default:
-		cand.Tally.Finish(
-			now.Sub(cand.Record.Ends) > inFlightGrace,
-			"the request was still open when the rehearsal ended, as a stream may be",
-		)
+		dropOpenRequests := now.Sub(cand.Record.Ends) > inFlightGrace
+		cand.Tally.Finish(dropOpenRequests, "the request was still open when the rehearsal ended, as a stream may be")
 	}
 	return cand.Tally.Idle()
 }
