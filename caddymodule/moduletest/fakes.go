@@ -164,7 +164,8 @@ func (f *fakes) awaitResponse(r *http.Request) (fakeResponse, error) {
 	}
 }
 
-// callFake invokes the test's fake for a request. It runs on the VM's event loop.
+// callFake invokes the test's fake for a request, and passes its response or failure to done. It runs on the VM's event
+// loop.
 func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResponse)) {
 	vm := f.vm
 	conn := offline.ConnOf(r)
@@ -192,18 +193,19 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 		init.Size = int64(len(requestBody))
 	}
 
+	// The function call of gateway.js runs the fake, and then calls answered with its result or failed with its error.
 	gatewayScript.Call(vm, "call", fake, fetch.NewRequest(vm, init),
 		vm.Func("answered", 1, func(call goja.FunctionCall) goja.Value {
 			answer, err := fetch.AnswerOf(r.Context(), call.Argument(0))
 			switch {
-			case errors.Is(err, fetch.ErrNetwork):
+			case errors.Is(err, fetch.ErrNetwork): // the fake simulates a network error
 				done(fakeResponse{err: err})
 			case err != nil:
 				vm.Throw(err)
 			case answer == nil:
 				got := native.TypeName(call.Argument(0))
 				vm.ThrowType("the fake for %s must return a Response, got %s", u, got)
-			case answer.Scripted():
+			case answer.Scripted(): // the fake streams its body
 				body := newPipe()
 				// Copy the status and headers, because Pump may modify the original.
 				head := &fetch.Answer{Status: answer.Status, Header: answer.Header.Clone()}

@@ -178,7 +178,7 @@ func (f *file) runTest(ctx context.Context, number int) error {
 		err = unhandledRejections(run)
 	}
 
-	testCall := f.vm.Call()
+	testCall := f.vm.Call() // the VM's number for this test's run
 	run.End()
 	for _, g := range f.gateways {
 		err = cmp.Or(err, g.fakes.takeLateFailure())

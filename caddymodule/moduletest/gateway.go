@@ -49,7 +49,7 @@ type gateway struct {
 func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 	g := &gateway{log: f.log, env: map[string]string{}, creatorCall: vm.Call()}
 	maps.Copy(g.env, f.env)
-	if vm.Scope() == nil {
+	if vm.Scope() == nil { // the file's top level has no scope
 		g.creatorCall = 0
 	}
 
@@ -69,6 +69,8 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 	g.clientNet = offline.NewNetwork(g)
 	f.gateways = append(f.gateways, g)
 
+	// The function make of gateway.js builds the object that the test sees from these parts. The number after each
+	// function's name is its JavaScript length.
 	return gatewayScript.Call(vm, "make", vm.Lazy([]js.Export{
 		{Name: "upstreams", New: func(*js.VM) goja.Value { return upstreams }},
 		native.Function("fake", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -79,7 +81,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 			g.fakes.byName = functions
 			return goja.Undefined()
 		}),
-		test.UnderWay(),
+		test.UnderWay(), // the operations that the test must await
 		{
 			Name: "state",
 			New:  func(vm *js.VM) goja.Value { return vm.Lazy(state.Module(moduledata.New(g.writer, nil)).Exports) },
@@ -87,7 +89,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 		{Name: "send", New: fetch.New(fetch.Options{Network: g.clientNet}).Global().New},
 		native.Function("failure", 0, func(*js.VM, goja.FunctionCall) goja.Value { return g.fakes.takeFailure() }),
 		native.Function("open", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-			inboxOf(vm).startTest()
+			inboxOf(vm).startTest() // the fakes can now be called
 			return g.openAndRunAsync(vm, func(context.Context, *offline.Gateway) error { return nil })
 		}),
 		native.Function("runScheduled", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {

@@ -35,6 +35,7 @@ func (p *pipe) fill(vm *js.VM, a *fetch.Answer) goja.Value {
 		return nil
 	}).ToObject(vm.Runtime())
 
+	// If the test ends first, the body is cut off.
 	context.AfterFunc(vm.Context(), func() { p.add(nil, io.ErrUnexpectedEOF) })
 
 	end := func(err error) goja.Value {
@@ -43,6 +44,7 @@ func (p *pipe) fill(vm *js.VM, a *fetch.Answer) goja.Value {
 			return goja.Undefined()
 		})
 	}
+	// This is promise.then(onSuccess, onFailure).
 	native.Invoke(native.Callback(vm, "then", promise.Get("then")), promise, end(io.EOF), end(io.ErrUnexpectedEOF))
 	return goja.Undefined()
 }

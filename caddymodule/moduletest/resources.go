@@ -74,7 +74,7 @@ func encodePayloads(data []byte) []byte {
 		if json.Unmarshal(module["payload"], &code) != nil {
 			continue
 		}
-		if _, err := base64.StdEncoding.DecodeString(code); err != nil {
+		if _, err := base64.StdEncoding.DecodeString(code); err != nil { // not base64 already
 			module["payload"] = jsonOf([]byte(code))
 		}
 	}

@@ -1,5 +1,9 @@
-// Package moduletest runs module tests, which are files that import "dgate/test". They run in the script engine
-// against gateways from package offline, with no network access.
+// Package moduletest runs module tests, which are files that import "dgate/test". They run in the script engine against
+// gateways from package offline, with no network access.
+//
+// run.go finds and runs test files, and file.go runs the tests of one. gateway.go and resources.go implement
+// gateway(…), and fakes.go its fake upstreams. report.go and junit.go print the results. The functions test and expect
+// are in internal/js/host/test, and the command's flags in caddymodule/command.
 package moduletest
 
 import (
@@ -72,7 +76,7 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		return result
 	}
 
-	hasOnly := slices.ContainsFunc(tests, func(t test.Test) bool { return t.Mode == "only" })
+	hasOnly := slices.ContainsFunc(tests, func(t test.Test) bool { return t.Mode == "only" }) // test.only skips all other tests
 	for number, t := range tests {
 		if !strings.Contains(t.Name, r.Filter) {
 			continue

@@ -27,6 +27,8 @@ func (s backupSource) Ready(ctx context.Context) error {
 		return err
 	}
 
+	// The node was removed or replaced, or has stopped applying changes, or its data or cluster is no longer the
+	// others'.
 	status := s.Status()
 	excluded := status.Removed || status.Superseded
 	leftBehind := status.Halted != "" || status.Diverged != "" || status.Elsewhere != ""
@@ -34,6 +36,7 @@ func (s backupSource) Ready(ctx context.Context) error {
 		return errors.New("this node does not follow its cluster")
 	}
 
+	// Nothing needs a backup yet; see certificatesOnlyGrace.
 	if s.Untouched(time.Now().Add(-certificatesOnlyGrace)) {
 		return backup.ErrUntouched
 	}

@@ -35,10 +35,10 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 	cand.Tally.Judge.Describe(report)
 	n.lastReportByNamespace.Store(rec.Namespace, report)
 
-	switch reason := cmp.Or(report.Stopped, decision.Abort); {
+	switch reason := cmp.Or(report.Stopped, decision.Abort); { // Stopped: some node has stopped it already
 	case reason != "":
 		cand.Tally.Stop(reason) // stop locally first, because storing the abort needs a leader
-		cand.Overlay.End()
+		cand.Overlay.End()      // stop serving its secrets, keys and documents
 		const outdated = false
 		c.abort(ctx, rec, reason, outdated)
 	case cand.Outdated:
@@ -54,6 +54,7 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, report *candidate.Report) {
 	n := c.node
 	warnings, err := n.Writer().Advance(ctx, rec)
+	// After the last stage, also warn about the limits that the canary is not known to have kept.
 	if _, hasNextStage := rec.Schedule.After(rec.Share); err == nil && !hasNextStage {
 		doubts := lint.FromMessages(lint.CanaryInconclusive, report.Doubts)
 		warnings = append(warnings, lint.Options{Ignore: rec.Ignore}.Shown(doubts)...)
@@ -66,7 +67,7 @@ func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, r
 			zap.String("author", rec.Author), zap.String("namespace", rec.Namespace),
 		)
 	}
-	if resource.CodeOf(err) != resource.NotFound {
+	if resource.CodeOf(err) != resource.NotFound { // NotFound means that the canary has ended meanwhile
 		c.logError("failed to advance the canary", err)
 	}
 }
@@ -89,7 +90,7 @@ func (n *Node) trafficBeforeCanary(ctx context.Context, rec *candidate.Record) m
 
 	routes := map[candidate.Route]candidate.Earlier{}
 	for _, row := range n.Stats.Ranking(ctx, q).Rows {
-		if row.Name != "" {
+		if row.Name != "" { // the row without a name is for unmatched requests
 			routes[candidate.Route{Namespace: row.Namespace, Name: row.Name}] = candidate.Earlier{
 				Group: candidate.Group{
 					Served:   candidate.Served{Requests: row.Requests, Failures: row.Status.ServerError + row.Canceled},

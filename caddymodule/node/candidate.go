@@ -105,6 +105,8 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 		report.Reason = cand.Problem.Error()
 	}
 
+	// Idle means that no request of the candidate is in flight. An unattended rehearsal is not complete until its
+	// coverage, which says what it has tested, is known too.
 	idle := cand.Tally.Idle()
 	all := []candidate.Counts{cand.Tally.Counts()}
 	awaitsCoverage := rec.Unattended && rec.Mode == candidate.Rehearsal && all[0].Coverage == nil
@@ -129,6 +131,7 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 	slices.Sort(report.Nodes)
 	report.Counts = candidate.Sum(all...)
 	report.Conclude(rec, now)
+	// A canary is pending if a node has stopped it, but the abort is not stored yet.
 	report.Pending = rec.Mode == candidate.Canary && rec.Aborted == "" && report.State != candidate.Running
 	return report
 }
@@ -153,6 +156,7 @@ func (n *Node) followCandidates(ctx context.Context) {
 			}
 		}
 
+		// Wait for the next change, and then for its routing table.
 		if _, _, err := changes.Next(ctx); err != nil {
 			return
 		}
@@ -167,6 +171,7 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 	id := cand.Record.ID
 	defer n.Gateway.EndRehearsal(id)
 
+	// A canary is also compared with the traffic before it. controller stays nil for a rehearsal.
 	var controller *canaryController
 	if cand.Record.Mode == candidate.Canary && cand.Record.Aborted == "" {
 		controller = &canaryController{node: n}
@@ -183,6 +188,7 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 		}
 	}
 
+	// Look the candidate up again in each round, because the table may have been replaced.
 	for lastRecord := cand.Record; ctx.Err() == nil; cand = n.Gateway.Table().Candidate(id) {
 		if controller != nil && (cand == nil || cand.Record.Aborted != "") {
 			controller.recordEnd(lastRecord, cand)
