@@ -18,8 +18,8 @@ import (
 
 // checks run in this order, which is also the order of their errors and warnings.
 var checks = []func(*checker){
-	(*checker).tryProxies,
-	(*checker).tryPolicies,
+	(*checker).validateProxies,
+	(*checker).validatePolicies,
 	(*checker).compileModules,
 	(*checker).newSecretWarnings,
 	(*checker).compileScheduled,
@@ -32,11 +32,11 @@ var checks = []func(*checker){
 	(*checker).planWarnings,
 	(*checker).missingServiceWarnings,
 	(*checker).instanceWarnings,
-	(*checker).affinityWarnings,
+	(*checker).cookieAffinityWarnings,
 	(*checker).prepareDrafts,
 	(*checker).checkDenials, // needs the programs
 	(*checker).checkResponders,
-	(*checker).checkLoginHooks,
+	(*checker).checkSkippedHooks,
 	(*checker).skippedServiceStepWarnings,
 	(*checker).lateGuardWarnings,
 	(*checker).llmWarnings,
@@ -89,7 +89,7 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 		if err := c.gatherSharedHolders(r); err != nil {
 			return err
 		}
-		return c.gatherEditions(r)
+		return c.checkEditions(r)
 	})
 	if err != nil {
 		return nil, err
@@ -179,7 +179,7 @@ type checker struct {
 	sharedHolders []resource.PolicyHolder
 
 	invalidModules map[resource.Key]bool        // modules that have errors of their own
-	validSteps     map[[sha256.Size]byte]bool   // the results of tryPolicies, by digest
+	validSteps     map[[sha256.Size]byte]bool   // the results of validatePolicies, by digest
 	programs       map[routeEntry]*js.Program   // the programs of touchedRoutes
 	sharedPrograms map[resource.Key]*js.Program // the programs of the modules of sharedHolders
 

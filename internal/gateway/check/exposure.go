@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// maxOpenings is how many openings (sets of requests that lose guards) are listed. The rest are counted.
-	maxOpenings = 20
+	// maxListed is how many openings (sets of requests that lose guards) are listed. The rest are counted.
+	maxListed = 20
 
 	// A comparison may spend baseBudget, and patternBudget for each pattern involved, which keeps it linear.
 	baseBudget    = 5_000_000
@@ -47,7 +47,7 @@ const (
 //  4. Confirm. Overlapping patterns prove nothing, because a third route may take precedence. A takeover becomes an
 //     [opening] only if there is a request that the old router sends to "from" and the new one to "to". Requests that
 //     are left without any route are not reported.
-//  5. Describe. Each opening becomes a warning about "from". Those beyond maxOpenings are only counted.
+//  5. Describe. Each opening becomes a warning about "from". Those beyond maxListed are only counted.
 //
 // The field public acknowledges that guards are absent, but never that they are weaker. It counts if this change sets
 // it on the route, or if a public route is added or extended to take requests from a route that stays. It does not
@@ -74,8 +74,8 @@ type exposure struct {
 	// unattended is set if nobody reviews the change. The field public then does not acknowledge that a route loses its
 	// own guards, because a single pasted line could both remove the guards and set public.
 	unattended bool
-	// anyMove records an opening for all requests that change their route, even if they lose no guard.
-	anyMove bool
+	// recordAllMoves records an opening for all requests that change their route, even if they lose no guard.
+	recordAllMoves bool
 
 	// Caches.
 	traitCache
@@ -357,7 +357,7 @@ func guardsDependOnPath(n *gateway.Namespace) bool {
 }
 
 // openingWarnings turns the openings into warnings, those that lose a certain guard first. It counts those beyond
-// maxOpenings by their rule, so that ignoring one rule does not hide another.
+// maxListed by their rule, so that ignoring one rule does not hide another.
 func (e *exposure) openingWarnings() (found lint.Findings) {
 	omitted := map[lint.Rule]int{}
 	for _, certain := range []bool{true, false} {
@@ -366,7 +366,7 @@ func (e *exposure) openingWarnings() (found lint.Findings) {
 				continue
 			}
 			for _, r := range o.reasons {
-				if len(found) < maxOpenings {
+				if len(found) < maxListed {
 					found = append(found, o.finding(r))
 				} else {
 					omitted[r.rule]++

@@ -108,7 +108,7 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 		from.Resource.Namespace == to.Resource.Namespace
 	if l.reasons == nil && sameService {
 		for _, g := range from.Protections[len(from.Guards):] { // Protections begins with the guards
-			if !to.Enforces(g) && !e.serviceOwns(to, g.Header()) {
+			if !to.Enforces(g) && !e.serviceSetsHeader(to, g.Header()) {
 				l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), false)
 			}
 		}

@@ -87,7 +87,7 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 
 	for _, route := range removed {
 		t.moved[route] = true
-		if len(route.Protections) == 0 && !deniesUnguarded(route) && !e.anyMove { // Protections are its guards and the steps that set identity headers
+		if len(route.Protections) == 0 && !deniesUnguarded(route) && !e.recordAllMoves { // Protections are its guards and the steps that set identity headers
 			continue // it has nothing to lose
 		}
 
@@ -205,7 +205,7 @@ func (t *takeovers) addPair(from, to endpoint) {
 		ownRouteGone: t.moved[from.route] && from.route.Resource.Key() != to.route.Resource.Key(),
 	}
 	lost := t.compareGuards(from.route, to.route, how)
-	if (lost.reasons != nil || t.anyMove) && t.budget.Spend(pairCost) {
+	if (lost.reasons != nil || t.recordAllMoves) && t.budget.Spend(pairCost) {
 		t.pairs = append(t.pairs, takeover{from: from, to: to, loss: lost})
 	}
 }
@@ -336,7 +336,7 @@ func commonMethods(a, b *resource.Route) []string {
 func (t takeover) describePaths(example string) string {
 	from := overlap.Path(t.from.pattern())
 	to := overlap.Path(t.to.pattern())
-	budget := overlap.Budget(baseBudget / maxOpenings)
+	budget := overlap.Budget(baseBudget / maxListed)
 	switch {
 	case to.Within(from, &budget):
 		return t.to.route.Resource.Paths[t.to.index]

@@ -317,8 +317,8 @@ func TestExposureListsKnownGuardsFirst(t *testing.T) {
 	_, w := following(t, 100)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("service s other; route z GET /z login")...)
 	got := plannedExposure(t, w, "service s; route z GET /z")
-	if len(got) != maxOpenings+1 || !strings.HasPrefix(got[0], "GET /z ") ||
-		!strings.HasPrefix(got[maxOpenings], "and 81 more ") {
+	if len(got) != maxListed+1 || !strings.HasPrefix(got[0], "GET /z ") ||
+		!strings.HasPrefix(got[maxListed], "and 81 more ") {
 		t.Errorf("%q", got)
 	}
 }

@@ -151,7 +151,7 @@ func (c *checker) checkDenials() {
 			case denied.reason == "": // no request is denied, but a step may be skipped
 				if skipped := e.skippedStep(to); skipped != "" && (edited || e.skippedStep(from) != skipped) {
 					warnings++
-					if warnings <= maxOpenings {
+					if warnings <= maxListed {
 						c.warn(lint.DeniedByDefault.At(
 							key,
 							"use",
@@ -169,7 +169,7 @@ func (c *checker) checkDenials() {
 				))
 			case edited || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied: // the route is edited, or the denial is new
 				warnings++
-				if warnings <= maxOpenings {
+				if warnings <= maxListed {
 					which := "some"
 					if denied.all {
 						which = "all"
@@ -184,9 +184,9 @@ func (c *checker) checkDenials() {
 		}
 	}
 
-	if warnings > maxOpenings {
+	if warnings > maxListed {
 		c.warn(lint.DeniedByDefault.New(
-			"and %d more routes that denyByDefault affects; audit lists those that get 403", warnings-maxOpenings,
+			"and %d more routes that denyByDefault affects; audit lists those that get 403", warnings-maxListed,
 		))
 	}
 }

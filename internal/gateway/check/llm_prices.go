@@ -109,7 +109,7 @@ func isCostBudget(s resource.Step) bool {
 
 // unpricedCallWarnings reports the routes on which a module can call a model past a cost budget.
 func (c *checker) unpricedCallWarnings() {
-	c.warnOfRoutes(func(_ *namespaceDraft, p *router.Route) (lint.Finding, bool) {
+	c.warnOfAffectedRoutes(func(_ *namespaceDraft, p *router.Route) (lint.Finding, bool) {
 		module := responderModuleAfterLLM(p, c.exposure.programs.after)
 		if module == "" || !slices.ContainsFunc(p.Steps, isCostBudget) {
 			return lint.Finding{}, false

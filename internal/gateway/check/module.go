@@ -68,7 +68,7 @@ func (c *checker) compileModules() {
 		}
 
 		c.reject(m.Key(), c.options.MaxLimits.Check(resource.LimitsOf(m)))
-		warnings, err := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), c.secretsOf(m))
+		warnings, err := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), c.secretExistsFunc(m))
 		if err != nil {
 			c.invalidModules[m.Key()] = true
 			c.rejectCode(m.Key(), "payload", "", err)
@@ -121,7 +121,7 @@ func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 		err = use.checkHooks(prog)
 	}
 
-	switch culprit := c.culprit(holder, modules); {
+	switch culprit := c.changedModuleOrHolder(holder, modules); {
 	case !c.changed[holder] && culprit == holder: // neither the holder nor its modules change
 	case err == nil:
 		c.checkModuleStep(holder, culprit, use, prog)
@@ -140,7 +140,7 @@ func (c *checker) compileRoutes() {
 				use := moduleUse{m, step, stepField}
 				if modules, prog := c.compileBundle(route, use.field("module"), m.Name); prog != nil {
 					c.rejectCode(route.Key(), use.field("module"), "", use.checkHooks(prog))
-					c.checkModuleStep(route.Key(), c.culprit(route.Key(), modules), use, prog)
+					c.checkModuleStep(route.Key(), c.changedModuleOrHolder(route.Key(), modules), use, prog)
 					c.workerWarnings(route, use, prog)
 				}
 			}
@@ -148,7 +148,7 @@ func (c *checker) compileRoutes() {
 
 		if len(route.Modules) > 0 {
 			if modules, prog := c.compileBundle(route, "modules", route.Modules[0]); prog != nil {
-				c.routeWarnings(route, modules, prog)
+				c.routeHookWarnings(route, modules, prog)
 			}
 		}
 	}
@@ -171,13 +171,13 @@ func (c *checker) compileBundle(route *resource.Route, field, entry string) ([]*
 	case c.changed[route.Key()]:
 		c.rejectCode(route.Key(), field, "", err)
 	default:
-		c.rejectCode(c.culprit(route.Key(), modules), "payload", fmt.Sprintf("breaks route %s: ", route.Name), err)
+		c.rejectCode(c.changedModuleOrHolder(route.Key(), modules), "payload", fmt.Sprintf("breaks route %s: ", route.Name), err)
 	}
 	return nil, nil
 }
 
-// culprit returns the first of a holder's modules that changes, or else the holder.
-func (c *checker) culprit(holder resource.Key, modules []*resource.Module) resource.Key {
+// changedModuleOrHolder returns the first of a holder's modules that changes, or else the holder.
+func (c *checker) changedModuleOrHolder(holder resource.Key, modules []*resource.Module) resource.Key {
 	if i := slices.IndexFunc(modules, func(m *resource.Module) bool { return c.changed[m.Key()] }); i >= 0 {
 		return modules[i].Key()
 	}

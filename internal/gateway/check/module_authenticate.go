@@ -86,16 +86,16 @@ func authenticateAdvice(module string) string {
 	return fmt.Sprintf("add authenticate: { module: %s } to use, before the module", module)
 }
 
-// checkLoginHooks reports skipped hooks. One that decides who gets in must run on the route itself. For the others,
+// checkSkippedHooks reports skipped hooks. One that decides who gets in must run on the route itself. For the others,
 // such as the requestHandler of a login page, any route of the namespace will do.
-func (c *checker) checkLoginHooks() {
+func (c *checker) checkSkippedHooks() {
 	// Only the modules that the change has compiled are checked, so that editing a service stays fast.
 	compiled := func(p *router.Route, module string) *js.Program {
 		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: module}
 		return cmp.Or(c.programs[routeEntry{p.Resource.Key(), module}], c.sharedPrograms[key])
 	}
 
-	c.warnOfRoutes(func(d *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
+	c.warnOfAffectedRoutes(func(d *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
 		key := route.Resource.Key()
 		if module := guardModuleWithSkippedAuth(route, c.exposure.programs.after); module != "" {
 			problem := fmt.Sprintf(
@@ -112,11 +112,11 @@ func (c *checker) checkLoginHooks() {
 		}
 
 		for _, skipped := range skippedHooks(route, compiled) {
-			isLogin := skipped.hook == hook.Authenticate
-			decidesAdmission := skipped.hook == hook.RequestModifier || (isLogin && !route.Resource.Public)
+			isAuthenticate := skipped.hook == hook.Authenticate
+			decidesAdmission := skipped.hook == hook.RequestModifier || (isAuthenticate && !route.Resource.Public)
 			switch {
-			case !decidesAdmission && d.runsAnywhere(moduleRun{name: skipped.module, authenticates: isLogin}):
-			case isLogin:
+			case !decidesAdmission && d.runsAnywhere(moduleRun{name: skipped.module, authenticates: isAuthenticate}):
+			case isAuthenticate:
 				return lint.UnusedAuthenticate.At(key, "use",
 					"route %s: no step runs the hook authenticate of module %s: %s",
 					key.Name, skipped.module, authenticateAdvice(skipped.module)), true

@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// gatherEditions compares the edition of each changed module with its stored one, and with those of its imports.
-func (c *checker) gatherEditions(r *state.Reader) error {
+// checkEditions compares the edition of each changed module with its stored one, and with those of its imports.
+func (c *checker) checkEditions(r *state.Reader) error {
 	for _, m := range c.changedModules {
 		if resource.CheckEdition(m.Edition) != nil { // reported elsewhere
 			continue
@@ -36,7 +36,7 @@ func (c *checker) gatherEditions(r *state.Reader) error {
 // checkBundleEditions compares the edition of a holder's module with all that it imports, also indirectly or from the
 // field modules of a route.
 func (c *checker) checkBundleEditions(holder resource.Key, modules []*resource.Module, prog *js.Program) {
-	if !c.changed[c.culprit(holder, modules)] {
+	if !c.changed[c.changedModuleOrHolder(holder, modules)] {
 		return
 	}
 	for _, m := range modules[1:] {

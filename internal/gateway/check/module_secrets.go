@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// secretsOf returns a function that reports whether the namespace of m has a secret after the changes. It decrypts
-// nothing.
-func (c *checker) secretsOf(m *resource.Module) func(name string) bool {
+// secretExistsFunc returns a function that reports whether the namespace of m has a secret after the changes. It
+// decrypts nothing.
+func (c *checker) secretExistsFunc(m *resource.Module) func(name string) bool {
 	return func(name string) bool {
 		key := resource.Key{Kind: "secret", Namespace: m.Namespace, Name: name}
 		for _, ch := range slices.Backward(c.changes) {

@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
-// routeWarnings reports hooks of a route that are missing or will not run. prog is compiled from its modules.
-func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Module, prog *js.Program) {
+// routeHookWarnings reports hooks of a route that are missing or will not run. prog is compiled from its modules.
+func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.Module, prog *js.Program) {
 	changed := c.changed[route.Key()]
 	hooks := lint.Hooks{
 		Entry:           prog.Entry(),

@@ -12,7 +12,7 @@ type Diversion struct{ From, To resource.Key }
 // to tell.
 func (g Changes) Diversions(changes []change.Change) (all []Diversion, complete bool) {
 	e := uncompiledExposure(changes, g.Table())
-	e.anyMove = true
+	e.recordAllMoves = true
 
 	for _, d := range e.changedDrafts() {
 		e.findOpeningsIn(d)

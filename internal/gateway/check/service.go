@@ -40,8 +40,8 @@ func (c *checker) hasAddresses(s *resource.Service) bool {
 	return found // an empty list is not stored
 }
 
-// affinityWarnings reports splits over services with cookie affinity, if the route or the service changes.
-func (c *checker) affinityWarnings() {
+// cookieAffinityWarnings reports splits over services with cookie affinity, if the route or the service changes.
+func (c *checker) cookieAffinityWarnings() {
 	sticky := map[resource.Key]bool{} // whether each changed service has cookie affinity
 	var routes []*resource.Route
 	for _, ch := range c.changes {
@@ -49,7 +49,7 @@ func (c *checker) affinityWarnings() {
 		case *resource.Route:
 			routes = append(routes, obj)
 		case *resource.Service:
-			sticky[obj.Key()] = hasAffinity(obj)
+			sticky[obj.Key()] = hasCookieAffinity(obj)
 			if sticky[obj.Key()] {
 				routes = append(routes, c.unchangedSplits(obj)...)
 			}
@@ -64,7 +64,7 @@ func (c *checker) affinityWarnings() {
 			}
 			isSticky, changed := sticky[resource.Key{Kind: "service", Namespace: route.Namespace, Name: share.Service}]
 			if s, err := c.table.Service(route.Namespace, share.Service); err == nil && !changed {
-				isSticky = hasAffinity(s.Resource)
+				isSticky = hasCookieAffinity(s.Resource)
 			}
 			stickyByService[share.Service] = isSticky
 		}
@@ -99,8 +99,8 @@ func (c *checker) unchangedSplits(s *resource.Service) (routes []*resource.Route
 	return routes
 }
 
-// hasAffinity reports whether the service's selection policy, or a fallback of it, is cookie.
-func hasAffinity(s *resource.Service) bool {
+// hasCookieAffinity reports whether the service's selection policy, or a fallback of it, is cookie.
+func hasCookieAffinity(s *resource.Service) bool {
 	for p := gjson.GetBytes(s.Proxy, "load_balancing.selection_policy"); p.Exists(); p = p.Get("fallback") {
 		if p.Get("policy").Str == "cookie" {
 			return true

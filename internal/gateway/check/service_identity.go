@@ -67,9 +67,9 @@ func (d *namespaceDraft) affects(p *router.Route) bool {
 	return changed || d.inheritsChange(p.Resource)
 }
 
-// routeToName returns the one of two routes that a warning should name: an affected one, and otherwise the first by
-// name. a may be nil.
-func (d *namespaceDraft) routeToName(a, b *router.Route) *router.Route {
+// preferredRouteForWarning returns the one of two routes that a warning should name: an affected one, and otherwise the
+// first by name. a may be nil.
+func (d *namespaceDraft) preferredRouteForWarning(a, b *router.Route) *router.Route {
 	switch {
 	case a == nil, d.affects(b) && !d.affects(a):
 		return b
@@ -94,7 +94,7 @@ func (c *checker) warnOfForgeableHeaders(
 
 	for _, route := range routes {
 		for _, g := range route.Protections[len(route.Guards):] {
-			setters[g.Header()] = d.routeToName(setters[g.Header()], route)
+			setters[g.Header()] = d.preferredRouteForWarning(setters[g.Header()], route)
 		}
 	}
 
@@ -108,7 +108,7 @@ func (c *checker) warnOfForgeableHeaders(
 		var forgeableOn *router.Route
 		for _, route := range routes {
 			if d.traits.forwardsHeader(route, header) {
-				forgeableOn = d.routeToName(forgeableOn, route)
+				forgeableOn = d.preferredRouteForWarning(forgeableOn, route)
 			}
 		}
 
@@ -133,7 +133,7 @@ func (c *checker) warnOfForgeableHeaders(
 		}
 
 		count++
-		if count == maxOpenings { // the limit keeps the work linear
+		if count == maxListed { // the limit keeps the work linear
 			return
 		}
 	}
@@ -176,7 +176,7 @@ func (c *checker) warnOfReplacedHeaders(d *namespaceDraft, service *resource.Ser
 	}
 }
 
-// serviceOwns reports whether a header is in the identityHeaders of the service of a draft's route.
-func (e *exposure) serviceOwns(p *router.Route, header string) bool {
+// serviceSetsHeader reports whether a header is in the identityHeaders of the service of a draft's route.
+func (e *exposure) serviceSetsHeader(p *router.Route, header string) bool {
 	return resource.IdentityHeadersOf(e.draftOf(p.Resource.Namespace).serviceAfter(p.Resource.Service))[header].Claim != ""
 }

@@ -40,8 +40,8 @@ func (c *checker) trustedHeadersOf(d *namespaceDraft) trustedHeaders {
 		if key := ch.Target(); key.Kind == "service" && key.Namespace == d.after.Name {
 			after, _ := ch.Object.(*resource.Service)
 			// The upstream may still trust the headers of the old version, unless the service moves elsewhere.
-			if after == nil || slices.Equal(addressesOf(after), addressesOf(th.service(key.Name))) {
-				th.trust(th.service(key.Name))
+			if after == nil || slices.Equal(addressesOf(after), addressesOf(th.serviceAfter(key.Name))) {
+				th.addHeadersOf(th.serviceAfter(key.Name))
 			}
 			th.services[key.Name] = after
 			th.changed[key.Name] = true
@@ -58,23 +58,23 @@ func (c *checker) trustedHeadersOf(d *namespaceDraft) trustedHeaders {
 	}
 
 	for _, s := range all {
-		for header := range th.trust(s) {
+		for header := range th.addHeadersOf(s) {
 			th.reserved[header] = d.after.StrictGuards
 		}
 	}
 	return th
 }
 
-// service returns a service as the change leaves it, or nil.
-func (th trustedHeaders) service(name string) *resource.Service {
+// serviceAfter returns a service as the change leaves it, or nil.
+func (th trustedHeaders) serviceAfter(name string) *resource.Service {
 	if stored, err := th.stored.Service(th.namespace, name); err == nil && !th.changed[name] {
 		return stored.Resource
 	}
 	return th.services[name]
 }
 
-// trust records and returns the identity headers of a service, which may be nil.
-func (th trustedHeaders) trust(s *resource.Service) map[string]resource.IdentityHeader {
+// addHeadersOf records and returns the identity headers of a service, which may be nil.
+func (th trustedHeaders) addHeadersOf(s *resource.Service) map[string]resource.IdentityHeader {
 	headers := resource.IdentityHeadersOf(s)
 	if headers == nil {
 		return nil
@@ -126,7 +126,7 @@ func (c *checker) warnOfSharedUpstreams(d *namespaceDraft, th trustedHeaders) {
 	}
 
 	for _, route := range d.expandSplits(names) {
-		if reported[route.Resource.Service] || len(reported) == maxOpenings {
+		if reported[route.Resource.Service] || len(reported) == maxListed {
 			continue
 		}
 		header, owner := th.forgeableHeader(d, route)
@@ -134,7 +134,7 @@ func (c *checker) warnOfSharedUpstreams(d *namespaceDraft, th trustedHeaders) {
 			continue
 		}
 
-		service := th.service(route.Resource.Service)
+		service := th.serviceAfter(route.Resource.Service)
 		fix := "add it to identityHeaders of service " + service.Name
 		if _, stillListed := th.reserved[header]; stillListed {
 			fix += ", or set strictGuards on namespace " + d.after.Name
@@ -150,7 +150,7 @@ func (c *checker) warnOfSharedUpstreams(d *namespaceDraft, th trustedHeaders) {
 // forgeableHeader returns another service's identity header that clients can send on a route, and the service that
 // lists it. It returns "" unless the change concerns the route or one of the services.
 func (th trustedHeaders) forgeableHeader(d *namespaceDraft, route *router.Route) (header, owner string) {
-	service := th.service(route.Resource.Service)
+	service := th.serviceAfter(route.Resource.Service)
 	owners := map[string]string{}
 	if service == nil {
 		return "", ""
@@ -203,7 +203,7 @@ func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 		if route == nil {
 			continue
 		}
-		for _, header := range d.traits.clientHeaders(route) {
+		for _, header := range d.traits.clientHeadersRead(route) {
 			concerned := d.affects(route) || changed[header].Claim != ""
 			if concerned && th.reserved[header] && !reported[header] {
 				reported[header] = true
@@ -219,9 +219,9 @@ func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 	}
 }
 
-// clientHeaders returns the request headers that the steps of a route read, except those that a step sets from
+// clientHeadersRead returns the request headers that the steps of a route read, except those that a step sets from
 // credentials.
-func (c traitCache) clientHeaders(p *router.Route) (names []string) {
+func (c traitCache) clientHeadersRead(p *router.Route) (names []string) {
 	for _, step := range p.Steps {
 		names = slices.Concat(names, when.Reads(step.When).Headers, c.traitsOf(asGuard(step)).Reads.Headers)
 	}

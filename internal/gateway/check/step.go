@@ -93,8 +93,8 @@ type changedRoutes struct {
 // changedRoutes returns the affected routes by namespace.
 func (c *checker) changedRoutes() map[string]*changedRoutes {
 	namespaces := map[string]*changedRoutes{}
-	for _, run := range c.stepLists {
-		if route, ok := run.holder.(*resource.Route); ok {
+	for _, list := range c.stepLists {
+		if route, ok := list.holder.(*resource.Route); ok {
 			if namespaces[route.Namespace] == nil {
 				namespaces[route.Namespace] = &changedRoutes{byName: map[string]*router.Route{}}
 			}
@@ -118,8 +118,8 @@ func (c *checker) hasCache(route *resource.Route) bool {
 	})
 }
 
-// tryProxies creates the proxies of the changed services, and discards them.
-func (c *checker) tryProxies() {
+// validateProxies creates the proxies of the changed services, and discards them.
+func (c *checker) validateProxies() {
 	if c.options.Proxies == nil {
 		return
 	}
@@ -128,8 +128,8 @@ func (c *checker) tryProxies() {
 	}
 }
 
-// tryPolicies compiles the steps of the changed resources.
-func (c *checker) tryPolicies() {
+// validatePolicies compiles the steps of the changed resources.
+func (c *checker) validatePolicies() {
 	if c.options.Policies == nil {
 		return
 	}
@@ -146,7 +146,7 @@ func (c *checker) tryPolicies() {
 	}
 }
 
-// isInvalidStep reports whether tryPolicies has rejected a step.
+// isInvalidStep reports whether validatePolicies has rejected a step.
 func (c *checker) isInvalidStep(step resource.Step) bool {
 	valid, tried := c.validSteps[step.Digest()]
 	return tried && !valid
@@ -178,17 +178,17 @@ func (c *checker) stepWarnings() {
 	described := map[[sha256.Size]byte]lint.Step{}
 	// Few policies need the changed routes, but a policy of a namespace needs them once for each route.
 	changes := sync.OnceValue(c.changedRoutes)
-	for _, run := range c.stepLists {
-		hasRoute := c.hasRouteFunc(run.holder, changes)
-		steps := make([]*lint.Step, len(run.steps))
-		for i, step := range run.steps {
+	for _, list := range c.stepLists {
+		hasRoute := c.hasRouteFunc(list.holder, changes)
+		steps := make([]*lint.Step, len(list.steps))
+		for i, step := range list.steps {
 			steps[i] = c.describeStep(step, hasRoute, described)
-			place := run.places[i]
+			place := list.places[i]
 			steps[i].Name = place.name
 			steps[i].Holder = place.holder
 			steps[i].Field = place.field
 		}
-		c.warn(lint.Steps(steps, hasRoute != nil).Of(run.holder.Key())...)
+		c.warn(lint.Steps(steps, hasRoute != nil).Of(list.holder.Key())...)
 	}
 }
 

@@ -36,21 +36,21 @@ func (c *checker) loginPathWarnings() {
 	}
 
 	for _, d := range c.exposure.changedDrafts() {
-		hadLogin := d.before != nil && d.before.Router.HasGuard("oidc")
-		if !hadLogin && !slices.ContainsFunc(d.affectedRouteNames(), func(name string) bool { return hasLogin(d.routeAfter(name)) }) {
+		hadOIDC := d.before != nil && d.before.Router.HasGuard("oidc")
+		if !hadOIDC && !slices.ContainsFunc(d.affectedRouteNames(), func(name string) bool { return hasOIDC(d.routeAfter(name)) }) {
 			continue
 		}
 
 		routing := loginRouting{namespaceDraft: d, steps: map[string]loginStep{}, routers: map[string]*router.Router{}}
 		// One finding for each path is enough, however many routes have the step.
-		first := map[loginPath]*router.Route{}
+		routeToReport := map[loginPath]*router.Route{}
 		takers := map[loginPath]*router.Route{}
 		for route := range d.eachRoute {
 			for _, step := range route.Steps {
 				for _, path := range routing.pathsOf(step).needed {
 					taker := routing.misroutedTo(route, path)
-					if taker != nil && d.routeToName(first[path], route) == route {
-						first[path] = route
+					if taker != nil && d.preferredRouteForWarning(routeToReport[path], route) == route {
+						routeToReport[path] = route
 						takers[path] = taker
 					}
 				}
@@ -58,7 +58,7 @@ func (c *checker) loginPathWarnings() {
 		}
 
 		var found lint.Findings
-		for path, p := range first {
+		for path, p := range routeToReport {
 			found = append(found, misroutedLogin(p, takers[path], path))
 		}
 		slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })
@@ -66,7 +66,7 @@ func (c *checker) loginPathWarnings() {
 	}
 }
 
-func hasLogin(p *router.Route) bool {
+func hasOIDC(p *router.Route) bool {
 	return p != nil && slices.ContainsFunc(p.Steps, func(step resource.Step) bool { return step.Policy == "oidc" })
 }
 
@@ -86,7 +86,7 @@ func (l loginRouting) pathsOf(step resource.Step) loginStep {
 		ClientID  string `json:"client_id"`
 		LoggedOut string `json:"logged_out"`
 	}
-	_ = json.Unmarshal(step.Options, &options) // tryPolicies reports errors
+	_ = json.Unmarshal(step.Options, &options) // validatePolicies reports errors
 
 	paths := []loginPath{
 		{
@@ -171,7 +171,7 @@ func (l loginRouting) routerFor(path string) *router.Router {
 
 func misroutedLogin(route, taker *router.Route, path loginPath) lint.Finding {
 	problem := "has no oidc step: add the path to route " + route.Resource.Name
-	if hasLogin(taker) {
+	if hasOIDC(taker) {
 		problem = "has an oidc step with another issuer, client_id, cookie or path: set a separate " + path.option +
 			", and add it to the paths of route " + route.Resource.Name
 	}

@@ -34,7 +34,7 @@ func (c *checker) plansOf(namespace string) []string {
 	add := func(holder resource.PolicyHolder) {
 		for _, step := range resource.ListedSteps(holder) {
 			if step.Policy == "rate-limit" {
-				_ = json.Unmarshal(step.Options, &options) // adds to the map; tryPolicies reports errors
+				_ = json.Unmarshal(step.Options, &options) // adds to the map; validatePolicies reports errors
 			}
 		}
 	}

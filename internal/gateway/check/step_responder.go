@@ -55,16 +55,16 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 		case step.Public:
 		case strictGuards && (i < order.lastRequiredGuard || beforeAnyGuard):
 			order.responderBlocked = order.responderBlocked || i == order.alwaysResponds
-		case (i < order.lastRequiredGuard || order.lastRequiredGuard < 0) && c.mayServe(route, step, beforeAnyGuard, program):
+		case (i < order.lastRequiredGuard || order.lastRequiredGuard < 0) && c.mayServeContent(route, step, beforeAnyGuard, program):
 			order.mayRespond = i
 		}
 	}
 	return order
 }
 
-// mayServe reports whether a step can respond with content. beforeAnyGuard is true if denyByDefault has yet to see a
-// guard, and so runs neither a requestHandler nor a step that may reach an upstream.
-func (c traitCache) mayServe(route *router.Route, step resource.Step, beforeAnyGuard bool, program programOf) bool {
+// mayServeContent reports whether a step can respond with content. beforeAnyGuard is true if denyByDefault has yet to
+// see a guard, and so runs neither a requestHandler nor a step that may reach an upstream.
+func (c traitCache) mayServeContent(route *router.Route, step resource.Step, beforeAnyGuard bool, program programOf) bool {
 	g := asGuard(step)
 	if step.Module != "" {
 		prog := program(route, step.Module)
@@ -79,7 +79,7 @@ func (c traitCache) mayServe(route *router.Route, step resource.Step, beforeAnyG
 // checkResponders reports guards that never run, and the routes whose guards need strictGuards.
 func (c *checker) checkResponders() {
 	e := c.exposure
-	c.warnOfRoutes(func(d *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
+	c.warnOfAffectedRoutes(func(d *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
 		order := e.stepOrderOf(route, d.after.StrictGuards, e.programs.after)
 		key := route.Resource.Key()
 		switch {
@@ -114,9 +114,9 @@ func (c *checker) rejectSteps(key resource.Key, problem string) {
 	c.reject(key, fe)
 }
 
-// warnOfRoutes examines the affected routes, unless the changes have errors. examine may also reject a route, so it
-// sees all of them, although only the first warnings are kept.
-func (c *checker) warnOfRoutes(examine func(*namespaceDraft, *router.Route) (_ lint.Finding, found bool)) {
+// warnOfAffectedRoutes examines the affected routes, unless the changes have errors. examine may also reject a route,
+// so it sees all of them, although only the first warnings are kept.
+func (c *checker) warnOfAffectedRoutes(examine func(*namespaceDraft, *router.Route) (_ lint.Finding, found bool)) {
 	if len(c.errs) > 0 {
 		return
 	}
@@ -126,7 +126,7 @@ func (c *checker) warnOfRoutes(examine func(*namespaceDraft, *router.Route) (_ l
 		for _, p := range d.expandSplits(d.affectedRouteNames()) {
 			if f, found := examine(d, p); found {
 				counts[f.Rule]++
-				if counts[f.Rule] <= maxOpenings {
+				if counts[f.Rule] <= maxListed {
 					c.warn(f)
 				}
 			}
