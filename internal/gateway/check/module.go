@@ -99,7 +99,7 @@ func (c *checker) compileSharedModuleSteps() {
 	for _, holder := range c.sharedHolders {
 		for stepField, step := range resource.ListedSteps(holder) {
 			for _, m := range step.Modules() {
-				c.compileSharedModule(holder.Key(), moduleUse{m, step, stepField})
+				c.compileSharedModule(holder.Key(), moduleUse{StepModule: m, step: step, stepField: stepField})
 			}
 		}
 	}
@@ -137,7 +137,7 @@ func (c *checker) compileRoutes() {
 	for _, route := range c.touchedRoutes {
 		for stepField, step := range resource.ListedSteps(route) {
 			for _, m := range step.Modules() {
-				use := moduleUse{m, step, stepField}
+				use := moduleUse{StepModule: m, step: step, stepField: stepField}
 				if modules, prog := c.compileBundle(route, use.field("module"), m.Name); prog != nil {
 					c.rejectCode(route.Key(), use.field("module"), "", use.checkHooks(prog))
 					c.checkModuleStep(route.Key(), c.changedModuleOrHolder(route.Key(), modules), use, prog)
@@ -166,7 +166,7 @@ func (c *checker) compileBundle(route *resource.Route, field, entry string) ([]*
 	switch {
 	case err == nil:
 		c.checkBundleEditions(route.Key(), modules, prog)
-		c.programs[routeEntry{route.Key(), entry}] = prog
+		c.programs[routeEntry{route: route.Key(), module: entry}] = prog
 		return modules, prog
 	case c.changed[route.Key()]:
 		c.rejectCode(route.Key(), field, "", err)

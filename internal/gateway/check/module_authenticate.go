@@ -24,7 +24,7 @@ type moduleRun struct {
 func moduleRuns(route *router.Route) (runs []moduleRun) {
 	for _, step := range route.Steps {
 		for _, m := range step.Modules() {
-			runs = append(runs, moduleRun{m.Name, m.Authenticates})
+			runs = append(runs, moduleRun{name: m.Name, authenticates: m.Authenticates})
 		}
 	}
 	if last := route.Resource.Last().Module; last != "" {
@@ -43,7 +43,7 @@ type skippedHook struct {
 func skippedHooks(route *router.Route, program programOf) (skipped []skippedHook) {
 	runs := moduleRuns(route)
 	for _, run := range runs {
-		if slices.Contains(runs, moduleRun{run.name, !run.authenticates}) {
+		if slices.Contains(runs, moduleRun{name: run.name, authenticates: !run.authenticates}) {
 			continue
 		}
 
