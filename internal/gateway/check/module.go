@@ -36,7 +36,7 @@ func (u moduleUse) checkHooks(prog *js.Program) error {
 	switch {
 	case u.Authenticates:
 		return nil
-	case u.step.Origin:
+	case u.step.Origin: // a Worker in front of the service
 		return script.FitsInFront(prog)
 	}
 	return script.FitsAround(prog)
@@ -105,8 +105,8 @@ func (c *checker) compileSharedModuleSteps() {
 	}
 }
 
-// compileSharedModule checks one module that a namespace or service runs. Errors belong to the holder if that changes,
-// and otherwise to the module that does.
+// compileSharedModule checks one module that a namespace or service (the holder) runs. Errors belong to the holder if
+// that changes, and otherwise to the module that does.
 func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 	module := resource.Key{Kind: "module", Namespace: namespaceOf(holder), Name: use.Name}
 	modules := c.withImports(module.Namespace, use.Name)
@@ -184,8 +184,8 @@ func (c *checker) changedModuleOrHolder(holder resource.Key, modules []*resource
 	return holder
 }
 
-// checkModuleStep checks a holder's step against the hooks and the options schema of its module. The errors belong
-// to the holder if that changes, and otherwise to the culprit, a module.
+// checkModuleStep checks a step against the hooks and the options schema of its module. The errors belong to the holder
+// of the step if that changes, and otherwise to culprit, the changed module.
 func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, prog *js.Program) {
 	reject := func(field, problem string) {
 		key := holder
@@ -198,7 +198,8 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 		c.reject(key, resource.Invalid(field, "", "%s", problem))
 	}
 
-	if !use.Authenticates && prog.Has(hook.FetchUpstream) { // older versions would not run it in a step
+	// Older versions of DGate would not run this hook in a step, so the change requires a feature level that they lack.
+	if !use.Authenticates && prog.Has(hook.FetchUpstream) {
 		c.changes[0].Level = state.LevelSteps
 	}
 

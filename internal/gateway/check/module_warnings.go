@@ -28,7 +28,8 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 	mayReject := hooks.RequestModifier || hooks.InFront
 	hooks.Cached = changed && mayReject && c.hasCache(route) // hasCache is slow, so it comes last
 
-	// modules begins with the route's list, and their imports follow. Those after the entry run only if they are used.
+	// modules begins with the route's list, and their imports follow. Those after the first, the entry, run only if it
+	// imports them or a step names them.
 	for i, m := range modules[1:len(route.Modules)] {
 		used := prog.Imports(m.Name) || slices.Contains(route.Entries(), m.Name)
 		affected := changed || slices.Contains(c.changedModules, m)

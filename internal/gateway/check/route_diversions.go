@@ -12,6 +12,7 @@ type Diversion struct{ From, To resource.Key }
 // to tell.
 func (g Changes) Diversions(changes []change.Change) (all []Diversion, complete bool) {
 	e := uncompiledExposure(changes, g.Table())
+	// Every request that moves is then recorded as an opening, even if it loses no guard.
 	e.recordAllMoves = true
 
 	for _, d := range e.changedDrafts() {

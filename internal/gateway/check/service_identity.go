@@ -40,6 +40,7 @@ func (d *namespaceDraft) routesOfAffectedServices() map[string][]*router.Route {
 	for _, route := range d.expandSplits(d.affectedRouteNames()) {
 		if route.Resource.Service != "" {
 			routes[route.Resource.Service] = append(routes[route.Resource.Service], route)
+			// Protections has the guards, followed by the identity headers that steps set.
 			setsHeaders = setsHeaders || len(route.Protections) > len(route.Guards)
 		}
 	}
@@ -79,8 +80,8 @@ func (d *namespaceDraft) preferredRouteForWarning(a, b *router.Route) *router.Ro
 	return a
 }
 
-// warnOfForgeableHeaders reports the headers that a service has reason to trust, and that clients can send on some
-// route.
+// warnOfForgeableHeaders reports the headers that a service has reason to trust, and that clients can send on some of
+// its routes. reserved has the headers that strictGuards removes.
 func (c *checker) warnOfForgeableHeaders(
 	d *namespaceDraft, service *resource.Service, routes []*router.Route, reserved map[string]bool,
 ) {
@@ -93,7 +94,7 @@ func (c *checker) warnOfForgeableHeaders(
 	}
 
 	for _, route := range routes {
-		for _, g := range route.Protections[len(route.Guards):] {
+		for _, g := range route.Protections[len(route.Guards):] { // the identity headers that steps set
 			setters[g.Header()] = d.preferredRouteForWarning(setters[g.Header()], route)
 		}
 	}

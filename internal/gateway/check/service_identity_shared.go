@@ -18,7 +18,7 @@ import (
 // trustedHeaders says which identity headers the upstreams of a namespace trust. A service lists them, but its upstream
 // trusts them through every service that leads there.
 type trustedHeaders struct {
-	services  map[string]*resource.Service // the changed ones, nil if deleted; see service
+	services  map[string]*resource.Service // the changed ones, nil if deleted; see serviceAfter
 	stored    *gateway.Table
 	namespace string
 	changed   map[string]bool              // the services that are put or deleted
@@ -26,6 +26,8 @@ type trustedHeaders struct {
 	reserved  map[string]bool              // the headers that strictGuards removes
 }
 
+// trustedHeadersOf collects the identity headers that the services of a namespace list, by the address of their
+// upstream.
 func (c *checker) trustedHeadersOf(d *namespaceDraft) trustedHeaders {
 	th := trustedHeaders{
 		services:  map[string]*resource.Service{},
@@ -122,7 +124,7 @@ func (c *checker) warnOfSharedUpstreams(d *namespaceDraft, th trustedHeaders) {
 	reported := map[string]bool{}
 	names := d.affectedRouteNames()
 	if len(th.changed) > 0 {
-		names = d.routeNames(func(*resource.Route) bool { return true })
+		names = d.routeNames(func(*resource.Route) bool { return true }) // all routes
 	}
 
 	for _, route := range d.expandSplits(names) {
@@ -195,7 +197,7 @@ func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 
 	names := d.affectedRouteNames()
 	if len(changed) > 0 {
-		names = d.routeNames(func(*resource.Route) bool { return true })
+		names = d.routeNames(func(*resource.Route) bool { return true }) // all routes
 	}
 
 	for _, name := range names {

@@ -21,7 +21,7 @@ type stepList struct {
 	places []stepPlace // one for each step
 }
 
-// stepPlace says where a step of a run is declared.
+// stepPlace says where a step of a [stepList] is declared.
 type stepPlace struct {
 	name   string // for messages
 	holder resource.Key
@@ -70,6 +70,7 @@ func (c *checker) hasRouteFunc(
 
 	namespace := route.Namespace
 	return func(path string) bool {
+		// The probe stands for a request that has the route's first host and meets its condition.
 		probe := router.Probe{Host: draftRoute(route, nil, false).HostKeys()[0], When: [2]string{route.When}}
 		changed := changes()[namespace]
 		if found := changed.router.Find(probe, http.MethodGet, path); found != nil {
@@ -80,7 +81,7 @@ func (c *checker) hasRouteFunc(
 			return false
 		}
 		found := c.table.Namespaces[namespace].Router.Find(probe, http.MethodGet, path)
-		return found != nil && changed.byName[found.Route.Resource.Name] == nil
+		return found != nil && changed.byName[found.Route.Resource.Name] == nil // a stored route counts only if it does not change
 	}
 }
 
@@ -188,7 +189,7 @@ func (c *checker) stepWarnings() {
 			steps[i].Holder = place.holder
 			steps[i].Field = place.field
 		}
-		c.warn(lint.Steps(steps, hasRoute != nil).Of(list.holder.Key())...)
+		c.warn(lint.Steps(steps, hasRoute != nil).Of(list.holder.Key())...) // only a route has hasRoute
 	}
 }
 

@@ -21,7 +21,7 @@ type loginStep struct {
 	needed []loginPath // omits the logout path unless the options mention logging out
 }
 
-// loginRouting finds out where the login paths of a draft lead. Many routes inherit one step, so it keeps its results.
+// loginRouting finds out where the login paths of a draft lead. Many routes inherit one step, so it caches its results.
 type loginRouting struct {
 	*namespaceDraft
 	steps   map[string]loginStep      // by options
@@ -126,6 +126,7 @@ func (l loginRouting) misroutedTo(route *router.Route, want loginPath) *router.R
 		if l.affects(route) || l.affects(found.Route) {
 			return found.Route
 		}
+		// Neither route changes, but the mistake is new if the path used to go to a changed route, or to none.
 		if before := l.before.Router.Find(probe, http.MethodGet, want.path); before == nil || l.affects(before.Route) {
 			return found.Route
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// planWarnings reports consumers whose plan is almost one that a rate limit lists.
+// planWarnings reports consumers whose plan looks like a misspelling of one that a rate limit lists.
 func (c *checker) planWarnings() {
 	plansByNamespace := map[string][]string{}
 	for _, ch := range c.changes {

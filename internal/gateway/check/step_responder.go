@@ -22,13 +22,13 @@ func firstResponderIndex(p *router.Route, steps []resource.Step, program program
 // stepOrder describes the steps of a route that can respond before one of its guards. An index is -1 if there is no
 // such step.
 type stepOrder struct {
-	lastGuard         int // the last guard
+	lastGuard         int
 	lastRequiredGuard int // the last guard that every request must pass; strictGuards waits for it
-	alwaysResponds    int // a step before guard that no request gets past
-	mayRespond        int // the first step before guard whose successful response reaches the client, and is not public
-	firstPublic       int // the first step before guard that is marked public
+	alwaysResponds    int // a step before lastGuard that no request gets past
+	mayRespond        int // the first step before lastGuard that is not public, and whose success reaches the client
+	firstPublic       int // the first step before lastGuard that is marked public
 
-	responderBlocked bool // strictGuards rejects the successful responses of responder
+	responderBlocked bool // strictGuards rejects the successful responses of alwaysResponds
 }
 
 // stepOrderOf finds the steps of a route that can respond before its guards.
@@ -39,7 +39,7 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 		if c.traitsOf(asGuard(step)).Declared(step.Guard).Admits {
 			order.lastGuard = max(order.lastGuard, i)
 			firstGuard = i
-			if router.GuardsTheRest(route.Steps, i) {
+			if router.GuardsTheRest(route.Steps, i) { // every request that gets this far must pass it
 				order.lastRequiredGuard = max(order.lastRequiredGuard, i)
 			}
 		}
@@ -53,7 +53,7 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 		beforeAnyGuard := route.NeedsGuard() && i < firstGuard
 		switch {
 		case step.Public:
-		case strictGuards && (i < order.lastRequiredGuard || beforeAnyGuard):
+		case strictGuards && (i < order.lastRequiredGuard || beforeAnyGuard): // its successful responses get 403
 			order.responderBlocked = order.responderBlocked || i == order.alwaysResponds
 		case (i < order.lastRequiredGuard || order.lastRequiredGuard < 0) && c.mayServeContent(route, step, beforeAnyGuard, program):
 			order.mayRespond = i
