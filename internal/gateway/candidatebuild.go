@@ -242,7 +242,7 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 			continue
 		}
 
-		n, err := b.compile(objs, live.Namespaces[name])
+		n, err := b.compileWithVariants(objs, live.Namespaces[name])
 		if err != nil {
 			return nil, fmt.Errorf("namespace %s: %w", name, err)
 		}

@@ -284,7 +284,7 @@ func (b *builder) publish(index uint64) {
 			delete(b.dirty, name)
 			continue
 		}
-		n, err := b.compile(objs, next.Namespaces[name])
+		n, err := b.compileWithVariants(objs, next.Namespaces[name])
 		if err != nil {
 			problem = err
 			continue

@@ -136,7 +136,7 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	switch {
 	case req.Service != nil:
 	case decided.URL != nil: // a hook has chosen a URL on a route without a service
-		req.Service = d.match.namespace.variants.unnamed()
+		req.Service = d.match.namespace.variants.serviceForURLs()
 	default:
 		return d.match.Route.noResponderError(r.Context())
 	}

@@ -16,7 +16,7 @@ func (g *Gateway) ScheduledReason(key resource.Key, err error) string {
 	}
 
 	var modules []*resource.Module
-	if n, err := g.scheduledIn(key); err == nil {
+	if n, err := g.namespaceOfScheduled(key); err == nil {
 		modules = n.scheduled[key.Name].modules
 	}
 	return script.Reason(scriptErr, modules)

@@ -20,7 +20,7 @@ type Rehearser struct {
 	candidate *Candidate
 	routes    map[*Route]*Route // copies for replays, by their originals
 	bundles   script.Bundles
-	after     []func() // called when the rehearsal ends
+	onEnd     []func() // called when the rehearsal ends
 }
 
 // Rehearser returns the rehearser of a candidate, which it creates on first use. [Gateway.NewReplayGateway] must be
@@ -54,7 +54,7 @@ func (g *Gateway) EndRehearsal(id string) {
 	}
 
 	r.mu.Lock()
-	after := r.after
+	after := r.onEnd
 	r.bundles.Keep(nil)
 	r.mu.Unlock()
 	for _, f := range after {
@@ -66,7 +66,7 @@ func (g *Gateway) EndRehearsal(id string) {
 func (r *Rehearser) After(f func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.after = append(r.after, f)
+	r.onEnd = append(r.onEnd, f)
 }
 
 // Match returns m with a copy of its route that can be replayed on [Rehearser.Gateway].
@@ -92,8 +92,8 @@ func (r *Rehearser) Match(cand *Candidate, m Match) Match {
 	return m
 }
 
-// variant is like replayRoute for the result of [Match.Via], and takes the lock itself.
-func (r *Rehearser) variant(route *Route) *Route {
+// lockedReplayRoute is like replayRoute for the result of [Match.Via], and takes the lock itself.
+func (r *Rehearser) lockedReplayRoute(route *Route) *Route {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.replayRoute(route)

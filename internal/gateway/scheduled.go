@@ -57,12 +57,12 @@ func (g *Gateway) Scheduled() ([]*resource.Module, <-chan struct{}) {
 
 // CheckScheduled returns an error unless the module exists and has a schedule.
 func (g *Gateway) CheckScheduled(key resource.Key) error {
-	_, err := g.scheduledIn(key)
+	_, err := g.namespaceOfScheduled(key)
 	return err
 }
 
-// scheduledIn returns the namespace of a module with a schedule.
-func (g *Gateway) scheduledIn(key resource.Key) (*Namespace, error) {
+// namespaceOfScheduled returns the namespace of a module with a schedule.
+func (g *Gateway) namespaceOfScheduled(key resource.Key) (*Namespace, error) {
 	n := g.namespaces()[key.Namespace]
 	if n == nil || n.scheduled[key.Name] == nil {
 		return nil, resource.Errorf(
@@ -78,7 +78,7 @@ func (g *Gateway) RunScheduled(ctx context.Context, key resource.Key, due time.T
 		ctx = storage.Caller{Table: t.Index, Scheduled: true}.With(ctx)
 	}
 
-	n, err := g.scheduledIn(key)
+	n, err := g.namespaceOfScheduled(key)
 	if err != nil {
 		return err
 	}

@@ -60,12 +60,12 @@ func (m *Match) Draw(r *http.Request, live *Match) {
 	}
 
 	// Each share with a weight replaces the previous one, until the point lies within its interval.
-	rest := percentile(m.splitTurn)
+	point := percentile(m.splitTurn)
 	for _, share := range m.tableRoute().shares {
-		if share.Share.Weight > 0 && rest >= 0 {
+		if share.Share.Weight > 0 && point >= 0 {
 			m.Route = share
 			m.Routing.Route = share.Route
-			rest -= share.Share.Percent
+			point -= share.Share.Percent
 		}
 	}
 }

@@ -20,10 +20,10 @@ import (
 type variants struct {
 	// building is held while a table is built. It protects bundles, so that a bundle that a variant has just got is not
 	// closed as unused.
-	building *sync.Mutex
-	bundles  script.Bundles
-	objs     *namespaceObjects // without routes
-	unnamed  func() *upstream.Service
+	building       *sync.Mutex
+	bundles        script.Bundles
+	objs           *namespaceObjects // without routes
+	serviceForURLs func() *upstream.Service
 
 	mu     sync.RWMutex
 	routes map[variantKey]*Route
@@ -31,8 +31,9 @@ type variants struct {
 
 type variantKey struct{ route, service string }
 
-// compile compiles a namespace, with those variants of its previous version that are up to date. prev may be nil.
-func (b *builder) compile(objs *namespaceObjects, prev *Namespace) (*Namespace, error) {
+// compileWithVariants compiles a namespace, with those variants of its previous version that are up to date. prev may
+// be nil.
+func (b *builder) compileWithVariants(objs *namespaceObjects, prev *Namespace) (*Namespace, error) {
 	n, err := compile(objs, prev, b.bundles)
 	if err != nil {
 		return nil, err
@@ -46,7 +47,7 @@ func (b *builder) compile(objs *namespaceObjects, prev *Namespace) (*Namespace, 
 		objs: &namespaceObjects{
 			namespace: objs.namespace, services: maps.Clone(objs.services), modules: maps.Clone(objs.modules),
 		},
-		unnamed: sync.OnceValue(func() *upstream.Service { return upstream.Unnamed(name) }),
+		serviceForURLs: sync.OnceValue(func() *upstream.Service { return upstream.Unnamed(name) }),
 	}
 
 	for _, variant := range prev.compiledVariants() {
@@ -73,8 +74,9 @@ func (v *variants) find(key variantKey) *Route {
 	return v.routes[key]
 }
 
-// variant returns the route base as it would be with another service of the namespace, and compiles it on first use.
-func (n *Namespace) variant(base *Route, service string) (*Route, error) {
+// ensureVariant returns the route base as it would be with another service of the namespace, and compiles it on first
+// use.
+func (n *Namespace) ensureVariant(base *Route, service string) (*Route, error) {
 	if service == base.Resource.Service {
 		return base, nil
 	}
@@ -123,12 +125,12 @@ func (m Match) Via(ctx context.Context, service string) (Match, error) {
 		return m, nil
 	}
 
-	variant, err := m.namespace.variant(m.tableRoute(), service)
+	variant, err := m.namespace.ensureVariant(m.tableRoute(), service)
 	if err != nil {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
 	}
 	if from.rehearser != nil {
-		variant = from.rehearser.variant(variant)
+		variant = from.rehearser.lockedReplayRoute(variant)
 	}
 
 	m.Route = variant

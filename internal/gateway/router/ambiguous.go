@@ -102,23 +102,23 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 
 			for _, reading := range pathReadings {
 				s.reading = urlpath.Normalize(reading)
-				owner := s.lookup(method, s.reading)
-				if s.nth == 0 && methodIndex == 0 && m.Route.escapesPublicPart(owner) {
+				servingEntry := s.lookup(method, s.reading)
+				if s.nth == 0 && methodIndex == 0 && m.Route.escapesPublicPart(servingEntry) {
 					return ambiguousPath(
 						"an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.reading,
 					)
 				}
 
-				sameRoute := owner != nil && owner.Route == m.Route
+				sameRoute := servingEntry != nil && servingEntry.Route == m.Route
 				if sameRoute && m.Route.judgesParams &&
-					!slices.Equal(s.params(matched, path), s.params(owner, s.reading)) {
+					!slices.Equal(s.params(matched, path), s.params(servingEntry, s.reading)) {
 					return ambiguousPath(
 						"an upstream may read %q as %q, with other parameters than a step of route %s sees", m.Path,
 						s.reading, m.Route.Resource.Name,
 					)
 				}
 
-				if err := s.checkReading(m, owner, method, s.reading); err != nil {
+				if err := s.checkReading(m, servingEntry, method, s.reading); err != nil {
 					return err
 				}
 			}
@@ -135,15 +135,15 @@ func (route *Route) isPublicProxy() bool {
 // escapesPublicPart reports whether a reading of a request to this route lies outside the part of its service that is
 // known to be published. owner is the entry that would serve the reading, or nil. The steps of owner say something
 // about that service only if owner forwards the same path to it.
-func (route *Route) escapesPublicPart(owner *Entry) bool {
-	if !route.isPublicProxy() || (owner != nil && owner.Route == route) {
+func (route *Route) escapesPublicPart(servingEntry *Entry) bool {
+	if !route.isPublicProxy() || (servingEntry != nil && servingEntry.Route == route) {
 		return false
 	}
-	if owner == nil {
+	if servingEntry == nil {
 		return true
 	}
-	rewritten := owner.Route.RewriteKey != "" || route.RewriteKey != ""
-	return !owner.Route.coversServices(route) || rewritten
+	rewritten := servingEntry.Route.RewriteKey != "" || route.RewriteKey != ""
+	return !servingEntry.Route.coversServices(route) || rewritten
 }
 
 // params returns the parameters of an entry for a path that it matches, without the wildcard.
@@ -171,7 +171,7 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 	}
 
 	path := urlpath.Normalize(m.Path)
-	err := s.checkPath(&m, s.lookup(method, path), method, path)
+	err := s.checkAmbiguityOrRedirect(&m, s.lookup(method, path), method, path)
 	err = cmp.Or(err, s.err)
 	s.err = nil
 	if err != nil {
@@ -181,8 +181,8 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 }
 
 // checkReading checks one reading of the request. owner is the entry that would serve it, or nil.
-func (s *search) checkReading(m *Match, owner *Entry, method, path string) *httpmsg.StatusError {
-	if err := s.require(m, owner, method, path); err != nil {
+func (s *search) checkReading(m *Match, servingEntry *Entry, method, path string) *httpmsg.StatusError {
+	if err := s.requireMissingSteps(m, servingEntry, method, path); err != nil {
 		return err
 	}
 	if !s.strict || m.Route.LiteralPaths {
@@ -190,7 +190,7 @@ func (s *search) checkReading(m *Match, owner *Entry, method, path string) *http
 	}
 
 	// Under strictPaths, upstreams may also ignore letter case and a trailing slash.
-	if err := s.checkLooseMatches(m, owner, method, path); err != nil {
+	if err := s.checkLooseMatches(m, servingEntry, method, path); err != nil {
 		return err
 	}
 	if len(s.pathConditions) == 0 {
@@ -199,25 +199,25 @@ func (s *search) checkReading(m *Match, owner *Entry, method, path string) *http
 	return s.checkSpellings(m, method, path)
 }
 
-// require makes a request meet those steps of owner, which may be nil, that its own route lacks. If they can all
-// run on a copy, it adds the route of owner to m.Ambiguity. Otherwise it returns a 400 error. reading is a path or a
-// pattern.
-func (s *search) require(m *Match, owner *Entry, method, reading string) *httpmsg.StatusError {
-	if owner == nil || owner.Route == m.Route {
+// requireMissingSteps makes a request meet those steps of owner, which may be nil, that its own route lacks. If they
+// can all run on a copy, it adds the route of owner to m.Ambiguity. Otherwise it returns a 400 error. reading is a path
+// or a pattern.
+func (s *search) requireMissingSteps(m *Match, servingEntry *Entry, method, reading string) *httpmsg.StatusError {
+	if servingEntry == nil || servingEntry.Route == m.Route {
 		return nil
 	}
 	// A route with literalPaths does not claim other spellings of its paths from a request that has no route.
-	if m.Route == unrouted && owner.Route.LiteralPaths && reading != urlpath.Normal(s.request.URL) {
+	if m.Route == unrouted && servingEntry.Route.LiteralPaths && reading != urlpath.Normal(s.request.URL) {
 		return nil
 	}
-	return s.requireSteps(m, owner, owner.Route.checks, method, reading)
+	return s.requireSteps(m, servingEntry, servingEntry.Route.checks, method, reading)
 }
 
 // requireSteps is like require, for only the given steps of owner.
-func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, reading string) *httpmsg.StatusError {
-	if owner.Route.Shares != nil { // the steps belong to the chains of its shares
-		for _, share := range owner.Route.Shares {
-			entry := *owner
+func (s *search) requireSteps(m *Match, servingEntry *Entry, steps []Guard, method, reading string) *httpmsg.StatusError {
+	if servingEntry.Route.Shares != nil { // the steps belong to the chains of its shares
+		for _, share := range servingEntry.Route.Shares {
+			entry := *servingEntry
 			entry.Route = share
 			shareSteps := slices.DeleteFunc(
 				slices.Clone(steps),
@@ -235,21 +235,21 @@ func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, rea
 	}
 
 	for _, g := range steps {
-		alreadyRequired := g.runsOnCopy && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, owner.Route)
-		if alreadyRequired || m.Route.Enforces(g) || s.gainsNothing(m, owner, g) {
+		alreadyRequired := g.runsOnCopy && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, servingEntry.Route)
+		if alreadyRequired || m.Route.Enforces(g) || s.gainsNothing(m, servingEntry, g) {
 			continue
 		}
 
 		const problem = "an upstream may read %q as %s %q, for which route %s requires %s"
-		err := ambiguousPath(problem, m.Path, cmp.Or(method, "*"), reading, owner.Route.Resource.Name, g)
+		err := ambiguousPath(problem, m.Path, cmp.Or(method, "*"), reading, servingEntry.Route.Resource.Name, g)
 		if s.nth > 0 {
 			err = httpmsg.Errorf(
 				http.StatusBadRequest, "ambiguous request: with one of its repeated values, route %s requires %s",
-				owner.Route.Resource.Name, g,
+				servingEntry.Route.Resource.Name, g,
 			)
 		} else if method != anyMethod && method != httpmsg.Method(s.request) && reading == urlpath.Normalize(m.Path) {
 			err = httpmsg.Errorf(
-				http.StatusBadRequest, "ambiguous method: "+problem, m.Path, method, reading, owner.Route.Resource.Name,
+				http.StatusBadRequest, "ambiguous method: "+problem, m.Path, method, reading, servingEntry.Route.Resource.Name,
 				g,
 			)
 		}
@@ -260,7 +260,7 @@ func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, rea
 		if m.Ambiguity == nil {
 			m.Ambiguity = &Ambiguity{Err: err}
 		}
-		m.Ambiguity.Routes = append(m.Ambiguity.Routes, owner.Route)
+		m.Ambiguity.Routes = append(m.Ambiguity.Routes, servingEntry.Route)
 	}
 	return nil
 }
@@ -283,7 +283,7 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 	}
 
 	for _, s.reading = range spellings[1:] {
-		if err := s.require(m, s.lookup(method, path), method, s.reading); err != nil {
+		if err := s.requireMissingSteps(m, s.lookup(method, path), method, s.reading); err != nil {
 			return err
 		}
 	}
@@ -293,12 +293,12 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 // checkLooseMatches requires the steps of the entries that would compete with owner for the path if letter case and a
 // trailing slash were ignored. Wider patterns do not compete: /health stays public beside a guarded /*. It must follow
 // a lookup of the same path, because it takes the case-folded path from s.
-func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) (err *httpmsg.StatusError) {
+func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path string) (err *httpmsg.StatusError) {
 	visit := func(entry *Entry) {
 		if err != nil || !lacksGuard(m.Route, entry.Route) {
 			return
 		}
-		isWider := owner != nil && compareReach(entry, owner) > 0
+		isWider := servingEntry != nil && compareReach(entry, servingEntry) > 0
 		if isWider {
 			return
 		}
@@ -311,10 +311,10 @@ func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) 
 			return
 		}
 
-		if pattern := entry.Route.Resource.Paths[entry.Index]; owner != nil && areTwins(entry, owner) {
+		if pattern := entry.Route.Resource.Paths[entry.Index]; servingEntry != nil && areTwins(entry, servingEntry) {
 			err = s.requireSteps(m, entry, entry.Route.access, method, pattern)
 		} else {
-			err = s.require(m, entry, method, pattern)
+			err = s.requireMissingSteps(m, entry, method, pattern)
 		}
 	}
 

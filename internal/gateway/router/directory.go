@@ -34,9 +34,10 @@ func (s *search) directoryRoute(m *Match, method, path string) *Route {
 	return entry.Route
 }
 
-// checkPath is like checkAmbiguity, but redirects /x to /x/ in two cases: if the steps of /x/* would reject it as
-// ambiguous, or if a browser would resolve the links of an application under forwardPrefix against the wrong directory.
-func (s *search) checkPath(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
+// checkAmbiguityOrRedirect is like checkAmbiguity, but redirects /x to /x/ in two cases: if the steps of /x/* would
+// reject it as ambiguous, or if a browser would resolve the links of an application under forwardPrefix against the
+// wrong directory.
+func (s *search) checkAmbiguityOrRedirect(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
 	err := s.checkAmbiguity(m, entry, method, path)
 	ambiguous := s.strict && (err != nil || m.Ambiguity != nil)
 	atBarePrefix := m.Route.Resource.ForwardPrefix && m.Stripped() == m.Path && isNavigation(s.request)

@@ -24,17 +24,17 @@ func (s *search) resolveDots(m *Match, entry *Entry, method, sent string) (path 
 	resolved := urlpath.Clean(m.Path)
 	path = urlpath.Normalize(resolved)
 	s.reading = urlpath.Value(path)
-	owner := s.lookup(method, path)
+	servingEntry := s.lookup(method, path)
 	s.reading = ""
 
-	guardedElsewhere := entry.Route.escapesPublicPart(owner) || (owner != nil && lacksGuard(entry.Route, owner.Route))
+	guardedElsewhere := entry.Route.escapesPublicPart(servingEntry) || (servingEntry != nil && lacksGuard(entry.Route, servingEntry.Route))
 	dotsMatter := guardedElsewhere || s.testedPath
 	switch {
 	case entry.Route.keepsDots && !dotsMatter:
 		m.Dots = true
 		s.lookup(method, sent) // checkAmbiguity continues from the last lookup
 		return sent, nil
-	case owner != entry:
+	case servingEntry != entry:
 		return "", httpmsg.Errorf(http.StatusBadRequest, "path %q escapes %s", path, entry.Pattern().Text)
 	}
 

@@ -106,7 +106,7 @@ func (s *search) match(method, path string) (Match, error) {
 	if err := m.capture(s, entry, path); err != nil {
 		return Match{}, err
 	}
-	if err := s.checkPath(&m, entry, method, path); err != nil {
+	if err := s.checkAmbiguityOrRedirect(&m, entry, method, path); err != nil {
 		return Match{}, err
 	}
 	return m, nil
