@@ -55,7 +55,7 @@ func (g *Gateway) EndRehearsal(id string) {
 
 	r.mu.Lock()
 	after := r.onEnd
-	r.bundles.Keep(nil)
+	r.bundles.Keep(nil) // closes all of them
 	r.mu.Unlock()
 	for _, f := range after {
 		f()
@@ -74,6 +74,7 @@ func (r *Rehearser) Match(cand *Candidate, m Match) Match {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
+	// The replay gateway follows the options of the live one, but logs nothing and can reach no upstream.
 	if current := r.live.options.Load(); r.options != current {
 		r.options = current
 		options := *current
@@ -92,7 +93,8 @@ func (r *Rehearser) Match(cand *Candidate, m Match) Match {
 	return m
 }
 
-// lockedReplayRoute is like replayRoute for the result of [Match.Via], and takes the lock itself.
+// lockedReplayRoute is like replayRoute, but takes the lock itself. It is for a route with a service that a hook has
+// chosen.
 func (r *Rehearser) lockedReplayRoute(route *Route) *Route {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -153,7 +153,7 @@ func problemsOf(h upstream.Health) (all []traffic.Upstream) {
 	for i := range all {
 		all[i].Healthy = healthy
 		all[i].Total = len(h.Upstreams)
-		all[i].Error = traffic.Redact(all[i].Error, "", nil)
+		all[i].Error = traffic.Redact(all[i].Error, "", nil) // there is no query or header whose values to hide
 	}
 	return all
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// A route with a split is compiled once for each entry, like the [variants] for the services that hooks choose. The
-// table has a route that stands for all of these shares, but only a share is ever served. The share is drawn right
+// A route with a split divides its traffic into shares, one for each entry of the split. It is compiled once for each
+// share. The table has a route that stands for all of them, but only a share is ever served. The share is drawn right
 // after the match, so that all steps know the service. Health plays no part, so that an outage does not move requests
 // to another service.
 
@@ -43,8 +43,9 @@ func (n *Namespace) compileSplit(
 	return split, nil
 }
 
-// Draw moves a match of a split to the share whose turn it is. If live is not nil, it is the same request's match in
-// the live table. A candidate takes the same turn, so that it differs only where the weights do.
+// Draw moves a match of a split to the share whose turn it is. The requests of a route are numbered from 1, and that
+// number is the turn. If live is not nil, it is the same request's match in the live table. A candidate takes the same
+// turn, so that it differs only where the weights do.
 func (m *Match) Draw(r *http.Request, live *Match) {
 	if m.Route == nil || m.Route.Share == nil {
 		return
@@ -59,7 +60,8 @@ func (m *Match) Draw(r *http.Request, live *Match) {
 		m.splitTurn = m.Route.stats.turns.Add(1)
 	}
 
-	// Each share with a weight replaces the previous one, until the point lies within its interval.
+	// Walk through the shares, subtracting the percentage of each, until the point is used up. The last one assigned
+	// wins.
 	point := percentile(m.splitTurn)
 	for _, share := range m.tableRoute().shares {
 		if share.Share.Weight > 0 && point >= 0 {

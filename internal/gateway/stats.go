@@ -42,7 +42,7 @@ const maxLabels = 50
 // Count increments a policy's counter. s may be nil.
 func (s *RouteStats) Count(counter, label string) { s.Add(counter, label, 1) }
 
-// Add is Count with an amount.
+// Add is Count with an amount. Beyond maxLabels values for one counter, new labels are counted as "(other)".
 func (s *RouteStats) Add(counter, label string, n uint64) {
 	if s == nil {
 		return

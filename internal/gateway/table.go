@@ -84,14 +84,14 @@ type Route struct {
 	Last    *script.Step      // see [resource.Route.Last]; may be nil
 	Chain   *Chain            // nil without steps
 	When    *Chain            // the route's condition, or nil
-	Share   *resource.Share   // nil unless it is an entry of a split
+	Share   *resource.Share   // nil unless it is one part of a route that splits its traffic
 
-	shares    []*Route // nil unless it stands for a split
+	shares    []*Route // the parts, if this route stands for a split; else nil
 	revision  uint64
 	namespace *resource.Namespace
 	header    []string // the value of X-DGate-Route
 	stats     *RouteStats
-	base      *Route     // the route of the table, if this is one of its [variants]
+	base      *Route     // the route of the table, if this is a copy for another service; see [variants]
 	rehearser *Rehearser // set in a copy for replays
 }
 

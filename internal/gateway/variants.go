@@ -22,8 +22,8 @@ type variants struct {
 	// closed as unused.
 	building       *sync.Mutex
 	bundles        script.Bundles
-	objs           *namespaceObjects // without routes
-	serviceForURLs func() *upstream.Service
+	objs           *namespaceObjects        // without routes
+	serviceForURLs func() *upstream.Service // stands in for a service if a hook chooses a URL on a route without one
 
 	mu     sync.RWMutex
 	routes map[variantKey]*Route
@@ -98,7 +98,7 @@ func (n *Namespace) ensureVariant(base *Route, service string) (*Route, error) {
 
 	route := *base.Resource
 	route.Service = service
-	compiled, err := n.compileRoute(&route, nil, v.objs, v.bundles)
+	compiled, err := n.compileRoute(&route, nil, v.objs, v.bundles) // nil: not a share of a split
 	if err != nil {
 		return nil, err
 	}

@@ -43,6 +43,8 @@ func ambiguousPath(format string, args ...any) *httpmsg.StatusError {
 //
 // The last lookup of s must be the one that has found entry for path, which is in normal form.
 func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
+	// Other readings of the path are listed only if they can matter: for a public part of a closed service, for steps
+	// that decide by parameters, or for the guards of other routes.
 	var pathReadings []string
 	if !m.Route.LiteralPaths && m.mayHaveOtherReadings() {
 		if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
@@ -59,6 +61,7 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 				return err
 			}
 		}
+		// Without guards or repeated values, no other reading can matter.
 	} else if len(s.guards) == 0 && s.repeats == 0 {
 		return nil
 	}
@@ -70,8 +73,8 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 		methods[2] = anyMethod
 	}
 
-	// s.nth selects a combination of the repeated values. With the first method and s.nth 0, the request is as it was
-	// sent.
+	// Try each method with each combination of the repeated values, which s.nth selects, and each reading of the path.
+	// With the first method and s.nth 0, the request is as it was sent.
 	for methodIndex, method := range slices.Compact(methods[:]) {
 		for s.nth = 0; s.nth <= s.repeats; s.nth++ {
 			if s.repeats > MaxRepeats && s.hasOtherGuards(m.Route) {
@@ -133,8 +136,8 @@ func (route *Route) isPublicProxy() bool {
 }
 
 // escapesPublicPart reports whether a reading of a request to this route lies outside the part of its service that is
-// known to be published. owner is the entry that would serve the reading, or nil. The steps of owner say something
-// about that service only if owner forwards the same path to it.
+// known to be published. servingEntry is the entry that would serve the reading, or nil. Its steps say something about
+// that service only if it forwards the same path to it.
 func (route *Route) escapesPublicPart(servingEntry *Entry) bool {
 	if !route.isPublicProxy() || (servingEntry != nil && servingEntry.Route == route) {
 		return false
@@ -180,7 +183,7 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 	return m.Ambiguity
 }
 
-// checkReading checks one reading of the request. owner is the entry that would serve it, or nil.
+// checkReading checks one reading of the request. servingEntry is the entry that would serve it, or nil.
 func (s *search) checkReading(m *Match, servingEntry *Entry, method, path string) *httpmsg.StatusError {
 	if err := s.requireMissingSteps(m, servingEntry, method, path); err != nil {
 		return err
@@ -199,9 +202,9 @@ func (s *search) checkReading(m *Match, servingEntry *Entry, method, path string
 	return s.checkSpellings(m, method, path)
 }
 
-// requireMissingSteps makes a request meet those steps of owner, which may be nil, that its own route lacks. If they
-// can all run on a copy, it adds the route of owner to m.Ambiguity. Otherwise it returns a 400 error. reading is a path
-// or a pattern.
+// requireMissingSteps makes a request meet those steps of servingEntry, which may be nil, that its own route lacks. If
+// they can all run on a copy of the request, it adds the entry's route to m.Ambiguity. Otherwise it returns a 400
+// error. reading is a path or a pattern.
 func (s *search) requireMissingSteps(m *Match, servingEntry *Entry, method, reading string) *httpmsg.StatusError {
 	if servingEntry == nil || servingEntry.Route == m.Route {
 		return nil
@@ -213,9 +216,10 @@ func (s *search) requireMissingSteps(m *Match, servingEntry *Entry, method, read
 	return s.requireSteps(m, servingEntry, servingEntry.Route.checks, method, reading)
 }
 
-// requireSteps is like require, for only the given steps of owner.
+// requireSteps is like requireMissingSteps, for only the given steps of servingEntry.
 func (s *search) requireSteps(m *Match, servingEntry *Entry, steps []Guard, method, reading string) *httpmsg.StatusError {
-	if servingEntry.Route.Shares != nil { // the steps belong to the chains of its shares
+	// A route that splits its traffic has its steps in the chains of its shares, so check each of those.
+	if servingEntry.Route.Shares != nil {
 		for _, share := range servingEntry.Route.Shares {
 			entry := *servingEntry
 			entry.Route = share
@@ -240,6 +244,7 @@ func (s *search) requireSteps(m *Match, servingEntry *Entry, steps []Guard, meth
 			continue
 		}
 
+		// The error says what is ambiguous: the path, a repeated value or the method.
 		const problem = "an upstream may read %q as %s %q, for which route %s requires %s"
 		err := ambiguousPath(problem, m.Path, cmp.Or(method, "*"), reading, servingEntry.Route.Resource.Name, g)
 		if s.nth > 0 {
@@ -290,9 +295,9 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 	return nil
 }
 
-// checkLooseMatches requires the steps of the entries that would compete with owner for the path if letter case and a
-// trailing slash were ignored. Wider patterns do not compete: /health stays public beside a guarded /*. It must follow
-// a lookup of the same path, because it takes the case-folded path from s.
+// checkLooseMatches requires the steps of the entries that would compete with servingEntry for the path if letter case
+// and a trailing slash were ignored. Wider patterns do not compete: /health stays public beside a guarded /*. It must
+// follow a lookup of the same path, because it takes the case-folded path from s.
 func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path string) (err *httpmsg.StatusError) {
 	visit := func(entry *Entry) {
 		if err != nil || !lacksGuard(m.Route, entry.Route) {
@@ -307,6 +312,7 @@ func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path s
 		}
 
 		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded)) // nothing reads the values of this match
+		// Skip an entry that does not match even loosely, or that matches exactly and so was considered by the lookup.
 		if !s.matches(entry.folded(), folded) || s.matches(entry.matcher, path) || !s.mayHold(entry, method, path) {
 			return
 		}

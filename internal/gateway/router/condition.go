@@ -19,7 +19,7 @@ type Evaluator interface {
 	Holds(route *Route, r *http.Request, reading Reading) (holds bool, repeats int, _ error)
 }
 
-// Reading is how a condition sees a request.
+// Reading is one way in which an upstream may interpret a request, for which a condition is evaluated.
 type Reading struct {
 	// Method and Path replace those of the request, unless they are empty.
 	Method, Path string

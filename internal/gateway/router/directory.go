@@ -28,7 +28,7 @@ func (s *search) directoryRoute(m *Match, method, path string) *Route {
 	if entry == nil || !entry.matcher.Wildcard() || !s.matches(entry.matcher, s.reading) {
 		return nil
 	}
-	if rest := s.values[len(s.values)-1]; rest != "" && rest != "/" {
+	if rest := s.values[len(s.values)-1]; rest != "" && rest != "/" { // the wildcard must match nothing more
 		return nil
 	}
 	return entry.Route

@@ -32,7 +32,7 @@ func ParseDomain(res *resource.Domain) *Domain {
 	return d
 }
 
-// Domains finds the domain that matches a host, among the domains of one scope; see [resource.Domain.Scopes]. It is
+// Domains finds the domain that matches a host, among either the domains without ports or those of one port. It is
 // immutable.
 type Domains struct {
 	Ranked []*Domain // the best first
@@ -54,7 +54,7 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 	var errs []error
 
 	for _, domain := range all {
-		for _, port := range domain.Resource.Scopes() {
+		for _, port := range domain.Resource.Scopes() { // its ports, or 0 if it lists none
 			byPort[port] = append(byPort[port], domain)
 		}
 		if len(domain.Resource.Ports) > 0 {
@@ -99,7 +99,8 @@ func LocalPort(addr net.Addr) int {
 	return cmp.Or(port, -1)
 }
 
-// RankDomains ranks the domains of one scope. It sorts the slice, and keeps it.
+// RankDomains indexes the domains of one port, or those without ports, in their order of precedence. It sorts the
+// slice, and keeps it.
 func RankDomains(all []*Domain) *Domains {
 	d := &Domains{Ranked: all, Owners: map[string]bool{}}
 	slices.SortFunc(d.Ranked, func(a, b *Domain) int { return CompareDomains(a.Resource, b.Resource) })
