@@ -15,8 +15,8 @@ const (
 	// maxNormalized is the maximum length of a string to normalize. Unicode normalization takes a microsecond per
 	// character.
 	maxNormalized = 1 << 20
-	// maxArray is the maximum number of elements that one call of a built-in may process. slot.arrayLimit raises it for
-	// large bodies.
+	// maxArray is the maximum number of elements that one call of a built-in may process. watchSlot.arrayLimit raises
+	// it for large bodies.
 	maxArray = 5_000_000
 )
 
@@ -51,9 +51,9 @@ func (vm *VM) defineChecked(
 	})
 }
 
-// limitRecursion is like [VM.limit], but also limits recursion through the method. goja's own stack limit counts only
-// JavaScript frames. All wrapped methods share one depth counter, so indirect recursion is covered too. check may be
-// nil.
+// limitRecursion is like [VM.addCheck], but also limits recursion through the method. goja's own stack limit counts
+// only JavaScript frames. All wrapped methods share one depth counter, so indirect recursion is covered too. check may
+// be nil.
 func (vm *VM) limitRecursion(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
 	original := jsval.Native(fn)

@@ -6,12 +6,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
-// A built-in that consumes an iterator can be interrupted only if the iterator's next method calls VM.checkpoint.
-// Wrapping that method slows down iteration, because goja then allocates a result object per element.
+// A built-in that consumes an iterator can be interrupted only if the iterator's next method calls
+// VM.stopIfInterrupted. Wrapping that method slows down iteration, because goja then allocates a result object per
+// element.
 //
 // Most iterators need no wrapper: a dense array ends quickly, and reading a hole in a sparse array already calls
-// VM.checkpoint. The wrapper is therefore installed only after a script creates an iterator that yields many elements
-// from little memory.
+// VM.stopIfInterrupted. The wrapper is therefore installed only after a script creates an iterator that yields many
+// elements from little memory.
 
 // shortIteration is the maximum number of elements that a built-in may read from an iterator without checking for an
 // interrupt.

@@ -87,8 +87,8 @@ var builtinLimits = map[string][]builtinLimit{
 			}
 		}, "every", "filter", "find", "findIndex", "findLast", "findLastIndex", "flatMap", "forEach", "reduce",
 			"reduceRight", "some"),
-		// These work directly on the elements of a lazily parsed JSON array. true marks the methods that change the
-		// array.
+		// These work directly on the elements of a lazily parsed JSON array. With true, they first parse all
+		// elements.
 		unproxied(true, "copyWithin", "reverse", "shift", "splice", "unshift"),
 		unproxied(false, "includes", "indexOf", "lastIndexOf", "slice"),
 	),

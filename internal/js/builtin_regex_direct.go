@@ -106,7 +106,8 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, all bool) *directMatc
 	}
 
 	textUnits := codeUnits(s)
-	if w.Has('u') && slices.ContainsFunc(textUnits, utf16.IsSurrogate) { // regexp2 would see a surrogate pair as two characters
+	// regexp2 would see a surrogate pair as two characters.
+	if w.Has('u') && slices.ContainsFunc(textUnits, utf16.IsSurrogate) {
 		return nil
 	}
 

@@ -167,7 +167,8 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 func (e *Engine) runTrial(ctx context.Context, p *Program, lim Limits, entry Source) (*VM, error) {
 	vm, err := e.newVM(ctx, p, lim, nil)
 	if failed, ok := errors.AsType[*Error](err); ok && failed.Kind == NotFunction {
-		failed.Line, failed.Column = compiler.FindName(entry, strings.Fields(failed.Message)[0]) // the message starts with the hook's name
+		// The message starts with the hook's name.
+		failed.Line, failed.Column = compiler.FindName(entry, strings.Fields(failed.Message)[0])
 	}
 	if err != nil {
 		return nil, err

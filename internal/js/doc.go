@@ -65,4 +65,13 @@
 //   - errors: failures and their source positions
 //   - json: the connection to package jsjson
 //   - console: the console, which formats values with package inspect
+//
+// Some behaviors are harder to find by name:
+//
+//   - what happens to timers, fetches and bodies that a hook leaves unfinished: run_leftover.go
+//   - which function of a module counts as a hook: vm_hooks.go
+//   - the warning for a secret that top-level code looks for in process.env: vm_env.go
+//   - the fixed clock and random numbers of a rehearsal: vm_replay.go
+//   - discarding a VM after a secret changes: host/secret/reads.go, through [ReuseWhile]
+//   - fetch, dgate/state, dgate/storage and the other APIs of scripts: package host
 package js

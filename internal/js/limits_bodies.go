@@ -211,7 +211,8 @@ func (b *Bodies) release() {
 }
 
 // prepareToProcessBodies raises the call's CPU and heap limits in proportion to its buffered bodies. It is called just
-// before a script receives the result of asynchronous or blocking Go code, between vm.slot.enter and vm.slot.leave.
+// before a script receives the result of asynchronous or blocking Go code, between vm.slot.enterScript and
+// vm.slot.leaveScript.
 //
 // If a large body has grown, prepareToProcessBodies also waits for a permit from Engine.bodyPermits. There is one
 // permit per processor. Parsed bodies are many times larger than their text, so more concurrency would only use more

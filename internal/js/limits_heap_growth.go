@@ -13,7 +13,7 @@ type heapGrowth struct {
 
 func newGrowth(base uint64) heapGrowth { return heapGrowth{base: base, peak: base} }
 
-// observe updates the estimate with a new heap reading. Any growth since the last reading is divided by running, the
+// observe updates the estimate with a new heap reading. Any growth since the last reading is divided by suspects, the
 // number of goroutines that may have caused it. Pass 0 if the call cannot have caused the growth.
 func (g *heapGrowth) observe(heap heapSize, suspects int) {
 	// A lower baseline means that memory was freed, so measure further growth from there.
@@ -34,7 +34,7 @@ func (g *heapGrowth) observe(heap heapSize, suspects int) {
 }
 
 // resetCharge resets the heap growth charged to the call, so that only growth after the given reading counts against
-// its limit. The total growth (g.peak - g.base), from which [growth.checkLimit] detects memory pressure, is kept.
+// its limit. The total growth (g.peak - g.base), from which [heapGrowth.checkLimit] detects memory pressure, is kept.
 func (g *heapGrowth) resetCharge(heap heapSize) {
 	g.observe(heap, 0) // 0: charge nothing to the call
 	g.charged = 0

@@ -77,7 +77,7 @@ func (w *watchdog) start() {
 	w.idle = 0
 	w.last = w.readClocks()
 	w.readHeap()
-	w.running.Store(true) // set last: once wake sees true, its callers use w.objects and w.baseline
+	w.running.Store(true) // set last: once wake sees true, its callers use the heap reading
 
 	if w.timer == nil {
 		w.timer = time.AfterFunc(tick, w.tick)

@@ -16,8 +16,8 @@ import (
 //   - n > 0 means that stretch number n is running.
 //   - -n means that the watchdog is inspecting stretch n and may access the other fields.
 //
-// If [slot.leaveScript] finds a negative value, it waits on mu for the inspection to end. The VM's goroutine then owns
-// the fields again, and a late interrupt cannot affect the next call.
+// If [watchSlot.leaveScript] finds a negative value, it waits on mu for the inspection to end. The VM's goroutine then
+// owns the fields again, and a late interrupt cannot affect the next call.
 type watchSlot struct {
 	stretch     atomic.Int64
 	watchdog    *watchdog
@@ -40,14 +40,14 @@ type watchSlot struct {
 	lazyFieldsRead  atomic.Int64 // reads of fields of lazily parsed JSON
 	streamed        int          // bytes that the streams of the call have received
 	growth          heapGrowth
-	heapReadAtEntry bool // whether enter read the heap size at the start of the current stretch
+	heapReadAtEntry bool // whether enterScript read the heap size at the start of the current stretch
 }
 
 // callTiming holds the times that the watchdog has recorded for a call. It is zero until one of the watchdog's periodic
 // checks (ticks) finds the script running.
 type callTiming struct {
 	firstSeen time.Duration // time of the first tick that saw the call, or 0 if none has
-	stretch   int64         // slot.stretchNumber at the last tick that saw the call
+	stretch   int64         // watchSlot.stretchNumber at the last tick that saw the call
 	spent     time.Duration // CPU time charged during that stretch
 }
 
@@ -64,8 +64,8 @@ func (s *watchSlot) begin(ctx context.Context) {
 
 // enterScript marks the start of a stretch, a period in which the script runs without waiting. Most stretches end
 // before the watchdog's next tick, which would miss their allocations. So if the heap has grown past the call's
-// baseline, enter reads the heap size, and [slot.checkHeap] reads it again at the end of the stretch to charge the
-// difference.
+// baseline, enterScript reads the heap size, and [watchSlot.checkHeap] reads it again at the end of the stretch to
+// charge the difference.
 func (s *watchSlot) enterScript() {
 	s.stretchNumber++
 	// After an interrupt, VM.interruptError needs s.chunks to report the limit.
@@ -81,7 +81,7 @@ func (s *watchSlot) enterScript() {
 	s.resumeScript()
 }
 
-// checkHeap interrupts the script if it has used too much memory. It is called after [slot.leaveScript], when the
+// checkHeap interrupts the script if it has used too much memory. It is called after [watchSlot.leaveScript], when the
 // script is about to wait.
 func (s *watchSlot) checkHeap() (interruptKind Kind) {
 	if !s.heapReadAtEntry {
@@ -111,8 +111,8 @@ func (s *watchSlot) resumeScript() {
 // leaveScript marks the script as not running. It returns the reason that the script was interrupted, or 0.
 func (s *watchSlot) leaveScript() (interruptKind Kind) {
 	if s.stretch.Swap(0) >= 0 {
-		// s.interruptKind can be read without s.mu. The watchdog writes it only in slot.inspect, while s.stretch is
-		// negative, and the old value was not negative.
+		// s.interruptKind can be read without s.mu. The watchdog writes it only in watchSlot.inspect, while s.stretch
+		// is negative, and the old value was not negative.
 		return s.interruptKind
 	}
 
@@ -124,7 +124,8 @@ func (s *watchSlot) leaveScript() (interruptKind Kind) {
 // isInScript reports whether a script is running.
 func (s *watchSlot) isInScript() bool { return s.stretch.Load() != 0 }
 
-// cpuUsed returns the CPU time charged to the script since the last [slot.enter], or 0 if no script is running.
+// cpuUsed returns the CPU time charged to the script since the last [watchSlot.enterScript], or 0 if no script is
+// running.
 func (s *watchSlot) cpuUsed() (spent time.Duration) {
 	if !s.isInScript() {
 		return 0
@@ -199,7 +200,7 @@ func (s *watchSlot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize,
 		}
 	}
 
-	s.stretch.CompareAndSwap(-stretch, stretch) // fails if s.leave has reset the field and is waiting for s.mu
+	s.stretch.CompareAndSwap(-stretch, stretch) // fails if s.leaveScript has reset the field and is waiting for s.mu
 }
 
 // checkLimits returns the limit that the script has exceeded, or 0.

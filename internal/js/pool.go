@@ -178,8 +178,8 @@ func (q *waitQueue) handToOldest(vm *VM) bool {
 	return true
 }
 
-// await waits in q for at most limit, and returns the value passed to grant. The caller must hold p.mu, which await
-// releases while it waits.
+// await waits in q for at most limit, and returns the value passed to handToOldest. The caller must hold p.mu, which
+// await releases while it waits.
 func (p *Pool) await(ctx context.Context, q *waitQueue, limit time.Duration) (*VM, *Error) {
 	granted := make(chan *VM, 1)
 	*q = append(*q, granted)
@@ -200,7 +200,7 @@ func (p *Pool) await(ctx context.Context, q *waitQueue, limit time.Duration) (*V
 
 	p.mu.Lock()
 	i := slices.Index(*q, granted)
-	if i < 0 { // grant removed this caller from the queue just as the wait ended
+	if i < 0 { // handToOldest removed this caller from the queue just as the wait ended
 		return <-granted, nil
 	}
 	*q = slices.Delete(*q, i, i+1)

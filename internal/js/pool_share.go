@@ -36,8 +36,8 @@ func (p *Pool) tryAddLoan(s *routeLoans) bool {
 	return true
 }
 
-// endLoan undoes one call of lend for the route s, and wakes as many of its waiting callers as the limits now allow.
-// p.mu must be held.
+// endLoan undoes one call of tryAddLoan for the route s, and wakes as many of its waiting callers as the limits now
+// allow. p.mu must be held.
 func (p *Pool) endLoan(s *routeLoans) {
 	s.lent--
 	p.engine.lentVMs.Add(-1)

@@ -90,8 +90,8 @@ func (r *Run) start(fn goja.Callable, args []goja.Value) *Run {
 	return r
 }
 
-// callHook calls fn, and then runs any event loop callbacks that are ready. The caller must have called slot.enter, so
-// that the watchdog enforces the limits.
+// callHook calls fn, and then runs any event loop callbacks that are ready. The caller must have called
+// watchSlot.enterScript, so that the watchdog enforces the limits.
 func (r *Run) callHook(fn goja.Callable, args []goja.Value) {
 	defer r.recoverPanic()
 	if r.vm.unsetVariables != nil {
@@ -108,8 +108,8 @@ func (r *Run) callHook(fn goja.Callable, args []goja.Value) {
 	}
 }
 
-// continueLoop continues the event loop after a wait. The caller must have called slot.enter or slot.resume, so that
-// the watchdog enforces the limits.
+// continueLoop continues the event loop after a wait. The caller must have called watchSlot.enterScript or
+// watchSlot.resumeScript, so that the watchdog enforces the limits.
 func (r *Run) continueLoop() {
 	defer r.recoverPanic()
 	r.runLoop()
@@ -178,7 +178,8 @@ func (r *Run) finishIfSettled() {
 	}
 }
 
-// runLoop runs the event loop until r is done or has to wait. The caller must have called slot.enter or slot.resume.
+// runLoop runs the event loop until r is done or has to wait. The caller must have called watchSlot.enterScript or
+// watchSlot.resumeScript.
 func (r *Run) runLoop() {
 	vm := r.vm
 	for !r.done {

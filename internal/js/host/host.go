@@ -1,5 +1,16 @@
 // Package host lists the APIs that scripts get beyond the language: the "dgate/…" modules and the globals. Each is
 // implemented in a subpackage; to add one, create a package and list it here.
+//
+// # Where to look
+//
+//   - fetch: fetch, Request and Response, calls to services, and which addresses scripts may reach
+//   - secret: getSecret, and discarding a VM after a secret that it has read changes
+//   - state: documents and collections; storage: the cache, and its values during canaries and after an undo
+//   - limit: rate limits in scripts; jwt, crypto and webcrypto: tokens, digests, signatures and ciphers
+//   - node, nodeutil, buffer and asynchooks: the modules of Node.js
+//   - test: the module that users' tests import; native and hosttest: helpers for writing and testing host modules
+//
+// Most other subpackages are named after the web API that they implement. The ctx object of hooks is in package hook.
 package host
 
 import (

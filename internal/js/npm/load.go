@@ -34,7 +34,8 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 				"%s: CSS cannot be imported; to import its text, name the file %[1]s.txt", filepath.Base(args.Path),
 			)
 		case !strings.HasSuffix(name, ".module.css"): // CSS modules are kept, because they export class names
-			return api.OnLoadResult{Contents: new(string), Loader: api.LoaderEmpty}, nil // a package's style sheet is dropped
+			// A package's style sheet is dropped.
+			return api.OnLoadResult{Contents: new(string), Loader: api.LoaderEmpty}, nil
 		}
 	}
 

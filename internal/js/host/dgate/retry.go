@@ -19,7 +19,7 @@ type retrier struct {
 	vm            *js.VM
 	attempts      int
 	next          int // the number of the next attempt
-	fn2           goja.Callable
+	callback      goja.Callable
 	lastException goja.Value // the last attempt's exception, or nil
 }
 
@@ -30,7 +30,7 @@ func retry(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm.ThrowType("retry: expected a number of attempts from 1 to %d, got %s", maxRetries, call.Argument(0))
 	}
 
-	r := &retrier{vm: vm, attempts: int(n), fn2: native.Callback(vm, "retry", call.Argument(1))}
+	r := &retrier{vm: vm, attempts: int(n), callback: native.Callback(vm, "retry", call.Argument(1))}
 	v := r.run()
 	switch {
 	case v == nil:
@@ -57,10 +57,10 @@ func (r *retrier) run() goja.Value {
 	return goja.Null()
 }
 
-// try makes attempt i and returns the result of r.fn. If r.fn throws, try saves the exception in r.lastException and
-// returns nil.
+// try makes attempt i and returns the result of r.callback. If that throws, try saves the exception in r.lastException
+// and returns nil.
 func (r *retrier) try(i int) goja.Value {
-	v, err := r.fn2(goja.Undefined(), r.vm.Runtime().ToValue(i))
+	v, err := r.callback(goja.Undefined(), r.vm.Runtime().ToValue(i))
 	r.lastException = nil
 	if err == nil {
 		return v

@@ -31,7 +31,7 @@ type Answer struct {
 	Socket io.ReadWriteCloser
 
 	stream               *goja.Object // the ReadableStream that Pump reads, or nil
-	encodingHeaderCopied bool         // Content-Encoding appears to be copied from the response that this Answer replaces
+	encodingHeaderCopied bool         // Content-Encoding appears to be copied from the replaced response
 }
 
 // ErrNetwork reports that a hook returned Response.error(), which cannot be sent.

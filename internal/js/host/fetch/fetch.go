@@ -252,7 +252,7 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 	if err != nil {
 		err = x.wrapError(redactURL(r, err))
 		x.end()
-		if errors.Is(err, errAborted) { // return no error, so that Client.send rejects with x.reason instead
+		if errors.Is(err, errAborted) { // return no error, so that Client.send rejects with x.abortReason
 			return nil
 		}
 		return err

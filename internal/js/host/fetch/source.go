@@ -165,7 +165,8 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 
 	bodies := vm.BodiesFor(s.size)
 	body, ok := s.r.(httpmsg.ArrivalReporter)
-	mayReadInline := ok && bodies == nil && s.exchange != nil // nil for a small body; a large one may have to wait for memory
+	// bodies is nil for a small body. A large one may have to wait for memory.
+	mayReadInline := ok && bodies == nil && s.exchange != nil
 	if mayReadInline && s.exchange.ctx.Err() == nil && body.Arrived() {
 		return native.Promise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed
 			data, err := s.readAll(limit, nil)

@@ -47,10 +47,10 @@ type conn struct {
 	closeSocket context.CancelFunc
 
 	ws             *websocket.Conn // set by dial
-	largestMessage int             // size of the largest message so far; this many bytes are charged to the memory budget
+	largestMessage int             // its size so far; this many bytes are charged to the memory budget
 
 	unsentBytes atomic.Int64  // bytes in the queue or being written
-	wake        chan struct{} // tells the writer that c.queue or c.closing has changed
+	wake        chan struct{} // tells the writer that c.queue or c.closeFrame has changed
 	mu          sync.Mutex
 	queue       []message
 	closeFrame  *websocket.CloseError // the close frame to send once the queue is empty, or nil
@@ -70,7 +70,7 @@ func newConn(vm *js.VM, client *fetch.Client) *conn {
 		done:    make(chan struct{}),
 		permit:  fetch.PermitOf(vm),
 	}
-	c.socketCtx, c.closeSocket = context.WithCancel(context.WithoutCancel(c.callCtx)) //nolint:gosec // dial and writeLoop call c.abort
+	c.socketCtx, c.closeSocket = context.WithCancel(context.WithoutCancel(c.callCtx)) //nolint:gosec // dial and writeLoop call c.closeSocket
 	return c
 }
 

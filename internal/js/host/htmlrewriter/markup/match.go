@@ -50,7 +50,7 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 		for _, s := range rule.Selector.steps {
 			stepBit++
 			switch {
-			case s.combinator == '>' && parent.ownSteps.Bit(stepBit-1) == 0: // the parent does not match the previous step
+			case s.combinator == '>' && parent.ownSteps.Bit(stepBit-1) == 0: // the parent misses the prior step
 			case s.combinator == ' ' && parent.stepsWithAncestors.Bit(stepBit-1) == 0: // no ancestor matches it
 			case !s.test(subject): // the element itself does not match
 			case s.last:

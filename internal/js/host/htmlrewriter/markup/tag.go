@@ -163,7 +163,7 @@ func (u *Unit) serializeStartTag() []byte {
 		case previous.assignment == "" && a.writtenName[0] == '=' && a.changed:
 			// A name that starts with = would become the value of the previous attribute.
 			b = append(b, `=""`...)
-		case previous.assignment != "" && previous.Value == "" && !isQuoted(previous): // unquoted empty value, as in <a b=>
+		case previous.assignment != "" && previous.Value == "" && !isQuoted(previous): // as in <a b=>
 			b = append(b, `""`...)
 		}
 

@@ -4,7 +4,7 @@ import "github.com/dop251/goja"
 
 // goja checks for interrupts only between JavaScript instructions, so it cannot stop a loop inside a built-in. For
 // example, indexOf on a sparse array of length four billion visits every index. Such loops either read missing elements
-// or advance an iterator. This package intercepts both operations and calls VM.checkpoint, which checks for an
+// or advance an iterator. This package intercepts both operations and calls VM.stopIfInterrupted, which checks for an
 // interrupt.
 
 // interruptPanic is the panic value that unwinds a native function after an interrupt.
