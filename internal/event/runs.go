@@ -26,20 +26,20 @@ func (r Run) Job() Subject { return Subject{Namespace: r.Namespace, Task: "job",
 
 // Ran records a run. Jobs move between nodes, so the caller says when the previous run that the cluster knows of was
 // due, and whether it failed. A run with another result than its predecessor is an event.
-func (l *Log) Ran(run Run, previous time.Time, failed bool) {
+func (l *Log) Ran(run Run, previousDue time.Time, previousFailed bool) {
 	run.Error = sanitize(run.Error)
 
 	l.mu.Lock()
-	if own := l.runs[run.Job()]; len(own) > 0 && !own[len(own)-1].Time.Before(previous) {
-		failed = own[len(own)-1].Error != "" // the cluster does not record manual runs
+	if localRuns := l.runs[run.Job()]; len(localRuns) > 0 && !localRuns[len(localRuns)-1].Time.Before(previousDue) {
+		previousFailed = localRuns[len(localRuns)-1].Error != "" // the cluster does not record manual runs
 	}
 	l.pushRun(run)
-	if run.Error != "" && !failed { // not logged, because the module's logger has the error
+	if run.Error != "" && !previousFailed { // not logged, because the module's logger has the error
 		l.push(newEvent(time.Now(), Failing, run.Job(), run.Error))
 	}
 	l.mu.Unlock()
 
-	if run.Error == "" && failed {
+	if run.Error == "" && previousFailed {
 		l.Add(time.Now(), Recovered, run.Job(), "")
 	}
 }

@@ -30,15 +30,15 @@ func (t *task) isFailing() bool { return t != nil && t.recovered.IsZero() }
 
 // Set records whether a task works, for callers that log its result themselves. Only a change of state is an event.
 // A task is failing until err is nil, or until current, which may be nil, reports that it no longer exists.
-func (l *Log) Set(s Subject, err error, current func() bool) (changed bool) {
+func (l *Log) Set(s Subject, err error, stillExists func() bool) (changed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, changed = l.set(s, err, current)
+	_, changed = l.set(s, err, stillExists)
 	return changed
 }
 
 // set is [Log.Set] for a caller that holds mu. It also returns the event, if the state has changed.
-func (l *Log) set(s Subject, err error, current func() bool) (e Event, changed bool) {
+func (l *Log) set(s Subject, err error, stillExists func() bool) (e Event, changed bool) {
 	t := l.tasks[s]
 	now := time.Now()
 	switch {
@@ -50,14 +50,14 @@ func (l *Log) set(s Subject, err error, current func() bool) (e Event, changed b
 	case t.isFailing():
 		t.last = now
 		t.message = err.Error()
-		t.stillExists = current
+		t.stillExists = stillExists
 		return e, false
 	default:
 		if l.tasks == nil {
 			l.tasks = map[Subject]*task{}
 		}
 		flapping := t != nil && now.Sub(t.recovered) < settleTime
-		l.tasks[s] = &task{since: now, last: now, message: err.Error(), flapping: flapping, stillExists: current}
+		l.tasks[s] = &task{since: now, last: now, message: err.Error(), flapping: flapping, stillExists: stillExists}
 		e = newEvent(now, Failing, s, err.Error())
 	}
 

@@ -28,13 +28,13 @@ func (w warning) isExpired() bool { return time.Since(w.time) >= repeatPause }
 // Warn records and logs a problem, unless it repeats a recent one. The message is a constant, and detail has what
 // varies.
 func (l *Log) Warn(s Subject, message, detail string) {
-	if e, ok := l.warn(s, message, detail); ok {
+	if e, ok := l.recordWarning(s, message, detail); ok {
 		l.logEvent(e)
 	}
 }
 
-// warn records a warning as an event without logging it. It returns false if the warning is suppressed.
-func (l *Log) warn(s Subject, message, detail string) (e Event, ok bool) {
+// recordWarning records a warning as an event without logging it. It returns false if the warning is suppressed.
+func (l *Log) recordWarning(s Subject, message, detail string) (e Event, ok bool) {
 	key := warningKey{subject: s, message: message}
 	detail = detail[:min(len(detail), 2*maxText)]
 

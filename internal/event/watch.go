@@ -23,13 +23,13 @@ func (l *Log) Watch(logger *zap.Logger) *zap.Logger {
 func StateOf(task string) zap.Field { return StateWhile(Subject{Task: task}, nil) }
 
 // StateWhile is [StateOf] for a task that can end without recovering; see [Log.Set] for current.
-func StateWhile(s Subject, current func() bool) zap.Field {
-	return zap.Field{Type: zapcore.SkipType, Interface: &watchedTask{subject: s, current: current}}
+func StateWhile(s Subject, stillExists func() bool) zap.Field {
+	return zap.Field{Type: zapcore.SkipType, Interface: &watchedTask{subject: s, stillExists: stillExists}}
 }
 
 type watchedTask struct {
-	subject Subject
-	current func() bool
+	subject     Subject
+	stillExists func() bool
 }
 
 // watcher turns log entries into events.
@@ -56,14 +56,14 @@ func (w watcher) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapc
 // Write implements [zapcore.Core].
 func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 	var subject Subject
-	var current func() bool
+	var stillExists func() bool
 	var details []string
 
 	for _, f := range slices.Concat(w.fields, fields) {
 		switch value := f.Interface.(type) {
 		case *watchedTask:
 			subject = value.subject
-			current = value.current
+			stillExists = value.stillExists
 		case error:
 			details = append(details, value.Error())
 		default:
@@ -77,11 +77,11 @@ func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 	failed := entry.Level >= zap.WarnLevel
 	switch {
 	case subject.Task != "" && failed:
-		w.log.Set(subject, errors.New(withDetail(entry.Message, detail)), current)
+		w.log.Set(subject, errors.New(withDetail(entry.Message, detail)), stillExists)
 	case subject.Task != "":
 		w.log.Set(subject, nil, nil)
 	case failed:
-		w.log.warn(Subject{Task: "node"}, entry.Message, detail)
+		w.log.recordWarning(Subject{Task: "node"}, entry.Message, detail)
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func (t *Tally) countUnanswered() map[Route]Groups {
 		}
 
 		groups := waiting[request.Route]
-		g := groups.of(request.InCanary)
+		g := groups.groupFor(request.InCanary)
 		g.Unanswered++
 		if time.Since(request.began) >= maxWait {
 			g.Overdue++

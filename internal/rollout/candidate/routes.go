@@ -112,7 +112,7 @@ func (g *Groups) add(o Groups) {
 	g.Canary.add(o.Canary)
 }
 
-func (g *Groups) of(inCanary bool) *Group {
+func (g *Groups) groupFor(inCanary bool) *Group {
 	if inCanary {
 		return &g.Canary
 	}
@@ -154,8 +154,9 @@ type routeTally struct {
 	baselineLatency histogram             // the latency of the baseline's successful requests
 	uncached        histogram             // the latency that the baseline's cache hits would have had as misses
 	requests        [clientBuckets]uint64 // by the bucket of the client
-	// recent counts the failures of each client, by group and signal. All are halved when one reaches maxRecent.
-	recent [2][numSignals][clientBuckets]uint8
+	// recentFailures counts the failures of each client, by group and signal. All are halved when one reaches
+	// maxRecent.
+	recentFailures [2][numSignals][clientBuckets]uint8
 }
 
 const maxRecent = 8
@@ -188,7 +189,7 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 		rt.latency[group].observe(took)
 	}
 
-	route := rt.tallyOf(request.Route)
+	route := rt.findOrAddTally(request.Route)
 	if succeeded && !request.CacheHit { // errors are often quick, and their repair is no slowdown
 		usual := &cmp.Or(route, &rt.total).baselineLatency
 		outcomes[sigAboveMedian] = rt.latencySample(request, usual, sigAboveMedian)
@@ -254,16 +255,16 @@ func (rt *routeTallies) countSlow(request *Open, took time.Duration, route *rout
 			limit = max(limit, uncached.nthFastest(uncached.n*(1-p.fractionAbove)))
 		}
 		one := oneRequest(took > limit+request.maxLatency)
-		rt.total.of(request.InCanary).Slow[signal].add(one)
+		rt.total.groupFor(request.InCanary).Slow[signal].add(one)
 		if route != nil {
-			route.of(request.InCanary).Slow[signal].add(one)
+			route.groupFor(request.InCanary).Slow[signal].add(one)
 		}
 	}
 }
 
-// tallyOf returns the tally of a route, which it creates if necessary. It returns nil if the route is not counted
-// separately.
-func (rt *routeTallies) tallyOf(route Route) *routeTally {
+// findOrAddTally returns the tally of a route, which it creates if necessary. It returns nil if the route is not
+// counted separately.
+func (rt *routeTallies) findOrAddTally(route Route) *routeTally {
 	r := rt.byRoute[route]
 	if r == nil && route != (Route{}) && len(rt.byRoute) < maxRoutes {
 		r = new(routeTally)
@@ -277,19 +278,19 @@ func (rt *routeTallies) tallyOf(route Route) *routeTally {
 
 // count adds the outcomes of one request. client is the bucket of its client.
 func (r *routeTally) count(group, client int, outcomes [numSignals]Served, total *routeTally) {
-	g := r.of(group == canary)
+	g := r.groupFor(group == canary)
 	g.Served.add(outcomes[sigFailures])
 	g.Rejected += outcomes[sigRejections].Failures
 	g.Redirected += outcomes[sigRedirects].Failures
 	r.requests[client]++
 	for signal, one := range outcomes {
-		clients := &r.recent[group][signal]
-		ignored := r.ignores(clients, client, total)
+		failuresByClient := &r.recentFailures[group][signal]
+		ignored := r.ignoresClient(failuresByClient, client, total)
 		if one.Failures > 0 {
-			clients[client]++
-			if clients[client] == maxRecent {
-				for i := range clients {
-					clients[i] /= 2
+			failuresByClient[client]++
+			if failuresByClient[client] == maxRecent {
+				for i := range failuresByClient {
+					failuresByClient[i] /= 2
 				}
 			}
 		}
@@ -299,9 +300,9 @@ func (r *routeTally) count(group, client int, outcomes [numSignals]Served, total
 	}
 }
 
-// ignores reports whether a client is one of the two with the most recent failures, and the others send enough to judge
-// by. It does not depend on the outcome of the request, so it does not bias the rate if all clients are alike.
-func (r *routeTally) ignores(recent *[clientBuckets]uint8, client int, total *routeTally) bool {
+// ignoresClient reports whether a client is one of the two with the most recent failures, and the others send enough to
+// judge by. It does not depend on the outcome of the request, so it does not bias the rate if all clients are alike.
+func (r *routeTally) ignoresClient(recent *[clientBuckets]uint8, client int, total *routeTally) bool {
 	if recent[client] == 0 {
 		return false
 	}
@@ -339,7 +340,7 @@ func (rt *routeTallies) counts(waiting map[Route]Groups) []RouteCounts {
 	list := append(make([]RouteCounts, 0, 1+len(rt.byRoute)), RouteCounts{Groups: rt.total.Groups})
 	for route, groups := range waiting {
 		list[0].add(groups)
-		rt.tallyOf(route) // adds the route, in case none of its requests has ended yet
+		rt.findOrAddTally(route) // adds the route, in case none of its requests has ended yet
 	}
 
 	for route, r := range rt.byRoute {
@@ -377,10 +378,10 @@ func sumRoutes(all []Counts) []RouteCounts {
 
 // mergeRoutes sorts list in place, and adds up the entries of each route.
 func mergeRoutes(list []RouteCounts) []RouteCounts {
-	rank := map[bool]int{true: 1}
+	boolOrder := map[bool]int{true: 1}
 	slices.SortFunc(list, func(a, b RouteCounts) int {
 		return cmp.Or(
-			cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name), rank[a.Indirect]-rank[b.Indirect],
+			cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name), boolOrder[a.Indirect]-boolOrder[b.Indirect],
 		)
 	})
 

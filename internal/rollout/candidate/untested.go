@@ -30,7 +30,7 @@ func (c Change) Is(name string) bool {
 func (r *Report) findUntested(accepted []string) string {
 	exercised := setOf(r.Exercised)
 	inUse := setOf(r.InUse)
-	var needed []string
+	var inUseButUntested []string
 	allAccepted := len(accepted) > 0
 
 	for i, c := range r.Changes {
@@ -43,22 +43,22 @@ func (r *Report) findUntested(accepted []string) string {
 		}
 		allAccepted = false
 		if inUse[i] && c.Action != "created" {
-			needed = append(needed, c.Name())
+			inUseButUntested = append(inUseButUntested, c.Name())
 		}
 	}
 
 	if len(r.Untested) == len(r.Changes) && !allAccepted {
 		return "no decided request exercised the changes"
 	}
-	if len(needed) == 0 {
+	if len(inUseButUntested) == 0 {
 		return ""
 	}
 
 	const shown = 10
-	if more := len(needed) - shown; more > 0 {
-		needed = append(needed[:shown], fmt.Sprintf("and %d more", more))
+	if more := len(inUseButUntested) - shown; more > 0 {
+		inUseButUntested = append(inUseButUntested[:shown], fmt.Sprintf("and %d more", more))
 	}
-	return "in use, but not exercised: " + strings.Join(needed, ", ") + " (send requests, or use --accept-untested)"
+	return "in use, but not exercised: " + strings.Join(inUseButUntested, ", ") + " (send requests, or use --accept-untested)"
 }
 
 func setOf(positions []int) map[int]bool {
