@@ -1,5 +1,8 @@
 // Package event records what happens on a node apart from requests and changes of resources: starts and reloads, runs
 // of jobs, and dependencies or background tasks that begin to fail or recover.
+//
+// log.go keeps the events, tasks.go decides when a task is failing or has recovered, warnings.go suppresses repeated
+// warnings, runs.go keeps the runs of jobs, and watch.go turns log entries into events.
 package event
 
 import (

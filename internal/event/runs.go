@@ -30,8 +30,9 @@ func (l *Log) Ran(run Run, previousDue time.Time, previousFailed bool) {
 	run.Error = sanitize(run.Error)
 
 	l.mu.Lock()
+	// This node's own last run may be newer than the cluster's, which does not record manual runs.
 	if localRuns := l.runs[run.Job()]; len(localRuns) > 0 && !localRuns[len(localRuns)-1].Time.Before(previousDue) {
-		previousFailed = localRuns[len(localRuns)-1].Error != "" // the cluster does not record manual runs
+		previousFailed = localRuns[len(localRuns)-1].Error != ""
 	}
 	l.pushRun(run)
 	if run.Error != "" && !previousFailed { // not logged, because the module's logger has the error

@@ -28,8 +28,8 @@ type task struct {
 
 func (t *task) isFailing() bool { return t != nil && t.recovered.IsZero() }
 
-// Set records whether a task works, for callers that log its result themselves. Only a change of state is an event.
-// A task is failing until err is nil, or until current, which may be nil, reports that it no longer exists.
+// Set records whether a task works, for callers that log its result themselves. Only a change of state is an event. A
+// task is failing until err is nil, or until stillExists, which may be nil, returns false.
 func (l *Log) Set(s Subject, err error, stillExists func() bool) (changed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -42,17 +42,17 @@ func (l *Log) set(s Subject, err error, stillExists func() bool) (e Event, chang
 	t := l.tasks[s]
 	now := time.Now()
 	switch {
-	case err == nil && !t.isFailing():
+	case err == nil && !t.isFailing(): // it still works
 		return e, false
-	case err == nil:
+	case err == nil: // it has recovered
 		t.recovered = now
 		e = newEvent(now, Recovered, s, "")
-	case t.isFailing():
+	case t.isFailing(): // it is still failing
 		t.last = now
 		t.message = err.Error()
 		t.stillExists = stillExists
 		return e, false
-	default:
+	default: // it has begun to fail
 		if l.tasks == nil {
 			l.tasks = map[Subject]*task{}
 		}

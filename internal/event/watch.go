@@ -22,7 +22,7 @@ func (l *Log) Watch(logger *zap.Logger) *zap.Logger {
 // node is failing, and an entry at level INFO says that it works.
 func StateOf(task string) zap.Field { return StateWhile(Subject{Task: task}, nil) }
 
-// StateWhile is [StateOf] for a task that can end without recovering; see [Log.Set] for current.
+// StateWhile is [StateOf] for a task that can end without recovering; see [Log.Set] for stillExists.
 func StateWhile(s Subject, stillExists func() bool) zap.Field {
 	return zap.Field{Type: zapcore.SkipType, Interface: &watchedTask{subject: s, stillExists: stillExists}}
 }
@@ -53,7 +53,8 @@ func (w watcher) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapc
 	return checked
 }
 
-// Write implements [zapcore.Core].
+// Write implements [zapcore.Core]. An entry with a field of [StateOf] sets the state of its task. Any other warning or
+// error becomes a warning of the node.
 func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 	var subject Subject
 	var stillExists func() bool
@@ -79,7 +80,7 @@ func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 	case subject.Task != "" && failed:
 		w.log.Set(subject, errors.New(withDetail(entry.Message, detail)), stillExists)
 	case subject.Task != "":
-		w.log.Set(subject, nil, nil)
+		w.log.Set(subject, nil, nil) // the task works
 	case failed:
 		w.log.recordWarning(Subject{Task: "node"}, entry.Message, detail)
 	}

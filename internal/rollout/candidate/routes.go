@@ -16,7 +16,7 @@ const (
 	clientBuckets = 64
 )
 
-// The numSignals that a canary is judged by. Nodes exchange arrays in this order, so a new one must come last.
+// The signals: the rates that a canary is judged by. Nodes exchange arrays in this order, so a new one must come last.
 const (
 	sigFailures = iota
 	sigRejections
@@ -130,7 +130,7 @@ type routeTallies struct {
 	mu      sync.Mutex
 	total   routeTally
 	byRoute map[Route]*routeTally
-	latency [2]histogram // by group
+	latency [2]histogram // by group: baseline and canary
 	earlier map[Route]Earlier
 }
 
@@ -161,7 +161,8 @@ type routeTally struct {
 
 const maxRecent = 8
 
-// Served counts the response to an affected request of a canary or its baseline.
+// Served counts the response to an affected request of a canary or its baseline: its outcome for each signal, and its
+// latency, both for its route and in the total.
 func (t *Tally) Served(request *Open, status int, failed bool) {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(request.Client))
@@ -185,7 +186,7 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 	rt := &t.routes
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
-	if !request.CacheHit { // only the baseline's cache is warm
+	if !request.CacheHit { // cache hits would favor the baseline, whose cache is warm
 		rt.latency[group].observe(took)
 	}
 
@@ -200,6 +201,7 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 		}
 	}
 
+	// For a cache hit of the baseline, use the latency that it would have had as a miss.
 	if succeeded && group == baseline && request.Saved > 0 {
 		cmp.Or(route, &rt.total).uncached.observe(took + request.Saved)
 		rt.countSlow(request, took+request.Saved, route)
@@ -226,7 +228,8 @@ func (rt *routeTallies) latencySample(request *Open, usual *histogram, signal in
 	}
 
 	earlier := rt.earlier[request.Route.withoutIndirect()]
-	if request.HasCache || earlier.Rate() > maxUsualRate[sigFailures] { // its latency includes cache hits and failures
+	// The earlier latency is no baseline if it may include cache hits or many failures.
+	if request.HasCache || earlier.Rate() > maxUsualRate[sigFailures] {
 		earlier = Earlier{}
 	}
 
@@ -356,19 +359,19 @@ func sumRoutes(all []Counts) []RouteCounts {
 	var list []RouteCounts
 	for _, c := range all {
 		list = append(list, c.Routes...)
-		if len(c.Routes) == 0 { // a node below feature level 14 has only totals
+		if len(c.Routes) == 0 { // an older node sends only totals
 			list = append(list, RouteCounts{Groups: Groups{
 				Live: Group{
 					Served:     c.Live,
 					Rejected:   c.Rejected.Live,
 					Unanswered: c.Unanswered.Live,
-					Judged:     [numSignals]Served{c.Live},
+					Judged:     [numSignals]Served{c.Live}, // for sigFailures
 				},
 				Canary: Group{
 					Served:     c.Canary,
 					Rejected:   c.Rejected.Canary,
 					Unanswered: c.Unanswered.Canary,
-					Judged:     [numSignals]Served{c.Canary},
+					Judged:     [numSignals]Served{c.Canary}, // for sigFailures
 				},
 			}})
 		}

@@ -232,7 +232,7 @@ func (t *Tally) Counts() Counts {
 		Latency:   t.routes.latencies(),
 	}
 
-	c.Routes = t.routes.counts(t.countUnanswered())
+	c.Routes = t.routes.counts(t.countUnanswered()) // the first is the total
 	liveTotal := c.Routes[0].Live
 	canaryTotal := c.Routes[0].Canary
 	c.Live = liveTotal.Served
@@ -270,7 +270,7 @@ func (t *Tally) Counts() Counts {
 	return c
 }
 
-// Sum adds up what several nodes have counted.
+// Sum adds up what several nodes have counted. Equal findings are merged, and the most frequent come first.
 func Sum(all ...Counts) Counts {
 	sum := Counts{Undecided: map[string]uint64{}, Findings: []Finding{}, Routes: sumRoutes(all)}
 	sum.Latency = sumLatencies(all)

@@ -74,7 +74,7 @@ func (r *Run) decide(claim *ratelimit.Claim) ratelimit.Decision {
 	shared.mu.Lock()
 	defer shared.mu.Unlock()
 
-	r.claimCounts[id]++
+	r.claimCounts[id]++ // how often this run has made the claim
 	if r.claimCounts[id] <= len(shared.made[id]) {
 		return shared.made[id][r.claimCounts[id]-1]
 	}

@@ -1,5 +1,9 @@
 // Package rehearsal marks the context of requests that are replayed without any effect: no other server is called, and
 // nothing is stored or counted for other requests. Code that cannot work without an effect calls [Run.Undecided].
+//
+// run.go has the replay and its random numbers, effects.go the writes that it would have made, cache.go the values of
+// dgate/storage that it reads, and limits.go the decisions of rate limits. The findings are counted in package
+// candidate.
 package rehearsal
 
 import (
