@@ -174,7 +174,7 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 		}
 	}()
 
-	b := &batch{meta: db.currentMeta(), dedupeWindow: db.window, historyLimits: db.historyLimits, rewind: &db.rewind}
+	b := &batch{meta: db.currentMeta(), dedupeWindow: db.dedupeWindow, historyLimits: db.historyLimits, rewind: &db.rewind}
 	var halted *HaltError
 
 	err := db.handle.bolt.Update(func(tx *bolt.Tx) error {
@@ -338,7 +338,7 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 
 	h.Sum(b.meta.hash[:0])
 	b.meta.changes += uint64(len(keys))
-	b.meta.latest = id
+	b.meta.latestCommandID = id
 	b.meta.latestIndex = index
 	b.hashes = append(b.hashes, hashAt{index: index, hash: b.meta.hash})
 	if len(keys) > 0 {

@@ -68,11 +68,11 @@ func TestDeterminism(t *testing.T) {
 			one := run(t, log, func(db *DB, rest []Entry) (int, *DB) {
 				// Whatever was tried again, nothing was applied twice.
 				latest := db.currentMeta()
-				if at, ok := appliedAt[latest.latest]; ok && at != latest.latestIndex && latest.latest != [16]byte{} {
+				if at, ok := appliedAt[latest.latestCommandID]; ok && at != latest.latestIndex && latest.latestCommandID != [16]byte{} {
 					t.Errorf("the command of entry %d was applied again at %d", at, latest.latestIndex)
 				}
 
-				appliedAt[latest.latest] = latest.latestIndex
+				appliedAt[latest.latestCommandID] = latest.latestIndex
 				cmd, ok := commands[rest[0].Index]
 				if !ok {
 					return 1, db

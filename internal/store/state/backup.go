@@ -143,7 +143,7 @@ func readBackup(
 ) (meta, error) {
 	return readSnapshot(r, backupMagic, func(s section, recordKey, value []byte) error {
 		if s == sectionHistory || s == sectionContent {
-			if err := checkHistory(s, recordKey, value); err != nil {
+			if err := checkHistoryRecord(s, recordKey, value); err != nil {
 				return err
 			}
 			return other(s, recordKey, value)

@@ -32,7 +32,7 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 	}
 
 	r := &replacement{
-		dedupeWindow:  db.window,
+		dedupeWindow:  db.dedupeWindow,
 		historyLimits: db.historyLimits,
 		entry:         e,
 		cmd:           &env.command,
@@ -333,7 +333,7 @@ func (r *replacement) updateMeta(backup meta) {
 
 	m.index = r.entry.Index
 	m.term = r.entry.Term
-	m.latest = r.cmd.ID
+	m.latestCommandID = r.cmd.ID
 	m.latestIndex = r.entry.Index
 	m.changes += r.changedCount
 

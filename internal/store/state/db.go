@@ -28,7 +28,7 @@ type Options struct {
 // DB is one node's copy of the replicated state. It is safe for concurrent use.
 type DB struct {
 	dir           string
-	window        int           // number of command IDs kept for deduplication; the same on all nodes
+	dedupeWindow  int           // number of command IDs kept for deduplication; the same on all nodes
 	historyLimits historyLimits // history limits; the same on all nodes
 	rebuildReason string        // why Open discarded the state
 
@@ -70,7 +70,7 @@ func Open(dir string, opts Options) (*DB, error) {
 
 	db := &DB{
 		dir:           dir,
-		window:        cmp.Or(opts.window, dedupeWindow),
+		dedupeWindow:  cmp.Or(opts.window, dedupeWindow),
 		historyLimits: cmp.Or(opts.historyLimits, historyLimits{maxHistory, maxHistoryBytes}),
 	}
 
@@ -88,11 +88,11 @@ func Open(dir string, opts Options) (*DB, error) {
 		}
 	}
 
-	markErr := db.markDirty()
-	if markErr != nil && !NoSpace(markErr) {
-		return nil, markErr
+	dirtyFileErr := db.markDirty()
+	if dirtyFileErr != nil && !NoSpace(dirtyFileErr) {
+		return nil, dirtyFileErr
 	}
-	if err := db.openFile(markErr); err != nil {
+	if err := db.openFile(dirtyFileErr); err != nil {
 		return nil, err
 	}
 
@@ -157,7 +157,7 @@ func (db *DB) Changelog() Changelog {
 	m := db.currentMeta()
 	c := Changelog{Index: m.index, Count: m.changes, Hash: hex.EncodeToString(m.hash[:]), LatestIndex: m.latestIndex}
 	if m.latestIndex > 0 {
-		c.Latest = hex.EncodeToString(m.latest[:])
+		c.Latest = hex.EncodeToString(m.latestCommandID[:])
 	}
 	return c
 }
@@ -203,8 +203,8 @@ func (db *DB) publish(m meta, changes []Change, hashes []hashAt) {
 	db.waiters.reached(m.index)
 }
 
-// acquire takes a reference to the current file. The caller must release it.
-func (db *DB) acquire() (*handle, error) {
+// acquireHandle takes a reference to the current file. The caller must release it.
+func (db *DB) acquireHandle() (*handle, error) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	if db.closed {
@@ -214,7 +214,7 @@ func (db *DB) acquire() (*handle, error) {
 	return db.handle, nil
 }
 
-func (db *DB) release(h *handle) {
+func (db *DB) releaseHandle(h *handle) {
 	db.mu.Lock()
 	h.users--
 	last := h.retired && h.users == 0
@@ -224,8 +224,8 @@ func (db *DB) release(h *handle) {
 	}
 }
 
-// retire closes a handle's file once its last reference is released.
-func (db *DB) retire(h *handle) {
+// retireHandle closes a handle's file once its last reference is released.
+func (db *DB) retireHandle(h *handle) {
 	db.mu.Lock()
 	h.retired = true
 	last := h.users == 0
@@ -242,11 +242,11 @@ func (h *handle) close() {
 
 // Sync writes everything applied so far to the disk.
 func (db *DB) Sync() error {
-	h, err := db.acquire()
+	h, err := db.acquireHandle()
 	if err != nil {
 		return err
 	}
-	defer db.release(h)
+	defer db.releaseHandle(h)
 	if err := h.bolt.Sync(); err != nil {
 		return &StorageError{err}
 	}
@@ -255,11 +255,11 @@ func (db *DB) Sync() error {
 
 // Size is the size of the database file in bytes, free pages included.
 func (db *DB) Size() int64 {
-	h, err := db.acquire()
+	h, err := db.acquireHandle()
 	if err != nil {
 		return 0
 	}
-	defer db.release(h)
+	defer db.releaseHandle(h)
 	var size int64
 	_ = h.bolt.View(func(tx *bolt.Tx) error { // the callback always returns nil
 		size = tx.Size()
@@ -287,7 +287,7 @@ func (db *DB) Close() error {
 
 	h := db.handle
 	syncErr := h.bolt.Sync()
-	db.retire(h)
+	db.retireHandle(h)
 
 	select {
 	case <-h.drained:

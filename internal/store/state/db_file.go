@@ -60,20 +60,20 @@ func (db *DB) discard(reason string) error {
 // openFile opens state.db if it is valid, and otherwise creates a new one. markErr is the error from writing
 // [dirtyFile], if any. If markErr is set, openFile returns it instead of creating a database: without the dirty file, a
 // machine crash could lose unsynced writes unnoticed.
-func (db *DB) openFile(markErr error) error {
-	if _, err := os.Stat(db.path()); err != nil && markErr != nil {
-		return markErr
+func (db *DB) openFile(dirtyFileErr error) error {
+	if _, err := os.Stat(db.path()); err != nil && dirtyFileErr != nil {
+		return dirtyFileErr
 	}
 
-	b, m, err := openExisting(db.path())
+	b, m, err := openAndVerify(db.path())
 	if damage, ok := errors.AsType[*damageError](err); ok {
 		if err := db.discard(damage.Error()); err != nil {
 			return err
 		}
-		if markErr != nil {
-			return markErr
+		if dirtyFileErr != nil {
+			return dirtyFileErr
 		}
-		b, m, err = openExisting(db.path())
+		b, m, err = openAndVerify(db.path())
 	}
 	if err != nil {
 		return err
@@ -96,8 +96,8 @@ func (db *DB) markDirty() error {
 	return nil
 }
 
-// openExisting opens the database at path, creating it if there is none, and verifies all of it.
-func openExisting(path string) (*bolt.DB, meta, error) {
+// openAndVerify opens the database at path, creating it if there is none, and verifies all of it.
+func openAndVerify(path string) (*bolt.DB, meta, error) {
 	if _, err := boltfile.Check(path); err != nil {
 		return nil, meta{}, &damageError{err}
 	}
@@ -107,21 +107,21 @@ func openExisting(path string) (*bolt.DB, meta, error) {
 		return nil, meta{}, fmt.Errorf("open state: %w", err)
 	}
 
-	m, err := prepare(b)
+	m, err := initOrVerify(b)
 	if err != nil {
 		return nil, meta{}, errors.Join(err, b.Close())
 	}
 	return b, m, nil
 }
 
-// prepare initializes an empty database, or verifies an existing one.
-func prepare(b *bolt.DB) (meta, error) {
+// initOrVerify initializes an empty database, or verifies an existing one.
+func initOrVerify(b *bolt.DB) (meta, error) {
 	m := meta{format: fileFormat}
 	var fresh bool
 	err := b.View(func(tx *bolt.Tx) (err error) {
 		fresh = tx.Bucket(bucketMeta) == nil
 		if !fresh {
-			m, err = verify(tx)
+			m, err = verifyDatabase(tx)
 		}
 		return err
 	})
@@ -141,12 +141,12 @@ func createBuckets(tx *bolt.Tx, m *meta) error {
 	return m.write(tx)
 }
 
-// verify checks the file format, the buckets, and the checksums of all resources and history records, so that
+// verifyDatabase checks the file format, the buckets, and the checksums of all resources and history records, so that
 // corruption is found at startup. It returns the state's metadata.
-func verify(tx *bolt.Tx) (meta, error) {
+func verifyDatabase(tx *bolt.Tx) (meta, error) {
 	m, err := readMeta(tx)
-	var unknown *newerFormatError
-	if errors.As(err, &unknown) || (err == nil && m.format != fileFormat) {
+	var newerFormat *newerFormatError
+	if errors.As(err, &newerFormat) || (err == nil && m.format != fileFormat) {
 		return m, fmt.Errorf("open state: state.db was written by a newer version of the program (format %d)", m.format)
 	}
 	if err != nil {

@@ -23,19 +23,19 @@ type meta struct {
 	taken  int64  // backups only: creation time in Unix nanoseconds
 	writer uint64 // backups only: feature level of the release that wrote the backup
 
-	changes     uint64 // how many resources were changed, ever
-	hash        [sha256.Size]byte
-	latest      [16]byte // id of the last command that changed something
-	latestIndex uint64
+	changes         uint64 // how many resources were changed, ever
+	hash            [sha256.Size]byte
+	latestCommandID [16]byte // id of the last command that changed something
+	latestIndex     uint64
 
 	idCount       uint64 // number of command IDs stored for deduplication
 	lastEvicted   uint64 // log index of the newest command whose ID was evicted
 	chunkBytes    uint64
 	versionOffset uint64 // added to a log index to get a resource version; see [Command.Anew]
 
-	// history is the number of transactions in the change history, and historyBytes is their size, including old
+	// historyCount is the number of transactions in the change history, and historyBytes is their size, including old
 	// resource data.
-	history, historyBytes uint64
+	historyCount, historyBytes uint64
 }
 
 // Protobuf field numbers of meta.taken and meta.writer. They are above firstIgnorableField, so older releases skip
@@ -53,14 +53,14 @@ func (m *meta) encode() []byte {
 	b = appendString(b, 4, m.clusterID)
 	b = appendVarint(b, 5, m.changes)
 	b = appendString(b, 6, m.hash[:])
-	b = appendString(b, 7, m.latest[:])
+	b = appendString(b, 7, m.latestCommandID[:])
 	b = appendVarint(b, 8, m.latestIndex)
 	b = appendVarint(b, 9, m.idCount)
 	b = appendVarint(b, 10, m.chunkBytes)
 	b = appendString(b, 11, m.originalID)
 	b = appendVarint(b, 12, m.lastEvicted)
 	b = appendVarint(b, 13, m.versionOffset)
-	b = appendVarint(b, 14, m.history)
+	b = appendVarint(b, 14, m.historyCount)
 	b = appendVarint(b, 16, m.historyBytes)
 	b = appendVarint(b, metaTaken, uint64(m.taken))
 	b = appendVarint(b, metaWriter, m.writer)
@@ -94,7 +94,7 @@ func decodeMeta(value []byte) (meta, error) {
 			}
 		case 7:
 			b, err = f.bytes()
-			if copy(m.latest[:], b) != len(m.latest) {
+			if copy(m.latestCommandID[:], b) != len(m.latestCommandID) {
 				err = errMalformed
 			}
 		case 8:
@@ -110,7 +110,7 @@ func decodeMeta(value []byte) (meta, error) {
 		case 13:
 			m.versionOffset, err = f.varint()
 		case 14:
-			m.history, err = f.varint()
+			m.historyCount, err = f.varint()
 		case 16:
 			m.historyBytes, err = f.varint()
 		case metaWriter:

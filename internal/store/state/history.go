@@ -121,7 +121,7 @@ func (b *batch) addTransaction(t *Transaction, oldValues []*storedValue) error {
 	}
 
 	for _, old := range oldValues {
-		if err := b.addContentRef(contents, ContentOf(old.data), old.data, +1); err != nil {
+		if err := b.adjustContentRefs(contents, ContentOf(old.data), old.data, +1); err != nil {
 			return err
 		}
 	}
@@ -138,7 +138,7 @@ func (b *batch) addTransaction(t *Transaction, oldValues []*storedValue) error {
 	if err := history.Put(indexKey(t.Index), value); err != nil {
 		return err
 	}
-	b.meta.history++
+	b.meta.historyCount++
 	b.meta.historyBytes += uint64(len(value))
 	return b.trimHistory(history, contents, t.Time)
 }
@@ -150,7 +150,7 @@ func (b *batch) trimHistory(history, contents *bolt.Bucket, now time.Time) error
 		if key == nil {
 			return nil
 		}
-		withinLimits := b.meta.history <= b.historyLimits.count && b.meta.historyBytes <= b.historyLimits.bytes
+		withinLimits := b.meta.historyCount <= b.historyLimits.count && b.meta.historyBytes <= b.historyLimits.bytes
 		if withinLimits && now.Sub(transactionTime(value)) <= maxHistoryAge {
 			return nil
 		}
@@ -171,19 +171,19 @@ func (b *batch) deleteTransaction(history, contents *bolt.Bucket, key, value []b
 		if !r.Before.Exists() || t.Large {
 			continue
 		}
-		if err := b.addContentRef(contents, r.Before, nil, -1); err != nil {
+		if err := b.adjustContentRefs(contents, r.Before, nil, -1); err != nil {
 			return err
 		}
 	}
 
-	b.meta.history--
+	b.meta.historyCount--
 	b.meta.historyBytes -= uint64(len(value))
 	return history.Delete(key)
 }
 
-// addContentRef adds delta to the reference count of the old resource data that the contents bucket holds under the
+// adjustContentRefs adds delta to the reference count of the old resource data that the contents bucket holds under the
 // given hash. It deletes the entry when the count reaches zero. data is needed only if the entry does not exist yet.
-func (b *batch) addContentRef(contents *bolt.Bucket, content Content, data []byte, delta int) error {
+func (b *batch) adjustContentRefs(contents *bolt.Bucket, content Content, data []byte, delta int) error {
 	var refCount uint64
 	if value := contents.Get(content[:]); value != nil {
 		var err error

@@ -23,14 +23,14 @@ func (r *Reader) History(before uint64) iter.Seq2[*Transaction, error] {
 
 		cursor := bucket.Cursor()
 		// Start at the last key, or just before the first key that is at least before.
-		first := cursor.Last
+		seekStart := cursor.Last
 		if before > 0 {
 			if next, _ := cursor.Seek(indexKey(before)); next != nil {
-				first = cursor.Prev
+				seekStart = cursor.Prev
 			}
 		}
 
-		for k, v := first(); k != nil; k, v = cursor.Prev() {
+		for k, v := seekStart(); k != nil; k, v = cursor.Prev() {
 			t, err := decodeTransaction(k, v)
 			if !yield(t, err) || err != nil {
 				return
@@ -89,11 +89,11 @@ func verifyHistory(tx *bolt.Tx) error {
 
 // countHistory recomputes the history's count and size after a restore.
 func (m *meta) countHistory(tx *bolt.Tx) error {
-	m.history = 0
+	m.historyCount = 0
 	m.historyBytes = 0
 	if bucket := tx.Bucket(bucketHistory); bucket != nil {
 		err := bucket.ForEach(func(_, value []byte) error {
-			m.history++
+			m.historyCount++
 			m.historyBytes += uint64(len(value))
 			return nil
 		})
@@ -112,8 +112,8 @@ func (m *meta) countHistory(tx *bolt.Tx) error {
 	return nil
 }
 
-// checkHistory validates a history or content record of a snapshot.
-func checkHistory(s section, key, value []byte) error {
+// checkHistoryRecord validates a history or content record of a snapshot.
+func checkHistoryRecord(s section, key, value []byte) error {
 	if s == sectionHistory {
 		_, err := decodeTransaction(key, value)
 		return err

@@ -144,8 +144,8 @@ func TestHistoryIsBounded(t *testing.T) {
 		}
 
 		m := s.currentMeta()
-		if m.history < 5 || m.history > 14 || m.historyBytes > 64<<10 {
-			t.Errorf("%d transactions with %d bytes", m.history, m.historyBytes)
+		if m.historyCount < 5 || m.historyCount > 14 || m.historyBytes > 64<<10 {
+			t.Errorf("%d transactions with %d bytes", m.historyCount, m.historyBytes)
 		}
 		again := m
 		if err := again.countHistory(mustBegin(t, s)); err != nil || again != m {
@@ -194,8 +194,8 @@ func TestHistoryIsBounded(t *testing.T) {
 
 		s.by("ada", put(t, service("a", "http://1")))
 		s.by("ada", drop...)
-		if m := s.currentMeta(); m.history != 2 || m.historyBytes > 4<<10 {
-			t.Errorf("%d transactions with %d bytes", m.history, m.historyBytes)
+		if m := s.currentMeta(); m.historyCount != 2 || m.historyBytes > 4<<10 {
+			t.Errorf("%d transactions with %d bytes", m.historyCount, m.historyBytes)
 		}
 	})
 }

@@ -20,11 +20,11 @@ type Reader struct {
 // View calls fn with a consistent, read-only view of the current state. It returns fn's error, or [ErrClosed]. fn runs
 // in a read transaction, so it must be short: it must never wait for the network, a script, another view or a write.
 func (db *DB) View(fn func(*Reader) error) error {
-	h, err := db.acquire()
+	h, err := db.acquireHandle()
 	if err != nil {
 		return err
 	}
-	defer db.release(h)
+	defer db.releaseHandle(h)
 	//nolint:forbidigo // reads do not affect replicated state
 	return h.bolt.View(func(tx *bolt.Tx) error { return fn(&Reader{tx, time.Now()}) })
 }
@@ -60,12 +60,12 @@ type getter interface {
 func (db *DB) ViewChanges(s *Subscription, fn func(r *Reader, changes []Change, resync bool) error) error {
 	// Holding applyMu keeps the state unchanged between opening the view and polling s.
 	db.applyMu.Lock()
-	h, err := db.acquire()
+	h, err := db.acquireHandle()
 	if err != nil {
 		db.applyMu.Unlock()
 		return err
 	}
-	defer db.release(h)
+	defer db.releaseHandle(h)
 
 	tx, err := h.bolt.Begin(false)
 	if err != nil {

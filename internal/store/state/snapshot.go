@@ -85,14 +85,14 @@ func (db *DB) BeginSnapshot() (*Snapshot, error) {
 
 // beginSnapshot is like [DB.BeginSnapshot], but also works if the node has stopped applying entries.
 func (db *DB) beginSnapshot() (*Snapshot, error) {
-	h, err := db.acquire()
+	h, err := db.acquireHandle()
 	if err != nil {
 		return nil, err
 	}
 
 	tx, err := h.bolt.Begin(false)
 	if err != nil {
-		db.release(h)
+		db.releaseHandle(h)
 		return nil, fmt.Errorf("snapshot: %w", err)
 	}
 
@@ -133,7 +133,7 @@ func (s *Snapshot) Release() {
 	}
 	_ = s.tx.Rollback() // a read-only rollback fails only if repeated
 	s.tx = nil
-	s.db.release(s.handle)
+	s.db.releaseHandle(s.handle)
 }
 
 // Write writes the snapshot.

@@ -49,7 +49,7 @@ func (db *DB) swapDatabase(b *bolt.DB, m meta) {
 	db.meta = m
 	db.mu.Unlock()
 
-	db.retire(old)
+	db.retireHandle(old)
 	db.feed.reset(m.index)
 	db.waiters.reached(m.index)
 }
@@ -215,7 +215,7 @@ func (l *loader) putResource(recordKey, value []byte) error {
 }
 
 func (l *loader) putHistory(name []byte, s section, key, value []byte) error {
-	if err := checkHistory(s, key, value); err != nil {
+	if err := checkHistoryRecord(s, key, value); err != nil {
 		return err
 	}
 	bucket, err := l.tx.CreateBucketIfNotExists(name)
