@@ -71,7 +71,7 @@ func Open(dir string, opts Options) (*DB, error) {
 	db := &DB{
 		dir:           dir,
 		dedupeWindow:  cmp.Or(opts.window, dedupeWindow),
-		historyLimits: cmp.Or(opts.historyLimits, historyLimits{maxHistory, maxHistoryBytes}),
+		historyLimits: cmp.Or(opts.historyLimits, historyLimits{count: maxHistory, bytes: maxHistoryBytes}),
 	}
 
 	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -80,6 +80,12 @@ func (s *storedValue) encode() []byte {
 	return appendChecksum(b)
 }
 
+// The values of the argument links of [decodeStored].
+const (
+	withLinks    = true
+	withoutLinks = false
+)
+
 // decodeStored decodes a stored resource. References and claims are decoded only if links is true. The result's data
 // field shares memory with value, whereas its strings are copies.
 func decodeStored(value []byte, links bool) (*storedValue, error) {
