@@ -56,11 +56,11 @@ func (f field) bytes() ([]byte, error) {
 	return f.data, nil
 }
 
-// eachField calls read for every field of a message. Field data aliases msg.
+// eachField calls read for every field of a protobuf message, and stops at its first error. Field data aliases msg.
 func eachField(msg []byte, read func(field) error) error {
 	for len(msg) > 0 {
 		number, typ, n := protowire.ConsumeTag(msg)
-		if n < 0 {
+		if n < 0 { // protowire reports errors as negative lengths
 			return errMalformed
 		}
 		msg = msg[n:]

@@ -77,6 +77,7 @@ func Open(dir string, opts Options) (*DB, error) {
 	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("unfinished state: %w", err)
 	}
+	// The dirty file exists while the state is open. If it is still there, unsynced writes may have been lost.
 	switch _, err := os.Stat(filepath.Join(dir, dirtyFile)); {
 	case errors.Is(err, os.ErrNotExist):
 		db.needsDirtyFile = true

@@ -57,8 +57,8 @@ func (db *DB) discard(reason string) error {
 	return nil
 }
 
-// openFile opens state.db if it is valid, and otherwise creates a new one. markErr is the error from writing
-// [dirtyFile], if any. If markErr is set, openFile returns it instead of creating a database: without the dirty file, a
+// openFile opens state.db if it is valid, and otherwise creates a new one. dirtyFileErr is the error from writing
+// [dirtyFile], if any. If it is set, openFile returns it instead of creating a database: without the dirty file, a
 // machine crash could lose unsynced writes unnoticed.
 func (db *DB) openFile(dirtyFileErr error) error {
 	if _, err := os.Stat(db.path()); err != nil && dirtyFileErr != nil {

@@ -67,6 +67,7 @@ func (m *meta) encode() []byte {
 	return appendChecksum(b)
 }
 
+// decodeMeta is the inverse of [meta.encode].
 func decodeMeta(value []byte) (meta, error) {
 	var m meta
 	body, err := cutChecksum(value)

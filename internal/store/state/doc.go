@@ -30,12 +30,14 @@
 //
 // A file's name begins with its subject:
 //
-//   - db: the [DB], its file and its layout
-//   - command: commands, their encoding and their feature levels
-//   - apply: checking and applying log entries
+//   - db: the [DB], its file and its layout, and rebuilding it after a crash
+//   - command: commands, their encoding, and the feature levels that keep new ones from older nodes
+//   - apply: checking and applying log entries: preconditions (apply_plan.go), refusing to delete what is in use and
+//     duplicate route paths (apply_references.go), retries (apply_dedupe.go), expiring documents (apply_expiry.go)
+//     and schema changes (apply_pending_schema.go)
 //   - reader: reading the state, and waiting for changes
-//   - history: who changed what
+//   - history: who changed what, and how long that is kept
 //   - snapshot: writing, reading and restoring snapshots
-//   - backup: writing and restoring backups
+//   - backup: writing and restoring backups; package store/backup schedules them, and raftstorage uploads them
 //   - errors: the error types
 package state

@@ -82,7 +82,7 @@ func (p *plan) joinFailures(firstOp, ops int) error {
 
 		text := failed.err.Error()
 		fields := resource.FieldErrors(failed.err)
-		if ops > 1 {
+		if ops > 1 { // say which resource is meant
 			text = resource.ProblemOf(failed.key, text)
 			for i, f := range fields {
 				fields[i] = f.In(failed.key)

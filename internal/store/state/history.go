@@ -65,7 +65,8 @@ func ContentOf(data []byte) Content {
 // Exists reports whether c belongs to an existing resource.
 func (c Content) Exists() bool { return c != Content{} }
 
-// recordHistory records a command's changes in the history.
+// recordHistory records a command's changes of user-facing resources in the history, with their old content. It records
+// nothing if there are no such changes and no canary event.
 func (b *batch) recordHistory(cmd *Command, p *plan) error {
 	t := Transaction{Index: p.version, Time: cmd.Time, Origin: *cmd.Origin}
 	var oldValues []*storedValue
@@ -80,7 +81,7 @@ func (b *batch) recordHistory(cmd *Command, p *plan) error {
 
 		old := e.old
 		if old != nil && old.expired(p.now) {
-			old = nil
+			old = nil // an expired resource counts as absent
 		}
 		if (old == nil && e.new == nil) || equalStored(old, e.new) {
 			continue
@@ -169,7 +170,7 @@ func (b *batch) deleteTransaction(history, contents *bolt.Bucket, key, value []b
 
 	for _, r := range t.Changes {
 		if !r.Before.Exists() || t.Large {
-			continue
+			continue // no content was stored for it
 		}
 		if err := b.adjustContentRefs(contents, r.Before, nil, -1); err != nil {
 			return err
@@ -266,6 +267,7 @@ func (t *Transaction) encode() []byte {
 	return appendChecksum(b)
 }
 
+// decodeTransaction decodes an entry of bucketHistory, whose key is the transaction's index.
 func decodeTransaction(key, value []byte) (*Transaction, error) {
 	body, err := cutChecksum(value)
 	if err != nil || len(key) != 8 {
@@ -296,6 +298,7 @@ func decodeTransaction(key, value []byte) (*Transaction, error) {
 	return t, err
 }
 
+// decodeRevision decodes one element of [Transaction.Changes]. The field numbers are those of [Transaction.encode].
 func decodeRevision(msg []byte) (r Revision, err error) {
 	err = eachField(msg, func(f field) (err error) {
 		switch f.number {
