@@ -42,7 +42,7 @@ func (w *eventWriter) publish(out dgate.Outcome) {
 			w.sent[e] = lastSent[e]
 			if time.Since(lastSent[e]) >= eventInterval {
 				w.sent[e] = time.Now()
-				w.recorder.Event(o, corev1.EventTypeWarning, reason, shorten(message))
+				w.recorder.Event(o, corev1.EventTypeWarning, reason, truncateMessage(message))
 			}
 		}
 	}

@@ -71,7 +71,7 @@ func TestIngressGetsNoClusterIPOfNodePorts(t *testing.T) {
 			report: &report{exposures: map[object.Ref]exposure{{}: exposureOf(object.Ref{}, service, "", nil)}},
 			Status: &translate.Status{Parents: []translate.ParentStatus{parent}},
 		}
-		if got := b.ingress(networkingv1.IngressStatus{}).LoadBalancer.Ingress; len(got) != want {
+		if got := b.ingressStatus(networkingv1.IngressStatus{}).LoadBalancer.Ingress; len(got) != want {
 			t.Errorf("%s: got %v", kind, got)
 		}
 	}

@@ -64,19 +64,19 @@ func (r *report) statusOf(controller string, ref object.Ref, o object.Object) (c
 
 	switch o := o.(type) {
 	case *gatewayv1.HTTPRoute:
-		return o.Status.RouteStatus, gatewayv1.RouteStatus{Parents: b.parents(o.Status.Parents, maxParents)}
+		return o.Status.RouteStatus, gatewayv1.RouteStatus{Parents: b.parentStatuses(o.Status.Parents, maxParents)}
 	case *gatewayv1.GRPCRoute:
-		return o.Status.RouteStatus, gatewayv1.RouteStatus{Parents: b.parents(o.Status.Parents, maxParents)}
+		return o.Status.RouteStatus, gatewayv1.RouteStatus{Parents: b.parentStatuses(o.Status.Parents, maxParents)}
 	case *gatewayv1.BackendTLSPolicy:
-		return o.Status, b.policy(o.Status)
+		return o.Status, b.policyStatus(o.Status)
 	case *gatewayv1.GatewayClass:
-		current, next = o.Status, b.class(o.Status)
+		current, next = o.Status, b.classStatus(o.Status)
 	case *gatewayv1.Gateway:
-		current, next = o.Status, b.gateway(o.Status)
+		current, next = o.Status, b.gatewayStatus(o.Status)
 	case *gatewayv1.ListenerSet:
-		current, next = o.Status, b.listenerSet(o.Status)
+		current, next = o.Status, b.listenerSetStatus(o.Status)
 	case *networkingv1.Ingress:
-		current, next = o.Status, b.ingress(o.Status)
+		current, next = o.Status, b.ingressStatus(o.Status)
 	}
 
 	if !isOurs {
@@ -85,9 +85,9 @@ func (r *report) statusOf(controller string, ref object.Ref, o object.Object) (c
 	return current, next
 }
 
-// conditions merges the wanted conditions into the current ones, and keeps the times of those that stay the same. It
-// withholds Programmed while the nodes lack the object's resources.
-func (b statusBuilder) conditions(
+// mergeConditions merges the wanted conditions into the current ones, and keeps the times of those that stay the same.
+// It withholds Programmed while the nodes lack the object's resources.
+func (b statusBuilder) mergeConditions(
 	current []metav1.Condition, wanted []translate.Condition, gateway object.Ref,
 ) []metav1.Condition {
 	next := slices.DeleteFunc(slices.Clone(current), func(c metav1.Condition) bool {
@@ -110,7 +110,7 @@ func (b statusBuilder) conditions(
 			Type:               c.Type,
 			Status:             status,
 			Reason:             c.Reason,
-			Message:            shorten(c.Message),
+			Message:            truncateMessage(c.Message),
 			ObservedGeneration: b.Generation,
 		})
 	}
@@ -127,11 +127,13 @@ func (b statusBuilder) isPending(gateway object.Ref, programmed *metav1.Conditio
 	return ok && (changed || !wasProgrammed)
 }
 
-// shorten makes a message fit into a condition or an event.
-func shorten(message string) string { return fmt.Sprintf("%.1000s", strings.ToValidUTF8(message, "")) }
+// truncateMessage makes a message fit into a condition or an event.
+func truncateMessage(message string) string {
+	return fmt.Sprintf("%.1000s", strings.ToValidUTF8(message, ""))
+}
 
-func (b statusBuilder) class(current gatewayv1.GatewayClassStatus) (next gatewayv1.GatewayClassStatus) {
-	next.Conditions = b.conditions(current.Conditions, b.Conditions, object.Ref{})
+func (b statusBuilder) classStatus(current gatewayv1.GatewayClassStatus) (next gatewayv1.GatewayClassStatus) {
+	next.Conditions = b.mergeConditions(current.Conditions, b.Conditions, object.Ref{})
 	for _, name := range translate.Features {
 		next.SupportedFeatures = append(
 			next.SupportedFeatures,
@@ -141,8 +143,8 @@ func (b statusBuilder) class(current gatewayv1.GatewayClassStatus) (next gateway
 	return next
 }
 
-// gateway returns the status of a Gateway. It is programmed only once clients can reach it.
-func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.GatewayStatus) {
+// gatewayStatus returns the status of a Gateway. It is programmed only once clients can reach it.
+func (b statusBuilder) gatewayStatus(current gatewayv1.GatewayStatus) (next gatewayv1.GatewayStatus) {
 	exposed := b.exposures[b.ref]
 	wanted := slices.Clone(b.Conditions)
 	_, isPending := b.pending[b.ref]
@@ -153,7 +155,7 @@ func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.
 		}
 	}
 
-	next.Conditions = b.conditions(current.Conditions, wanted, b.ref)
+	next.Conditions = b.mergeConditions(current.Conditions, wanted, b.ref)
 	for _, address := range exposed.addresses[:min(len(exposed.addresses), maxAddresses)] {
 		kind := gatewayv1.IPAddressType
 		if net.ParseIP(address) == nil {
@@ -166,7 +168,7 @@ func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.
 	for _, l := range current.Listeners {
 		conditionsByListener[string(l.Name)] = l.Conditions
 	}
-	next.Listeners = b.listeners(conditionsByListener, b.ref)
+	next.Listeners = b.listenerStatuses(conditionsByListener, b.ref)
 
 	if b.AttachedSets > 0 { // older CRDs lack the field
 		next.AttachedListenerSets = &b.AttachedSets
@@ -174,19 +176,19 @@ func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.
 	return next
 }
 
-func (b statusBuilder) listenerSet(current gatewayv1.ListenerSetStatus) (next gatewayv1.ListenerSetStatus) {
-	next.Conditions = b.conditions(current.Conditions, b.Conditions, b.Gateway)
+func (b statusBuilder) listenerSetStatus(current gatewayv1.ListenerSetStatus) (next gatewayv1.ListenerSetStatus) {
+	next.Conditions = b.mergeConditions(current.Conditions, b.Conditions, b.Gateway)
 	conditionsByListener := map[string][]metav1.Condition{}
 	for _, l := range current.Listeners {
 		conditionsByListener[string(l.Name)] = l.Conditions
 	}
-	for _, l := range b.listeners(conditionsByListener, b.Gateway) {
+	for _, l := range b.listenerStatuses(conditionsByListener, b.Gateway) {
 		next.Listeners = append(next.Listeners, gatewayv1.ListenerEntryStatus(l))
 	}
 	return next
 }
 
-func (b statusBuilder) listeners(
+func (b statusBuilder) listenerStatuses(
 	conditionsByListener map[string][]metav1.Condition, gateway object.Ref,
 ) (next []gatewayv1.ListenerStatus) {
 	for _, l := range b.Listeners {
@@ -197,15 +199,15 @@ func (b statusBuilder) listeners(
 		}
 		next = append(next, gatewayv1.ListenerStatus{
 			Name: gatewayv1.SectionName(l.Name), SupportedKinds: kinds, AttachedRoutes: l.AttachedRoutes,
-			Conditions: b.conditions(conditionsByListener[l.Name], l.Conditions, gateway),
+			Conditions: b.mergeConditions(conditionsByListener[l.Name], l.Conditions, gateway),
 		})
 	}
 	return next
 }
 
-// parents returns the parent statuses of a route, with the entries of other controllers unchanged. It updates ours in
-// place, because moving one could make two controllers reorder the list forever.
-func (b statusBuilder) parents(current []gatewayv1.RouteParentStatus, limit int) []gatewayv1.RouteParentStatus {
+// parentStatuses returns the parent statuses of a route, with the entries of other controllers unchanged. It updates
+// ours in place, because moving one could make two controllers reorder the list forever.
+func (b statusBuilder) parentStatuses(current []gatewayv1.RouteParentStatus, limit int) []gatewayv1.RouteParentStatus {
 	next := []gatewayv1.RouteParentStatus{}
 	missing := slices.Clone(b.Parents) // those that have no entry yet
 	for _, entry := range current {
@@ -216,7 +218,7 @@ func (b statusBuilder) parents(current []gatewayv1.RouteParentStatus, limit int)
 			if i < 0 {
 				continue
 			}
-			entry.Conditions = b.conditions(entry.Conditions, missing[i].Conditions, missing[i].Gateway)
+			entry.Conditions = b.mergeConditions(entry.Conditions, missing[i].Conditions, missing[i].Gateway)
 			missing = slices.Delete(missing, i, i+1)
 		}
 		next = append(next, entry)
@@ -226,15 +228,15 @@ func (b statusBuilder) parents(current []gatewayv1.RouteParentStatus, limit int)
 		next = append(next, gatewayv1.RouteParentStatus{
 			ParentRef:      p.Reference,
 			ControllerName: b.controller,
-			Conditions:     b.conditions(nil, p.Conditions, p.Gateway),
+			Conditions:     b.mergeConditions(nil, p.Conditions, p.Gateway),
 		})
 	}
 	return next[:min(len(next), limit)]
 }
 
-// policy returns the status of a policy. It treats ancestors as parents, from which they differ only in the name of a
-// field.
-func (b statusBuilder) policy(current gatewayv1.PolicyStatus) gatewayv1.PolicyStatus {
+// policyStatus returns the status of a policy. It treats ancestors as parents, from which they differ only in the name
+// of a field.
+func (b statusBuilder) policyStatus(current gatewayv1.PolicyStatus) gatewayv1.PolicyStatus {
 	var parents []gatewayv1.RouteParentStatus
 	for _, a := range current.Ancestors {
 		parents = append(parents, gatewayv1.RouteParentStatus{
@@ -243,7 +245,7 @@ func (b statusBuilder) policy(current gatewayv1.PolicyStatus) gatewayv1.PolicySt
 	}
 
 	ancestors := []gatewayv1.PolicyAncestorStatus{}
-	for _, p := range b.parents(parents, maxAncestors) {
+	for _, p := range b.parentStatuses(parents, maxAncestors) {
 		ancestors = append(ancestors, gatewayv1.PolicyAncestorStatus{
 			AncestorRef: p.ParentRef, ControllerName: p.ControllerName, Conditions: p.Conditions,
 		})
@@ -251,10 +253,10 @@ func (b statusBuilder) policy(current gatewayv1.PolicyStatus) gatewayv1.PolicySt
 	return gatewayv1.PolicyStatus{Ancestors: ancestors}
 }
 
-// ingress gives an accepted Ingress the addresses that its class states, or else those of its Gateway. A rejected one
-// keeps those that it has: DNS records often follow them, and must neither move to a gateway that responds with 500,
-// nor vanish because of a typing error.
-func (b statusBuilder) ingress(current networkingv1.IngressStatus) networkingv1.IngressStatus {
+// ingressStatus gives an accepted Ingress the addresses that its class states, or else those of its Gateway. A rejected
+// one keeps those that it has: DNS records often follow them, and must neither move to a gateway that responds with
+// 500, nor vanish because of a typing error.
+func (b statusBuilder) ingressStatus(current networkingv1.IngressStatus) networkingv1.IngressStatus {
 	isProgrammed := func(c translate.Condition) bool { return c.Type == "Programmed" && c.True }
 	if len(b.Parents) == 0 || !slices.ContainsFunc(b.Parents[0].Conditions, isProgrammed) {
 		return current

@@ -107,8 +107,8 @@ func (m *Manifests) add(data []byte) error {
 	}
 
 	o := kind.Object.DeepCopyObject().(object.Object)
-	unknown, err := strictjson.UnmarshalStrict(data, o)
-	if err = errors.Join(append(unknown, err)...); err != nil {
+	unknownFieldErrs, err := strictjson.UnmarshalStrict(data, o)
+	if err = errors.Join(append(unknownFieldErrs, err)...); err != nil {
 		return fmt.Errorf("%s %s: %w", head.Kind, o.GetName(), err)
 	}
 

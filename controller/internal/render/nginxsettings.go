@@ -23,8 +23,8 @@ const globalAuthAnnotation = "nginx.ingress.kubernetes.io/enable-global-auth"
 
 // warnOfGlobalGuards warns about guards of ingress-nginx that no Ingress shows, and that a move to DGate would lose.
 func warnOfGlobalGuards(objects object.Map, refs []object.Ref, warnings io.Writer) {
-	inMode := func(o object.Object) bool { return o.GetAnnotations()[translate.ModeAnnotation] == translate.NginxMode }
-	if !slices.ContainsFunc(objects.List("IngressClass"), inMode) {
+	inNginxMode := func(o object.Object) bool { return o.GetAnnotations()[translate.ModeAnnotation] == translate.NginxMode }
+	if !slices.ContainsFunc(objects.List("IngressClass"), inNginxMode) {
 		return
 	}
 

@@ -24,7 +24,7 @@ import (
 type Command struct {
 	// Class selects the Gateways and Ingresses. Namespace is that of the objects that name none.
 	Class, Namespace string
-	// IngressNginx previews a move from ingress-nginx: see [assumeMove].
+	// IngressNginx previews a move from ingress-nginx: see [simulateNginxMove].
 	IngressNginx   bool
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
@@ -42,7 +42,7 @@ func (c Command) Run(paths ...string) (err error) {
 	}
 
 	if c.IngressNginx {
-		assumeMove(manifests.Objects, c.Class, c.Namespace)
+		simulateNginxMove(manifests.Objects, c.Class, c.Namespace)
 	}
 	if err == nil {
 		err = render(manifests.Objects, c.Class, c.Stdout, c.Stderr)
@@ -94,9 +94,9 @@ func render(objects object.Map, class string, out, warnings io.Writer) error {
 	return writeResourceFile(out, result.Gateways)
 }
 
-// assumeMove changes the objects as a move from ingress-nginx would. It replaces the IngressClass with ours, in the
-// mode for ingress-nginx, and adds the chart's Gateway unless one has that name.
-func assumeMove(objects object.Map, class, namespace string) {
+// simulateNginxMove changes the objects as a move from ingress-nginx would. It replaces the IngressClass with ours, in
+// the mode for ingress-nginx, and adds the chart's Gateway unless one has that name.
+func simulateNginxMove(objects object.Map, class, namespace string) {
 	if !slices.ContainsFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() == class }) {
 		fromAll := &gatewayv1.AllowedRoutes{
 			Namespaces: &gatewayv1.RouteNamespaces{From: new(gatewayv1.NamespacesFromAll)},

@@ -53,29 +53,29 @@ func errorAction(status int) *action {
 func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 	a := &action{gateway: g, route: from, scopes: scopes, revision: g.settingsRevision, invalid: r.invalid}
 	if r.Retry != nil || r.SessionPersistence != nil {
-		a.fail(unsupported("retry and sessionPersistence are not supported: remove them"))
+		a.invalidate(unsupported("retry and sessionPersistence are not supported: remove them"))
 	}
 
-	f := forwarding{timeouts: ptr.Deref(r.Timeouts, gatewayv1.HTTPRouteTimeouts{})}
+	forward := forwarding{timeouts: ptr.Deref(r.Timeouts, gatewayv1.HTTPRouteTimeouts{})}
 	var before, after []fields
-	if p := r.nginx; p != nil {
-		f = p.ingress.forwarding()
-		a.redirect = p.redirect
-		before = p.stepsBefore(a, solvesChallenge(r.Matches))
-		after = p.stepsAfter(a)
+	if nginxPath := r.nginx; nginxPath != nil {
+		forward = nginxPath.ingress.forwarding()
+		a.redirect = nginxPath.redirect
+		before = nginxPath.stepsBefore(a, servesACMEChallenge(r.Matches))
+		after = nginxPath.stepsAfter(a)
 	}
 
-	a.Use = slices.Concat(before, a.translateFilters("", r.Filters, &f), after)
-	shares := a.buildShares(r.BackendRefs, f)
+	a.Use = slices.Concat(before, a.translateFilters("", r.Filters, &forward), after)
+	weighted := a.weightedBackends(r.BackendRefs, forward)
 	switch {
 	case a.redirect != nil:
 		// The redirect comes last, because it would otherwise skip a guard or a header in a later filter.
 		a.Use = append(a.Use, a.redirect)
-	case len(shares) > 1:
-		a.Split = shares
-	case len(shares) == 1:
-		a.Service = shares[0].Service
-		a.Use = append(a.Use, shares[0].Use...)
+	case len(weighted) > 1:
+		a.Split = weighted
+	case len(weighted) == 1:
+		a.Service = weighted[0].Service
+		a.Use = append(a.Use, weighted[0].Use...)
 	case a.middlewares == nil || len(r.BackendRefs) > 0: // otherwise, a step of the Middleware is meant to respond
 		a.Use = append(a.Use, respond(http.StatusInternalServerError))
 	}
@@ -85,19 +85,19 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 		a.Public = a.Public || a.middlewares == nil // it is only a redirect or an error
 		a.filler = a.middlewares == nil && a.redirect == nil
 	}
-	a.Public = a.Public || (a.middlewares == nil && solvesChallenge(r.Matches))
+	a.Public = a.Public || (a.middlewares == nil && servesACMEChallenge(r.Matches))
 
-	rejected := g.rejection(a.needs...)
-	a.fail(rejected)
-	a.badReference = cmp.Or(a.badReference, rejected.as(invalidMiddleware))
+	rejected := g.earlierRejection(a.needs...)
+	a.invalidate(rejected)
+	a.badReference = cmp.Or(a.badReference, rejected.withReason(invalidMiddleware))
 	return a
 }
 
 const challengePath = "/.well-known/acme-challenge/"
 
-// solvesChallenge reports whether a rule serves only ACME's HTTP challenges, which RFC 8555 requires to be public.
+// servesACMEChallenge reports whether a rule serves only ACME's HTTP challenges, which RFC 8555 requires to be public.
 // cert-manager creates such rules without a Middleware, and its renewals would fail under the safe defaults.
-func solvesChallenge(matches []gatewayv1.HTTPRouteMatch) bool {
+func servesACMEChallenge(matches []gatewayv1.HTTPRouteMatch) bool {
 	if len(matches) != 1 || matches[0].Path == nil {
 		return false
 	}
@@ -106,37 +106,37 @@ func solvesChallenge(matches []gatewayv1.HTTPRouteMatch) bool {
 	return isLiteral && strings.HasPrefix(stringOr(path.Value, ""), challengePath)
 }
 
-// fail makes the action invalid, unless p is nil. The first problem is kept.
-func (a *action) fail(p *problem) { a.invalid = cmp.Or(a.invalid, p) }
+// invalidate makes the action invalid, unless p is nil. The first problem is kept.
+func (a *action) invalidate(p *problem) { a.invalid = cmp.Or(a.invalid, p) }
 
-// buildShares returns a share for each backend with a positive weight. The share of an unresolved backend responds with
-// 500.
-func (a *action) buildShares(refs []gatewayv1.HTTPBackendRef, ruleForwarding forwarding) (shares []share) {
+// weightedBackends returns a share for each backend with a positive weight. The share of an unresolved backend responds
+// with 500.
+func (a *action) weightedBackends(refs []gatewayv1.HTTPBackendRef, ruleForwarding forwarding) (weighted []share) {
 	for i, ref := range refs {
-		s := share{Weight: ptr.Deref(ref.Weight, 1)}
+		backend := share{Weight: ptr.Deref(ref.Weight, 1)}
 		f := ruleForwarding
 		if ref.Filters != nil {
 			f.headers = slices.Clone(f.headers)
-			s.Use = a.translateFilters(fmt.Sprintf("backendRefs[%d].", i), ref.Filters, &f)
+			backend.Use = a.translateFilters(fmt.Sprintf("backendRefs[%d].", i), ref.Filters, &f)
 		}
 
-		s.Service = a.service(ref.BackendObjectReference, f)
-		if s.Service == "" {
-			s.Use = append(s.Use, respond(http.StatusInternalServerError))
+		backend.Service = a.resolveService(ref.BackendObjectReference, f)
+		if backend.Service == "" {
+			backend.Use = append(backend.Use, respond(http.StatusInternalServerError))
 		} else {
 			a.backends = append(a.backends, a.needs[len(a.needs)-1].Source)
 		}
 
-		if s.Weight > 0 {
-			shares = append(shares, s)
+		if backend.Weight > 0 {
+			weighted = append(weighted, backend)
 		}
 	}
-	return shares
+	return weighted
 }
 
-// service returns the name of the DGate service for a backend, or "" if the reference does not resolve.
-func (a *action) service(ref gatewayv1.BackendObjectReference, f forwarding) string {
-	needs, unresolved := a.gateway.service(a.route, ref, f)
+// resolveService returns the name of the DGate service for a backend, or "" if the reference does not resolve.
+func (a *action) resolveService(ref gatewayv1.BackendObjectReference, f forwarding) string {
+	needs, unresolved := a.gateway.serviceResources(a.route, ref, f)
 	if unresolved != nil {
 		a.unresolved = cmp.Or(a.unresolved, unresolved)
 		return ""

@@ -27,7 +27,7 @@ func (t *translation) setClassAddresses(ingress *networkingv1.Ingress, class *ne
 		if !isHostName(address) {
 			status := t.statusOf("Ingress", ingress)
 			status.KeepsAddresses = true
-			status.warn(
+			status.addWarning(
 				"the annotation %s of IngressClass %s has %q: list IP addresses or lower-case host names, without a port",
 				addressesAnnotation,
 				class.Name,

@@ -15,37 +15,37 @@ func rankByLength(text string) string {
 // startCondition returns the condition that replaces an invalid case-insensitive expression: a test of its literal
 // start. Other matches need none, because their pattern already has their literal start.
 func (m *match) startCondition() string {
-	if m.anyCase == "" {
+	if m.anyCaseStart == "" {
 		return ""
 	}
-	return fmt.Sprintf("path_regexp(%q)", "(?i)^"+literalBraces.Replace(regexp.QuoteMeta(m.anyCase)))
+	return fmt.Sprintf("path_regexp(%q)", "(?i)^"+literalBraces.Replace(regexp.QuoteMeta(m.anyCaseStart)))
 }
 
-// addOtherCases ranks case-insensitive expressions by their literal start in every letter case. Patterns are
+// addCopiesForOtherCases ranks case-insensitive expressions by their literal start in every letter case. Patterns are
 // case-sensitive, so a request for /ADMIN misses /admin* and matches a shorter pattern, such as /*. Each such pattern
 // therefore gets a copy of the candidate, ranked ahead of that pattern's own rules.
-func (g *gateway) addOtherCases() {
-	if !slices.ContainsFunc(g.candidates, func(c *candidate) bool { return c.anyCase != "" }) {
+func (g *gateway) addCopiesForOtherCases() {
+	if !slices.ContainsFunc(g.drafts, func(c *routeDraft) bool { return c.anyCaseStart != "" }) {
 		return
 	}
 
-	byHost := map[string][]string{}
-	for _, c := range g.candidates {
+	patternsByHost := map[string][]string{}
+	for _, c := range g.drafts {
 		for _, host := range c.hosts {
-			byHost[host] = append(byHost[host], c.patterns...)
+			patternsByHost[host] = append(patternsByHost[host], c.patterns...)
 		}
 	}
 
-	for _, c := range g.candidates {
-		if c.anyCase == "" {
+	for _, c := range g.drafts {
+		if c.anyCaseStart == "" {
 			continue
 		}
-		start := strings.ToLower(normalPath(c.anyCase))
+		start := strings.ToLower(normalPath(c.anyCaseStart))
 		shorter := []string{"/*"}
 		for _, host := range c.hosts {
-			for _, pattern := range byHost[host] {
-				prefix, isWide := strings.CutSuffix(pattern, "*")
-				if isWide && strings.HasPrefix(start, strings.ToLower(prefix)) {
+			for _, pattern := range patternsByHost[host] {
+				prefix, isPrefixPattern := strings.CutSuffix(pattern, "*")
+				if isPrefixPattern && strings.HasPrefix(start, strings.ToLower(prefix)) {
 					shorter = appendUnique(shorter, pattern)
 				}
 			}
@@ -55,7 +55,7 @@ func (g *gateway) addOtherCases() {
 		other.rank = rankByLength(start) + c.rank
 		other.patterns = slices.DeleteFunc(shorter, func(pattern string) bool { return pattern == c.patterns[0] })
 		if len(other.patterns) > 0 {
-			g.candidates = append(g.candidates, &other)
+			g.drafts = append(g.drafts, &other)
 		}
 	}
 }

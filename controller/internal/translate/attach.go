@@ -51,17 +51,17 @@ func (g *gateway) addRoute(r *route) {
 
 	status := g.statusOf(r.ref.Kind, r.object)
 	summary := ruleSummary{invalid: r.unserved}
-	for _, s := range r.sites {
-		scopes := g.scopesOf(r, s, listeners)
-		if scopes == nil && len(listeners) > 0 && len(r.sites) > 1 {
-			status.warn("no listener of %s serves the host %v", g.Ref, s.hostnames)
+	for _, s := range r.ruleGroups {
+		scopes := g.resolveScopes(r, s, listeners)
+		if scopes == nil && len(listeners) > 0 && len(r.ruleGroups) > 1 {
+			status.addWarning("no listener of %s serves the host %v", g.Ref, s.hostnames)
 		}
 		for i := range s.rules {
 			g.addRule(r, s, i, scopes, &summary)
 		}
 	}
 
-	g.certifyIngress(r, listeners)
+	g.addIngressCertificates(r, listeners)
 	for _, a := range attachments {
 		conditions := g.routeConditions(r, a, summary)
 		status.Parents = append(status.Parents, ParentStatus{
@@ -86,13 +86,13 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 			continue
 		}
 		admitted = true
-		if slices.ContainsFunc(r.sites, func(s site) bool { return intersect(l.host, s.hostnames) != nil }) {
+		if slices.ContainsFunc(r.ruleGroups, func(s ruleGroup) bool { return commonHosts(l.host, s.hostnames) != nil }) {
 			a.listeners = append(a.listeners, l)
 		}
 	}
 
 	switch {
-	case owner != g.Ref && !slices.Contains(g.sets, owner):
+	case owner != g.Ref && !slices.Contains(g.listenerSets, owner):
 		a.refused = problemf("NoMatchingParent", "%s is not accepted: see its status", owner)
 	case !matchesReference:
 		a.refused = problemf("NoMatchingParent", "%s has no listener with this sectionName and port", owner)
@@ -106,14 +106,14 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 	return a
 }
 
-// scopesOf returns the hosts and ports on which the listeners serve a site, and requests the automatic certificates
-// that they need.
-func (g *gateway) scopesOf(r *route, s site, listeners []*listener) (scopes []scope) {
+// resolveScopes returns the hosts and ports on which the listeners serve a site, and requests the automatic
+// certificates that they need.
+func (g *gateway) resolveScopes(r *route, s ruleGroup, listeners []*listener) (scopes []scope) {
 	var hosts []string
 	ports := map[string]portSet{}
 	for _, l := range listeners {
-		for _, host := range intersect(l.host, s.hostnames) {
-			if !l.serves() || !g.owns(l, host) {
+		for _, host := range commonHosts(l.host, s.hostnames) {
+			if !l.isUsable() || !g.isMostSpecificFor(l, host) {
 				continue
 			}
 			hosts = appendUnique(hosts, host)
@@ -123,9 +123,9 @@ func (g *gateway) scopesOf(r *route, s site, listeners []*listener) (scopes []sc
 			if !l.automatic || r.ref.Kind == "Ingress" || host == "" {
 				continue
 			}
-			missing := g.certify(r.ref, hostOnPort{host, l.port}, nil)
+			missing := g.assignCertificate(r.ref, hostOnPort{host, l.port}, nil)
 			if missing != nil && l.TLS.CertificateRefs == nil {
-				g.statusOf(r.ref.Kind, r.object).warn("%s", missing.message)
+				g.statusOf(r.ref.Kind, r.object).addWarning("%s", missing.message)
 			}
 		}
 	}
@@ -147,14 +147,14 @@ func (g *gateway) scopesOf(r *route, s site, listeners []*listener) (scopes []sc
 func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) []Condition {
 	refused := a.refused
 	if !summary.anyValid {
-		refused = cmp.Or(refused, summary.invalid.as("UnsupportedValue"))
+		refused = cmp.Or(refused, summary.invalid.withReason("UnsupportedValue"))
 	}
 	unserved := refused
 	if summary.anyWaiting && g.settings.KeepServing {
 		refused = a.refused // ExternalDNS deletes the records of a route that is not accepted
 	}
 
-	if unserved == nil && g.closed != nil {
+	if unserved == nil && g.closedBecause != nil {
 		unserved = problemf("", "%s has invalid parameters: see its status", g.Ref)
 	}
 	if unserved == nil && !slices.ContainsFunc(a.listeners, func(l *listener) bool { return g.servesAny(l, r) }) {
@@ -163,7 +163,7 @@ func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) [
 
 	conditions := []Condition{
 		condition("Accepted", refused), condition("ResolvedRefs", summary.unresolved),
-		condition("Programmed", unserved.as("Invalid")),
+		condition("Programmed", unserved.withReason("Invalid")),
 	}
 	if refused == nil && summary.anyValid && summary.invalid != nil {
 		// The Gateway API prescribes the first words.
@@ -177,10 +177,10 @@ func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) [
 
 // servesAny reports whether a listener serves any host of a route.
 func (g *gateway) servesAny(l *listener, r *route) bool {
-	return slices.ContainsFunc(r.sites, func(s site) bool { return g.servesSite(l, s) })
+	return slices.ContainsFunc(r.ruleGroups, func(s ruleGroup) bool { return g.servesRuleGroup(l, s) })
 }
 
-func (g *gateway) servesSite(l *listener, s site) bool {
-	isOwn := func(host string) bool { return g.owns(l, host) }
-	return l.serves() && slices.ContainsFunc(intersect(l.host, s.hostnames), isOwn)
+func (g *gateway) servesRuleGroup(l *listener, s ruleGroup) bool {
+	isOwn := func(host string) bool { return g.isMostSpecificFor(l, host) }
+	return l.isUsable() && slices.ContainsFunc(commonHosts(l.host, s.hostnames), isOwn)
 }

@@ -25,10 +25,10 @@ type Backend struct {
 	Service  object.Ref
 	PortName string
 
-	target     int32           // the number of its targetPort, if that is not a name
-	isOnlyPort bool            // whether the Service has no other port
-	family     corev1.IPFamily // the Service's primary one
-	list       string          // the name of its list of instances
+	targetPort   int32           // the number of its targetPort, if that is not a name
+	isOnlyPort   bool            // whether the Service has no other port
+	family       corev1.IPFamily // the Service's primary one
+	instanceList string          // the name of its list of instances
 }
 
 // Addresses returns the sorted addresses of the ready endpoints. If there are none, it returns those that are
@@ -73,7 +73,7 @@ func (b Backend) portIn(slice *discoveryv1.EndpointSlice) (fallback int32) {
 		switch number := ptr.Deref(port.Port, 0); {
 		case stringOr(port.Name, "") == b.PortName:
 			return number
-		case number == b.target, b.isOnlyPort && len(slice.Ports) == 1:
+		case number == b.targetPort, b.isOnlyPort && len(slice.Ports) == 1:
 			fallback = number
 		}
 	}
@@ -114,8 +114,8 @@ type serviceBody struct {
 	} `json:"proxy,omitzero"`
 }
 
-// service returns the resources that a backend needs. The last of them is its DGate service.
-func (g *gateway) service(from object.Ref, to gatewayv1.BackendObjectReference, f forwarding) ([]*Resource, *problem) {
+// serviceResources returns the resources that a backend needs. The last of them is its DGate service.
+func (g *gateway) serviceResources(from object.Ref, to gatewayv1.BackendObjectReference, f forwarding) ([]*Resource, *problem) {
 	service, port, missing := g.findPort(from, to)
 	if missing != nil {
 		return nil, missing
@@ -146,11 +146,11 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	port := use.port
 	name := service.Namespace + "." + service.Name + "." + strconv.Itoa(int(port.Port))
 	backend := Backend{
-		Service:  object.RefOf("Service", service),
-		PortName: port.Name,
-		list:     Shorten(NamespacePrefix+name, maxName),
+		Service:      object.RefOf("Service", service),
+		PortName:     port.Name,
+		instanceList: Shorten(NamespacePrefix+name, maxName),
 	}
-	backend.target = port.TargetPort.IntVal
+	backend.targetPort = port.TargetPort.IntVal
 	backend.isOnlyPort = len(service.Spec.Ports) == 1
 	if families := service.Spec.IPFamilies; len(families) > 0 {
 		backend.family = families[0]
@@ -162,7 +162,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 		protocol = strings.ToLower(strings.TrimSuffix(f.protocol, "S"))
 	}
 	body := serviceBody{
-		Instances: backend.list, Retries: 1, PreserveHost: true, HideDGateHeaders: true,
+		Instances: backend.instanceList, Retries: 1, PreserveHost: true, HideDGateHeaders: true,
 		HTTP2Only:    use.grpc || protocol == "h2c" || protocol == "grpc",
 		TotalTimeout: stringOr(f.timeouts.Request, ""), RequestTimeout: stringOr(f.timeouts.BackendRequest, ""),
 	}
@@ -178,7 +178,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	case invalid != nil:
 		return nil, invalid
 	case settings != nil && g.badClientCertificate != nil:
-		return nil, g.badClientCertificate.at(g.Ref.String()).as("UnsupportedValue")
+		return nil, g.badClientCertificate.withPlace(g.Ref.String()).withReason("UnsupportedValue")
 	case settings != nil:
 		scheme = "https"
 		body.SubjectAltNames = settings.altNames
@@ -203,7 +203,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	if service.Spec.Type == corev1.ServiceTypeExternalName {
 		host = service.Spec.ExternalName
 		body.Instances = ""
-		backend.list = ""
+		backend.instanceList = ""
 	}
 	body.URLs = []string{scheme + "://" + net.JoinHostPort(host, fmt.Sprint(port.Port))}
 
@@ -212,7 +212,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	key := Key{Kind: "service", Name: name + "-" + digestOf(string(data)).short()}
 	resource := newResource(g.Namespace, key, backend.Service, data)
 	resource.backend = backend
-	return append(needs, resource), g.rejection(resource)
+	return append(needs, resource), g.earlierRejection(resource)
 }
 
 // findPort resolves a backend reference of the object from to a Service and one of its TCP ports.
@@ -227,11 +227,11 @@ func (g *gateway) findPort(
 	if stringOr(to.Group, "") != "" || ref.Kind != "Service" {
 		return nil, nil, problemf("InvalidKind", "%s must be a Service of the core group", to.Name)
 	}
-	if denied := g.checkGrant(from, ref); denied != nil {
+	if denied := g.checkReferenceGrant(from, ref); denied != nil {
 		return nil, nil, denied
 	}
 
-	service := get[*corev1.Service](g.translation, ref)
+	service := getObject[*corev1.Service](g.translation, ref)
 	if service == nil {
 		return nil, nil, problemf("BackendNotFound", "%s does not exist", ref)
 	}

@@ -47,14 +47,14 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 				continue
 			}
 
-			section := stringOr(target.SectionName, "")
-			isSection := func(p corev1.ServicePort) bool { return section == "" || p.Name == section }
+			portName := stringOr(target.SectionName, "")
+			isTargetPort := func(p corev1.ServicePort) bool { return portName == "" || p.Name == portName }
 			var ignored *problem
-			winners[section] = cmp.Or(winners[section], policy)
-			if winners[section] != policy {
-				ignored = problemf("Conflicted", "the older policy %s has the same target", winners[section].Name)
-			} else if !slices.ContainsFunc(service.Spec.Ports, isSection) {
-				ignored = problemf("TargetNotFound", "Service %s has no port named %s", service.Name, section)
+			winners[portName] = cmp.Or(winners[portName], policy)
+			if winners[portName] != policy {
+				ignored = problemf("Conflicted", "the older policy %s has the same target", winners[portName].Name)
+			} else if !slices.ContainsFunc(service.Spec.Ports, isTargetPort) {
+				ignored = problemf("TargetNotFound", "Service %s has no port named %s", service.Name, portName)
 			}
 			g.writePolicyStatus(policy, ignored)
 		}
@@ -65,7 +65,7 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 		return nil, nil
 	}
 	settings, invalid, _ := g.readPolicy(policy)
-	return settings, invalid.at("BackendTLSPolicy " + policy.Name).as("UnsupportedValue")
+	return settings, invalid.withPlace("BackendTLSPolicy " + policy.Name).withReason("UnsupportedValue")
 }
 
 // writePolicyStatus records the status of a policy for this Gateway. ignored says why the policy does not apply to a
@@ -98,7 +98,7 @@ func (t *translation) readPolicy(policy *gatewayv1.BackendTLSPolicy) (_ *backend
 	var roots [][]byte
 	for i, ref := range validation.CACertificateRefs {
 		certs, missing := t.readCA(policy.Namespace, ref)
-		unresolved = cmp.Or(unresolved, missing.at(fmt.Sprintf("caCertificateRefs[%d]", i)))
+		unresolved = cmp.Or(unresolved, missing.withPlace(fmt.Sprintf("caCertificateRefs[%d]", i)))
 		for _, cert := range certs {
 			roots = append(roots, cert.Raw)
 		}
@@ -110,7 +110,7 @@ func (t *translation) readPolicy(policy *gatewayv1.BackendTLSPolicy) (_ *backend
 	case roots != nil:
 		settings.transport["ca"] = fields{"provider": "inline", "trusted_ca_certs": roots}
 	case unresolved != nil:
-		invalid = unresolved.as("NoValidCACertificate")
+		invalid = unresolved.withReason("NoValidCACertificate")
 	case stringOr(validation.WellKnownCACertificates, "") != "System":
 		invalid = problemf("Invalid", "validation needs caCertificateRefs, or wellKnownCACertificates: System")
 	}
@@ -123,7 +123,7 @@ func (t *translation) readCA(namespace string, to gatewayv1.LocalObjectReference
 	}
 
 	ref := object.Ref{Kind: "ConfigMap", Namespace: namespace, Name: string(to.Name)}
-	configMap := get[*corev1.ConfigMap](t, ref)
+	configMap := getObject[*corev1.ConfigMap](t, ref)
 	if configMap == nil {
 		return nil, problemf("InvalidCACertificateRef", "%s does not exist", ref)
 	}

@@ -43,8 +43,8 @@ func (n *nginxIngress) basicAuthStep(a *action) fields {
 		options["secret"] = users.Name
 		a.needs = append(a.needs, users, g.basicAuthModule)
 	} else {
-		missing = missing.at(nginxPrefix + "auth-secret")
-		a.fail(missing)
+		missing = missing.withPlace(nginxPrefix + "auth-secret")
+		a.invalidate(missing)
 		a.badReference = cmp.Or(a.badReference, missing)
 	}
 	return fields{"module": g.basicAuthModule.Name, "options": options, "guard": true}
@@ -58,14 +58,14 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 		ref.Namespace = namespace
 		ref.Name = name
 	}
-	if refused := g.checkGrant(from, ref); refused != nil {
+	if refused := g.checkReferenceGrant(from, ref); refused != nil {
 		return nil, refused
 	}
 
 	form := cmp.Or(n.values["auth-secret-type"], "auth-file")
 	data := offlineSecret // a placeholder that names no user
 	if !g.Offline {
-		lines, missing := readUsers(get[*corev1.Secret](g.translation, ref), ref, form)
+		lines, missing := readUsers(getObject[*corev1.Secret](g.translation, ref), ref, form)
 		if missing != nil {
 			return nil, missing
 		}
@@ -75,7 +75,7 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 			return nil, unsupported("%s has no usable user: %s", ref, strings.Join(warnings, "; "))
 		}
 		for _, warning := range warnings {
-			g.statusOf("Ingress", n.Ingress).warn("%s: %s", ref, warning)
+			g.statusOf("Ingress", n.Ingress).addWarning("%s: %s", ref, warning)
 		}
 		data = strings.Join(usable, "\n")
 	}

@@ -8,8 +8,8 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 )
 
-// candidate is one match of a rule in one scope, before it is compared with those of other rules.
-type candidate struct {
+// routeDraft is one match of a rule in one scope, before it is compared with those of other rules.
+type routeDraft struct {
 	match
 	scope
 	route  *route
@@ -25,7 +25,7 @@ type candidate struct {
 }
 
 // addRule adds the candidates of the rule at index in a site, and adds its problems to summary.
-func (g *gateway) addRule(r *route, s site, index int, scopes []scope, summary *ruleSummary) {
+func (g *gateway) addRule(r *route, s ruleGroup, index int, scopes []scope, summary *ruleSummary) {
 	rule := s.rules[index]
 	a := g.newAction(r.ref, rule, scopes)
 	if scopes != nil {
@@ -36,20 +36,20 @@ func (g *gateway) addRule(r *route, s site, index int, scopes []scope, summary *
 		m.when = allOf(s.when, m.when)
 		if rule.lastResort {
 			m.rank = rankLastResort
-			m.anyCase = ""
+			m.anyCaseStart = ""
 		}
 
-		invalid := cmp.Or(r.invalid, cmp.Or(a.invalid, m.invalid).at(rule.place))
+		invalid := cmp.Or(r.invalid, cmp.Or(a.invalid, m.invalid).withPlace(rule.place))
 		var rejected *problem
 		for _, sc := range scopes {
-			c := candidate{match: m, scope: sc, route: r, rule: index, action: a}
+			c := routeDraft{match: m, scope: sc, route: r, rule: index, action: a}
 			if invalid != nil {
 				g.addErrorCandidate(c, invalid)
 			} else if reason := g.addCandidate(c); reason != "" {
-				rejected = a.explainRejection(reason).at(rule.place)
+				rejected = a.explainRejection(reason).withPlace(rule.place)
 				g.addErrorCandidate(c, rejected)
 				if a.middlewares != nil {
-					a.badReference = a.explainRejection(reason).as(invalidMiddleware)
+					a.badReference = a.explainRejection(reason).withReason(invalidMiddleware)
 				}
 			}
 		}
@@ -58,7 +58,7 @@ func (g *gateway) addRule(r *route, s site, index int, scopes []scope, summary *
 		summary.anyValid = summary.anyValid || (invalid == nil && rejected == nil)
 	}
 
-	summary.unresolved = cmp.Or(summary.unresolved, a.unresolved.at(rule.place), a.badReference.at(rule.place))
+	summary.unresolved = cmp.Or(summary.unresolved, a.unresolved.withPlace(rule.place), a.badReference.withPlace(rule.place))
 	summary.anyWaiting = summary.anyWaiting || a.badReference != nil
 }
 
@@ -77,7 +77,7 @@ func (r rule) allMatches() (all []match) {
 }
 
 // addCandidate adds a candidate, unless DGate has rejected it before. In that case, it returns DGate's reason.
-func (g *gateway) addCandidate(c candidate) (reason string) {
+func (g *gateway) addCandidate(c routeDraft) (reason string) {
 	c.body = encode(c.action)
 	rewrite := ""
 	if c.action.rewrite != nil {
@@ -91,7 +91,7 @@ func (g *gateway) addCandidate(c candidate) (reason string) {
 
 	reason = g.Rejected[c.cause]
 	if reason == "" {
-		g.candidates = append(g.candidates, &c)
+		g.drafts = append(g.drafts, &c)
 	}
 	return reason
 }
@@ -99,7 +99,7 @@ func (g *gateway) addCandidate(c candidate) (reason string) {
 // addErrorCandidate makes the requests of an invalid candidate fail with 500. If the fault is in its condition, it is
 // unknown which requests those are, so it takes all requests on its path that no valid route for that same path
 // matches.
-func (g *gateway) addErrorCandidate(c candidate, fault *problem) {
+func (g *gateway) addErrorCandidate(c routeDraft, fault *problem) {
 	c.fault = fault
 	c.action = errorAction(http.StatusInternalServerError)
 	if c.invalid != nil && !c.keepsRank {
@@ -111,7 +111,7 @@ func (g *gateway) addErrorCandidate(c candidate, fault *problem) {
 
 	// DGate has rejected even that, perhaps because a hand-made route has one of the patterns. Try each on its own.
 	for _, pattern := range c.patterns {
-		c.match = match{patterns: []string{pattern}, rank: rankWidened, anyCase: c.anyCase, when: c.startCondition()}
+		c.match = match{patterns: []string{pattern}, rank: rankWidened, anyCaseStart: c.anyCaseStart, when: c.startCondition()}
 		g.addCandidate(c)
 	}
 }
@@ -141,7 +141,7 @@ func (g *gateway) addFallbacks() {
 	}
 
 	for _, host := range hosts {
-		g.addCandidate(candidate{
+		g.addCandidate(routeDraft{
 			match:  match{patterns: []string{"/*"}, rank: rankNoRoute},
 			scope:  scope{hosts: []string{host}, ports: ports[host]},
 			route:  &route{ref: g.Ref, object: g.Object},

@@ -48,11 +48,11 @@ func (t *translation) readKeyPair(
 	if stringOr(to.Group, "") != "" || ref.Kind != "Secret" {
 		return nil, problemf(reason, "%s must be a Secret of the core group", to.Name)
 	}
-	if denied := t.checkGrant(from, ref); denied != nil || t.Offline {
+	if denied := t.checkReferenceGrant(from, ref); denied != nil || t.Offline {
 		return nil, denied
 	}
 
-	secret := get[*corev1.Secret](t, ref)
+	secret := getObject[*corev1.Secret](t, ref)
 	if secret == nil {
 		return nil, problemf(reason, "%s does not exist", ref)
 	}
@@ -84,7 +84,7 @@ func (g *gateway) prepareTLS(l *listener) {
 
 	l.automatic = config.Options[automaticOption] != ""
 	if l.automatic && isExactHost(l.host) {
-		g.certify(l.owner, hostOnPort{l.host, l.port}, nil)
+		g.assignCertificate(l.owner, hostOnPort{l.host, l.port}, nil)
 	}
 
 	// A certificate that is missing, or not issued yet, must not take down the hosts of the others.
@@ -92,7 +92,7 @@ func (g *gateway) prepareTLS(l *listener) {
 	for i, ref := range config.CertificateRefs {
 		pair, invalid := g.readKeyPair(l.owner, ref, "InvalidCertificateRef")
 		if pair != nil && !pair.isValidFor(l.host) {
-			g.statuses[l.owner].warn("%s: the certificate in %s is not valid for %s", l.place(), pair.secret, l.host)
+			g.statuses[l.owner].addWarning("%s: the certificate in %s is not valid for %s", l.place(), pair.secret, l.host)
 			if l.owner != g.Ref {
 				pair = nil // it could serve only the hosts of others
 			}
@@ -100,14 +100,14 @@ func (g *gateway) prepareTLS(l *listener) {
 
 		if pair != nil {
 			domain := g.listenerDomain(l, i, pair)
-			invalid = g.rejection(domain).as("InvalidCertificateRef")
+			invalid = g.earlierRejection(domain).withReason("InvalidCertificateRef")
 			if invalid == nil {
 				g.domains = append(g.domains, domain)
 			}
 		}
 
 		hasCertificate = hasCertificate || invalid == nil
-		l.badCertificate = cmp.Or(l.badCertificate, invalid.at(fmt.Sprintf("tls.certificateRefs[%d]", i)))
+		l.badCertificate = cmp.Or(l.badCertificate, invalid.withPlace(fmt.Sprintf("tls.certificateRefs[%d]", i)))
 	}
 
 	if !hasCertificate {
@@ -183,9 +183,9 @@ func domainBody(target hostOnPort, pair *keyPair) fields {
 	return body
 }
 
-// certify gives a host a certificate: that of the pair, or else an automatic one. The oldest object decides, so that
-// nobody replaces the certificate of another team's host.
-func (g *gateway) certify(owner object.Ref, target hostOnPort, pair *keyPair) *problem {
+// assignCertificate gives a host a certificate: that of the pair, or else an automatic one. The oldest object decides,
+// so that nobody replaces the certificate of another team's host.
+func (g *gateway) assignCertificate(owner object.Ref, target hostOnPort, pair *keyPair) *problem {
 	source := certificateSource{owner: owner}
 	if pair != nil {
 		source.secret = pair.secret
@@ -215,7 +215,7 @@ func (g *gateway) certify(owner object.Ref, target hostOnPort, pair *keyPair) *p
 		name = "ingress-" + name // DGate prefers it to an automatic one
 	}
 	domain := g.resource("domain", name, owner, domainBody(target, pair))
-	if rejected := g.rejection(domain); rejected != nil {
+	if rejected := g.earlierRejection(domain); rejected != nil {
 		return rejected
 	}
 
@@ -242,11 +242,11 @@ func (g *gateway) prepareClientCertificate() {
 	if pair != nil {
 		body := fields{"data": pair.cert + "\n" + pair.key}
 		g.clientCertificate = g.resource("secret", "client-certificate", g.Ref, body)
-		invalid = g.rejection(g.clientCertificate).as(reason)
+		invalid = g.earlierRejection(g.clientCertificate).withReason(reason)
 		// DGate would notice a wrong key only once a service uses it.
 		if _, err := tls.X509KeyPair([]byte(pair.cert), []byte(pair.key)); err != nil {
 			invalid = problemf(reason, "%s: %v", pair.secret, err)
 		}
 	}
-	g.badClientCertificate = invalid.at(place)
+	g.badClientCertificate = invalid.withPlace(place)
 }

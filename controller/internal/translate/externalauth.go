@@ -50,12 +50,12 @@ func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]
 		for _, host := range sc.hosts {
 			if isExactHost(host) {
 				f := forwarding{headers: []gatewayv1.HTTPHeader{{Name: "Host", Value: host}}}
-				call.ByHost[host] = a.service(filter.BackendRef, f)
+				call.ByHost[host] = a.resolveService(filter.BackendRef, f)
 			}
 		}
 	}
 
-	server, missing := a.gateway.service(a.route, filter.BackendRef, forwarding{})
+	server, missing := a.gateway.serviceResources(a.route, filter.BackendRef, forwarding{})
 	a.badReference = cmp.Or(a.badReference, missing)
 	return a.authSteps(call, server), missing
 }

@@ -21,9 +21,9 @@ func (a *action) translateFilters(backend string, filters []gatewayv1.HTTPRouteF
 	for i, filter := range filters {
 		filterSteps, invalid := a.translateFilter(filter, backend != "", f)
 		if invalid != nil && a.route.Kind != "Ingress" {
-			invalid = invalid.at(fmt.Sprintf("%sfilters[%d]", backend, i))
+			invalid = invalid.withPlace(fmt.Sprintf("%sfilters[%d]", backend, i))
 		}
-		a.fail(invalid)
+		a.invalidate(invalid)
 		steps = append(steps, filterSteps...)
 	}
 	return steps
@@ -55,7 +55,7 @@ func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, ofBackend boo
 		return []fields{{"cors": corsOptions(filter.CORS)}}, nil
 	case filter.ExtensionRef != nil:
 		steps, invalid := a.middlewareSteps(filter.ExtensionRef, ofBackend)
-		a.badReference = cmp.Or(a.badReference, invalid.as(invalidMiddleware))
+		a.badReference = cmp.Or(a.badReference, invalid.withReason(invalidMiddleware))
 		return steps, invalid
 	case filter.ExternalAuth != nil:
 		return a.externalAuthSteps(filter.ExternalAuth)
@@ -170,7 +170,7 @@ func (a *action) mirrorSteps(filter *gatewayv1.HTTPRequestMirrorFilter) []fields
 	if f := filter.Fraction; f != nil {
 		percent = 100 * float64(f.Numerator) / float64(ptr.Deref(f.Denominator, 100))
 	}
-	service := a.service(filter.BackendRef, forwarding{})
+	service := a.resolveService(filter.BackendRef, forwarding{})
 	if service == "" || percent == 0 {
 		return nil
 	}

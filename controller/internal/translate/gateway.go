@@ -15,15 +15,15 @@ import (
 type gateway struct {
 	*translation
 	Gateway
-	listeners []*listener // its own, and then those of its sets
-	sets      []object.Ref
-	steps     []fields // of its Middleware
-	settings  object.GatewaySettings
+	listeners    []*listener // its own, and then those of its sets
+	listenerSets []object.Ref
+	steps        []fields // of its Middleware
+	settings     object.GatewaySettings
 	// badParameters is why its Middleware is invalid. The Gateway is then also closed, unless the last valid version
 	// can be used.
 	badParameters *problem
-	// closed is why the Gateway responds to all requests with 500.
-	closed *problem
+	// closedBecause is why the Gateway responds to all requests with 500.
+	closedBecause *problem
 	// settingsRevision changes when the Gateway's settings may make DGate accept or reject other routes than before.
 	settingsRevision string
 
@@ -37,7 +37,7 @@ type gateway struct {
 	nginxHosts      map[string]*nginxHost
 	authModule      *Resource
 	basicAuthModule *Resource
-	candidates      []*candidate
+	drafts          []*routeDraft
 	domains         []*Resource
 	certified       map[hostOnPort]certificateSource
 }
@@ -71,7 +71,7 @@ func (g *gateway) status() *Status { return g.statusOf("Gateway", g.Object) }
 func (g *gateway) outlivesClass() bool {
 	for _, user := range g.Input.Ports {
 		if user.Namespace == g.Namespace {
-			g.status().warn("GatewayClass %s does not exist, but DGate keeps serving", g.Object.Spec.GatewayClassName)
+			g.status().addWarning("GatewayClass %s does not exist, but DGate keeps serving", g.Object.Spec.GatewayClassName)
 			return true
 		}
 	}
@@ -93,7 +93,7 @@ func (g *gateway) prepare() {
 // finish adds the routes and domains, and writes the Gateway's status.
 func (g *gateway) finish() *Gateway {
 	g.protectIdentity()
-	g.addOtherCases()
+	g.addCopiesForOtherCases()
 	g.addFallbacks()
 	g.addWinners()
 
@@ -114,21 +114,21 @@ func (g *gateway) writeStatus() {
 	status := g.status()
 	var refused, unresolved, noneAccepted, noneServes *problem
 	for _, l := range g.listenersOf(g.Ref) {
-		status.Listeners = append(status.Listeners, l.status(g.closed))
-		refused = cmp.Or(refused, l.refused.at(l.place()).as("ListenersNotValid"))
-		unresolved = cmp.Or(unresolved, cmp.Or(l.badCertificate, l.badKinds).at(l.place()).as("ListenersNotResolved"))
+		status.Listeners = append(status.Listeners, l.status(g.closedBecause))
+		refused = cmp.Or(refused, l.refused.withPlace(l.place()).withReason("ListenersNotValid"))
+		unresolved = cmp.Or(unresolved, cmp.Or(l.badCertificate, l.badKinds).withPlace(l.place()).withReason("ListenersNotResolved"))
 	}
 
 	if !slices.ContainsFunc(g.listeners, func(l *listener) bool { return l.refused == nil }) {
 		noneAccepted = refused
 	}
-	if !slices.ContainsFunc(g.listeners, (*listener).serves) {
+	if !slices.ContainsFunc(g.listeners, (*listener).isUsable) {
 		noneServes = cmp.Or(refused, unresolved)
 	}
 
 	badType, unusable := g.chooseAddress()
 	g.Unaddressable = badType != nil
-	accepted := condition("Accepted", g.closed, badType, noneAccepted)
+	accepted := condition("Accepted", g.closedBecause, badType, noneAccepted)
 	if accepted.True && refused != nil {
 		accepted.Reason = refused.reason
 		accepted.Message = refused.message
@@ -136,10 +136,10 @@ func (g *gateway) writeStatus() {
 
 	status.Conditions = []Condition{
 		accepted,
-		condition("Programmed", cmp.Or(g.closed, badType, noneServes).as("Invalid"), unusable),
+		condition("Programmed", cmp.Or(g.closedBecause, badType, noneServes).withReason("Invalid"), unusable),
 		condition("ResolvedRefs", g.badParameters, g.badClientCertificate, unresolved),
 	}
-	for _, set := range g.sets {
+	for _, set := range g.listenerSets {
 		g.writeSetStatus(set, accepted.True)
 	}
 }

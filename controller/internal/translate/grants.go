@@ -16,9 +16,9 @@ func (t *translation) indexGrants() {
 	}
 }
 
-// checkGrant returns a problem if from may not refer to a Secret or Service in another namespace. Call it before
-// looking for the target, so that a status does not reveal what another namespace has.
-func (t *translation) checkGrant(from, to object.Ref) *problem {
+// checkReferenceGrant returns a problem if from may not refer to a Secret or Service in another namespace. Call it
+// before looking for the target, so that a status does not reveal what another namespace has.
+func (t *translation) checkReferenceGrant(from, to object.Ref) *problem {
 	if from.Namespace == to.Namespace {
 		return nil
 	}

@@ -85,7 +85,7 @@ func (g *gateway) recordIdentityHeaders(a *action) {
 // protectIdentity deals with headers that the guard of one rule sets for a Service, and that clients could send through
 // another rule. With the safe defaults, it removes them from such requests. Otherwise it warns.
 func (g *gateway) protectIdentity() {
-	for _, c := range g.candidates {
+	for _, c := range g.drafts {
 		names := g.forgeableHeaders(c.action)
 		switch {
 		case len(names) == 0:
@@ -94,7 +94,7 @@ func (g *gateway) protectIdentity() {
 			protected.Use = append([]fields{{"headers": fields{"request_remove": names}}}, protected.Use...)
 			c.body = encode(protected)
 		default:
-			g.statusOf(c.route.ref.Kind, c.route.object).warn(
+			g.statusOf(c.route.ref.Kind, c.route.object).addWarning(
 				"clients can send %s on %s, although a guard of another rule sets it for the same Service: %s",
 				strings.Join(names, ", "), c.patterns[0], IdentityRemedy,
 			)

@@ -49,11 +49,11 @@ func (t *translation) ingresses() (routes []*route) {
 
 		t.setClassAddresses(ingress, class)
 		r := &route{
-			ref:     object.RefOf("Ingress", ingress),
-			object:  ingress,
-			sites:   t.ingressSites(ingress),
-			tls:     ingress.Spec.TLS,
-			parents: []gatewayv1.ParentReference{parentReference(parent)},
+			ref:        object.RefOf("Ingress", ingress),
+			object:     ingress,
+			ruleGroups: t.ingressSites(ingress),
+			tls:        ingress.Spec.TLS,
+			parents:    []gatewayv1.ParentReference{parentReference(parent)},
 		}
 
 		switch mode := class.Annotations[ModeAnnotation]; {
@@ -79,13 +79,13 @@ func (t *translation) ingresses() (routes []*route) {
 }
 
 // ingressSites returns a site for each rule of an Ingress, or one for all hosts if it has no rules.
-func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []site) {
+func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []ruleGroup) {
 	rules := ingress.Spec.Rules
 	if len(rules) == 0 {
 		rules = []networkingv1.IngressRule{{}}
 	}
 	for i, ingressRule := range rules {
-		var s site
+		var s ruleGroup
 		if ingressRule.Host != "" {
 			s.hostnames = []gatewayv1.Hostname{gatewayv1.Hostname(ingressRule.Host)}
 		}
@@ -140,7 +140,7 @@ func (t *translation) ingressBackend(
 	backend := gatewayv1.BackendObjectReference{Namespace: new(gatewayv1.Namespace(namespace))}
 	backend.Name = gatewayv1.ObjectName(service.Name)
 	backend.Port = &service.Port.Number
-	o := get[*corev1.Service](t, object.Ref{Kind: "Service", Namespace: namespace, Name: service.Name})
+	o := getObject[*corev1.Service](t, object.Ref{Kind: "Service", Namespace: namespace, Name: service.Name})
 	if o != nil && service.Port.Name != "" {
 		for _, port := range o.Spec.Ports {
 			if port.Name == service.Port.Name {
@@ -174,16 +174,16 @@ func (r *rule) setIngressPath(kind, value string) {
 	r.Matches = []gatewayv1.HTTPRouteMatch{{Path: path}}
 }
 
-// certifyIngress adds the certificates of an Ingress to its HTTPS listeners. Their problems are only warnings: the
-// rules must keep working, because an issuer may need them to create the Secret.
-func (g *gateway) certifyIngress(r *route, listeners []*listener) {
+// addIngressCertificates adds the certificates of an Ingress to its HTTPS listeners. Their problems are only warnings:
+// the rules must keep working, because an issuer may need them to create the Secret.
+func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 	if listeners == nil {
 		return
 	}
 	for i, entry := range r.tls {
 		warn := func(p *problem) {
 			if p != nil {
-				g.statusOf(r.ref.Kind, r.object).warn("tls[%d]: %s", i, p.message)
+				g.statusOf(r.ref.Kind, r.object).addWarning("tls[%d]: %s", i, p.message)
 			}
 		}
 
@@ -200,7 +200,7 @@ func (g *gateway) certifyIngress(r *route, listeners []*listener) {
 
 		// A certificate serves only the hosts of its own Ingress, even if it is a wildcard.
 		used := false
-		for _, s := range r.sites {
+		for _, s := range r.ruleGroups {
 			for _, host := range tlsHosts(entry, s) {
 				warn(g.certifyOn(listeners, r.ref, host, pair))
 				used = true
@@ -213,13 +213,13 @@ func (g *gateway) certifyIngress(r *route, listeners []*listener) {
 }
 
 // tlsHosts returns the hosts that both a TLS entry and a site match.
-func tlsHosts(entry networkingv1.IngressTLS, s site) (hosts []string) {
+func tlsHosts(entry networkingv1.IngressTLS, s ruleGroup) (hosts []string) {
 	listed := entry.Hosts
 	if len(listed) == 0 {
 		listed = []string{""}
 	}
 	for _, host := range listed {
-		hosts = append(hosts, intersect(host, s.hostnames)...)
+		hosts = append(hosts, commonHosts(host, s.hostnames)...)
 	}
 	return slices.DeleteFunc(hosts, func(host string) bool { return host == "" })
 }
@@ -229,10 +229,10 @@ func tlsHosts(entry networkingv1.IngressTLS, s site) (hosts []string) {
 func (g *gateway) certifyOn(listeners []*listener, owner object.Ref, host string, pair *keyPair) (failed *problem) {
 	found := false
 	for _, l := range listeners {
-		suits := l.port.Protocol == "HTTPS" && l.serves() && (l.automatic || pair != nil)
-		if suits && covers(l.host, host) && g.owns(l, host) {
+		suits := l.port.Protocol == "HTTPS" && l.isUsable() && (l.automatic || pair != nil)
+		if suits && covers(l.host, host) && g.isMostSpecificFor(l, host) {
 			found = true
-			failed = cmp.Or(failed, g.certify(owner, hostOnPort{host, l.port}, pair))
+			failed = cmp.Or(failed, g.assignCertificate(owner, hostOnPort{host, l.port}, pair))
 		}
 	}
 	if !found {

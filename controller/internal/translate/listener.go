@@ -70,21 +70,21 @@ func speaksHTTP(l *gatewayv1.Listener) bool {
 
 func (l *listener) place() string { return "listener " + string(l.Name) }
 
-func (l *listener) serves() bool { return l.refused == nil && l.noCertificate == nil }
+func (l *listener) isUsable() bool { return l.refused == nil && l.noCertificate == nil }
 
 // status returns the listener's status. closed is the problem that closes its whole Gateway, or nil.
 func (l *listener) status(closed *problem) ListenerStatus {
-	refused := l.refused.at(l.place())
-	badCertificate := l.badCertificate.at(l.place())
+	refused := l.refused.withPlace(l.place())
+	badCertificate := l.badCertificate.withPlace(l.place())
 	conflicts := refused != nil && strings.HasSuffix(refused.reason, "Conflict")
-	unserved := cmp.Or(refused, l.noCertificate.at(l.place()), closed).as("Invalid")
+	unserved := cmp.Or(refused, l.noCertificate.withPlace(l.place()), closed).withReason("Invalid")
 	if conflicts && l.owner.Kind == "ListenerSet" {
 		unserved = refused // the Gateway API asks for its reason here
 	}
 
 	conditions := []Condition{
 		condition("Accepted", refused),
-		condition("ResolvedRefs", badCertificate, l.badKinds.at(l.place())),
+		condition("ResolvedRefs", badCertificate, l.badKinds.withPlace(l.place())),
 		condition("Programmed", unserved),
 	}
 	if conflicts {
@@ -107,7 +107,7 @@ func (g *gateway) admits(l *listener, route object.Ref) bool {
 	allowed := ptr.Deref(ptr.Deref(l.AllowedRoutes, gatewayv1.AllowedRoutes{}).Namespaces, gatewayv1.RouteNamespaces{})
 	ok, err := g.selectsNamespace(stringOr(allowed.From, "Same"), allowed.Selector, l.owner.Namespace, route.Namespace)
 	if err != nil {
-		g.statuses[l.owner].warn("%s admits no routes: allowedRoutes.namespaces.selector: %v", l.place(), err)
+		g.statuses[l.owner].addWarning("%s admits no routes: allowedRoutes.namespaces.selector: %v", l.place(), err)
 	}
 	return ok
 }
@@ -119,7 +119,7 @@ func (t *translation) selectsNamespace(from string, selector *metav1.LabelSelect
 		return from == "All" || (from == "Same" && other == own), nil
 	}
 	parsed, err := metav1.LabelSelectorAsSelector(selector)
-	namespace := get[*corev1.Namespace](t, object.Ref{Kind: "Namespace", Name: other})
+	namespace := getObject[*corev1.Namespace](t, object.Ref{Kind: "Namespace", Name: other})
 	return err == nil && namespace != nil && parsed.Matches(labels.Set(namespace.Labels)), err
 }
 
@@ -129,8 +129,8 @@ func covers(wide, narrow string) bool {
 	return wide == "" || wide == narrow || (isWildcard && strings.HasSuffix(narrow, suffix))
 }
 
-// intersect returns the hosts that both a pattern, such as a listener's, and a route match.
-func intersect(pattern string, hostnames []gatewayv1.Hostname) (hosts []string) {
+// commonHosts returns the hosts that both a pattern, such as a listener's, and a route match.
+func commonHosts(pattern string, hostnames []gatewayv1.Hostname) (hosts []string) {
 	if len(hostnames) == 0 {
 		return []string{pattern}
 	}
@@ -144,8 +144,9 @@ func intersect(pattern string, hostnames []gatewayv1.Hostname) (hosts []string) 
 	return hosts
 }
 
-// owns reports whether l is the most specific listener of its port for a host, and so the only one that may serve it.
-func (g *gateway) owns(l *listener, host string) bool {
+// isMostSpecificFor reports whether l is the most specific listener of its port for a host, and so the only one that
+// may serve it.
+func (g *gateway) isMostSpecificFor(l *listener, host string) bool {
 	return !slices.ContainsFunc(g.listeners, func(other *listener) bool {
 		narrower := other.host != l.host && covers(l.host, other.host)
 		return other.port == l.port && narrower && covers(other.host, host)

@@ -34,7 +34,7 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	allowed := ptr.Deref(namespaces, gatewayv1.ListenerNamespaces{})
 	ok, err := g.selectsNamespace(stringOr(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, set.Namespace)
 	if err != nil {
-		g.status().warn("allowedListeners.namespaces.selector: %v", err)
+		g.status().addWarning("allowedListeners.namespaces.selector: %v", err)
 	}
 	if !ok {
 		refused := problemf("NotAllowed", "allowedListeners of %s admits no ListenerSet from %s", g.Ref, set.Namespace)
@@ -42,7 +42,7 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 		return
 	}
 
-	g.sets = append(g.sets, ref)
+	g.listenerSets = append(g.listenerSets, ref)
 	for _, entry := range set.Spec.Listeners {
 		l := newListener(ref, new(gatewayv1.Listener(entry)), nil)
 		l.refused = cmp.Or(g.conflict(l), l.refused)
@@ -73,14 +73,14 @@ func (g *gateway) writeSetStatus(set object.Ref, parentAccepted bool) {
 	status := g.statuses[set]
 	listeners := g.listenersOf(set)
 	for _, l := range listeners {
-		status.Listeners = append(status.Listeners, l.status(g.closed))
+		status.Listeners = append(status.Listeners, l.status(g.closedBecause))
 	}
 
 	var refused *problem
 	switch {
 	case !parentAccepted:
 		refused = problemf("ParentNotAccepted", "%s is not accepted: see its status", g.Ref)
-	case !slices.ContainsFunc(listeners, (*listener).serves):
+	case !slices.ContainsFunc(listeners, (*listener).isUsable):
 		refused = problemf("ListenersNotValid", "no listener is valid: see the status of each")
 	default:
 		g.status().AttachedSets++

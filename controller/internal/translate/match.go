@@ -19,8 +19,8 @@ type match struct {
 	// rank orders the matches that share a host and a pattern: the lowest wins. DGate orders hosts and patterns as the
 	// Gateway API does.
 	rank string
-	// anyCase is the literal start of a case-insensitive expression.
-	anyCase string
+	// anyCaseStart is the literal start of a case-insensitive expression.
+	anyCaseStart string
 	// invalid is set if a part could not be translated. The match is then wider than it was meant to be.
 	invalid *problem
 	// keepsRank is set if an invalid match must not leave its requests to the valid ones below it.
@@ -104,7 +104,7 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 			start, _ = compiled.LiteralPrefix()
 		}
 		if ignoresCase && len(start) > len("/") {
-			m.anyCase = start
+			m.anyCaseStart = start
 		}
 
 		// The expression competes with prefixes as if it were its literal start.

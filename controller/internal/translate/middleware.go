@@ -64,7 +64,7 @@ func (t *translation) findMiddleware(
 		return nil, problemf("InvalidKind", "%s must be a Middleware of the group %s", name, object.Group)
 	}
 	ref := object.Ref{Kind: "Middleware", Namespace: namespace, Name: name}
-	if o := get[*object.Middleware](t, ref); o != nil {
+	if o := getObject[*object.Middleware](t, ref); o != nil {
 		return o, nil
 	}
 	return nil, problemf("MiddlewareNotFound", "%s does not exist", ref)
@@ -95,9 +95,9 @@ func (g *gateway) bindMiddleware(o *object.Middleware, recorded map[string]strin
 	}
 
 	for i, step := range m.steps {
-		m.invalid = cmp.Or(m.invalid, m.bindStep(step).at(fmt.Sprintf("use[%d]", i)))
+		m.invalid = cmp.Or(m.invalid, m.bindStep(step).withPlace(fmt.Sprintf("use[%d]", i)))
 	}
-	m.invalid = m.invalid.at(ref.String())
+	m.invalid = m.invalid.withPlace(ref.String())
 	return m
 }
 
@@ -127,11 +127,11 @@ func (m *middleware) bindStep(step fields) *problem {
 	case "module":
 		return m.bindModule(step)
 	case "authenticate":
-		return m.bindModule(options).at(policy)
+		return m.bindModule(options).withPlace(policy)
 	case "rate-limit":
 		m.nameCounters(options, step["when"])
 	}
-	return m.bindOptions(options).at(policy)
+	return m.bindOptions(options).withPlace(policy)
 }
 
 // bindOptions binds the options by which DGate's policies refer to other resources.
@@ -146,7 +146,7 @@ func (m *middleware) bindOptions(options fields) (invalid *problem) {
 			methods, _ := options[name].([]any)
 			for i, method := range methods {
 				step, _ := method.(fields)
-				invalid = cmp.Or(invalid, m.bindStep(step).at(fmt.Sprintf("any[%d]", i)))
+				invalid = cmp.Or(invalid, m.bindStep(step).withPlace(fmt.Sprintf("any[%d]", i)))
 			}
 		}
 	}
@@ -202,10 +202,10 @@ func (m *middleware) parseEntry(kind string, value any) (ref object.Ref, key, na
 func (m *middleware) bindModule(holder fields) *problem {
 	ref, key, name, invalid := m.parseEntry("ConfigMap", holder["module"])
 	if invalid != nil {
-		return invalid.at("module")
+		return invalid.withPlace("module")
 	}
 
-	configMap := get[*corev1.ConfigMap](m.gateway.translation, ref)
+	configMap := getObject[*corev1.ConfigMap](m.gateway.translation, ref)
 	if configMap == nil || configMap.Data[key] == "" {
 		return unsupported("module: there is no %s with the key %s", ref, key)
 	}
@@ -231,7 +231,7 @@ func (m *middleware) bindModule(holder fields) *problem {
 	m.needs = append(m.needs, module)
 	m.revision += module.Digest.short()
 	options, _ := holder["options"].(fields)
-	return m.bindSecret(options).at("options")
+	return m.bindSecret(options).withPlace("options")
 }
 
 // bindSecret replaces the option secret, if there is one, with the name of a DGate secret that has its value.
@@ -242,12 +242,12 @@ func (m *middleware) bindSecret(options fields) *problem {
 
 	ref, key, name, invalid := m.parseEntry("Secret", options["secret"])
 	if invalid != nil {
-		return invalid.at("secret")
+		return invalid.withPlace("secret")
 	}
 
 	value := offlineSecret
 	if !m.gateway.Offline {
-		secret := get[*corev1.Secret](m.gateway.translation, ref)
+		secret := getObject[*corev1.Secret](m.gateway.translation, ref)
 		if secret == nil || len(secret.Data[key]) == 0 {
 			return unsupported("secret: there is no %s with the key %s", ref, key)
 		}

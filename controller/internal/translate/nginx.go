@@ -51,15 +51,15 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 	n.values = annotations.values
 	r.invalid = cmp.Or(annotations.problem(), checkForwardedFor(class))
 	for _, name := range annotations.unknown {
-		g.statusOf("Ingress", n.Ingress).warn("the annotation %s is ignored, as it was by ingress-nginx", name)
+		g.statusOf("Ingress", n.Ingress).addWarning("the annotation %s is ignored, as it was by ingress-nginx", name)
 	}
 
 	listeners := g.attach(r, r.parents[0]).listeners
-	for _, s := range r.sites {
-		name := intersect("", s.hostnames)[0]
+	for _, s := range r.ruleGroups {
+		name := commonHosts("", s.hostnames)[0]
 		host := &nginxHost{name: name}
 		// An Ingress that may not serve a host must not affect the others there, so it gets a private nginxHost.
-		if slices.ContainsFunc(listeners, func(l *listener) bool { return g.servesSite(l, s) }) {
+		if slices.ContainsFunc(listeners, func(l *listener) bool { return g.servesRuleGroup(l, s) }) {
 			host = cmp.Or(g.nginxHosts[name], host)
 			g.nginxHosts[name] = host
 		}
@@ -109,11 +109,11 @@ func (p *nginxPath) isExpression() bool {
 func (n *nginxIngress) adapt() {
 	n.route.unserved = n.checkPathless()
 
-	for i, s := range n.route.sites {
+	for i, s := range n.route.ruleGroups {
 		for j := range s.rules {
 			r := &s.rules[j]
 			n.adaptRule(r)
-			if !solvesChallenge(r.Matches) {
+			if !servesACMEChallenge(r.Matches) {
 				r.invalid = cmp.Or(n.hosts[i].lostGuard, r.invalid)
 			}
 		}
@@ -124,7 +124,7 @@ func (n *nginxIngress) adapt() {
 		host := n.hosts[i]
 		if root := n.values["app-root"]; root != "" && root != "/" {
 			r := n.redirectRule("app-root", host, gatewayv1.PathMatchExact, redirectTo(root, "302"))
-			n.route.sites[i].rules = slices.Insert(s.rules, 0, r)
+			n.route.ruleGroups[i].rules = slices.Insert(s.rules, 0, r)
 		}
 
 		otherHost, hasWWW := strings.CutPrefix(host.name, "www.")
@@ -137,7 +137,7 @@ func (n *nginxIngress) adapt() {
 			r := n.redirectRule("from-to-www-redirect", &nginxHost{}, gatewayv1.PathMatchPathPrefix, step)
 			r.lastResort = true
 			hostnames := []gatewayv1.Hostname{gatewayv1.Hostname(otherHost)}
-			n.route.sites = append(n.route.sites, site{hostnames: hostnames, rules: []rule{r}})
+			n.route.ruleGroups = append(n.route.ruleGroups, ruleGroup{hostnames: hostnames, rules: []rule{r}})
 		}
 	}
 }
@@ -145,8 +145,8 @@ func (n *nginxIngress) adapt() {
 // checkPathless returns the problem of an Ingress without paths, which has no rule to report it. ingress-nginx applies
 // its annotations to all requests of its hosts that no other Ingress takes.
 func (n *nginxIngress) checkPathless() *problem {
-	hasPaths := func(s site) bool { return len(s.rules) > 0 }
-	if slices.ContainsFunc(n.route.sites, hasPaths) {
+	hasPaths := func(s ruleGroup) bool { return len(s.rules) > 0 }
+	if slices.ContainsFunc(n.route.ruleGroups, hasPaths) {
 		n.warnOfPathlessHosts()
 		return nil
 	}
@@ -166,10 +166,10 @@ func (n *nginxIngress) warnOfPathlessHosts() {
 		return
 	}
 
-	for _, s := range n.route.sites {
+	for _, s := range n.route.ruleGroups {
 		if len(s.rules) == 0 {
 			status := n.gateway.statusOf("Ingress", n.Ingress)
-			status.warn("its redirect has no effect on %s without a path: add the path /", s.hostnames)
+			status.addWarning("its redirect has no effect on %s without a path: add the path /", s.hostnames)
 		}
 	}
 }
@@ -209,7 +209,7 @@ func (n *nginxIngress) adaptRule(r *rule) {
 		r.matches = []match{m}
 		if strings.ContainsAny(p.Path, "*([|$") {
 			status := n.gateway.statusOf("Ingress", n.Ingress)
-			status.warn("the path %s is literal without %suse-regex", p.Path, nginxPrefix)
+			status.addWarning("the path %s is literal without %suse-regex", p.Path, nginxPrefix)
 		}
 	}
 }
@@ -218,7 +218,7 @@ func (n *nginxIngress) adaptRule(r *rule) {
 // those of equal length in reverse alphabetical order.
 func (p *nginxPath) expressionMatch(path string) match {
 	m := prefixExpression(path)
-	invalid := m.invalid.at(nginxPrefix + "use-regex")
+	invalid := m.invalid.withPlace(nginxPrefix + "use-regex")
 	if invalid != nil && !p.ingress.mayGuard() {
 		m.invalid = invalid
 		return m

@@ -29,12 +29,12 @@ func (p *nginxPath) authSteps(a *action) []fields {
 	}
 
 	if err != nil || target.User != nil || target.Host == "" || strings.Contains(target.Host, "$") {
-		a.fail(unsupported("%s must be a URL without a user, and can have $host only in a rule for one host", place))
+		a.invalidate(unsupported("%s must be a URL without a user, and can have $host only in a rule for one host", place))
 		return nil
 	}
 
 	server, missing := p.authServer(a.route, target)
-	a.fail(missing.at(place))
+	a.invalidate(missing.withPlace(place))
 	return a.authSteps(authCall{
 		Nginx: true, Path: target.RequestURI(), Method: cmp.Or(values["auth-method"], "GET"),
 		SignIn: values.signInURL(), ReturnTo: values["auth-request-redirect"],
@@ -106,7 +106,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	if allowed {
 		from.Namespace = string(*to.Namespace) // it needs no grant
 	}
-	return g.service(from, to, f)
+	return g.serviceResources(from, to, f)
 }
 
 // pathFor returns the path of this host that passes a URL to a Service unchanged, as /oauth2 does in the usual setup of

@@ -79,7 +79,7 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 	}
 	expression := withoutCounts(p.Path)
 	if strings.ContainsAny(expression, "`{} \t\r\n") {
-		a.fail(unsupported("%srewrite-target needs a path without spaces, backticks or braces", nginxPrefix))
+		a.invalidate(unsupported("%srewrite-target needs a path without spaces, backticks or braces", nginxPrefix))
 		return nil
 	}
 

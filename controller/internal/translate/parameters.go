@@ -42,16 +42,16 @@ func (g *gateway) addNamespace() {
 		invalid = g.useParameters(o, g.boundMiddleware(o))
 	}
 
-	g.badParameters = invalid.at("infrastructure.parametersRef").as("InvalidParameters")
+	g.badParameters = invalid.withPlace("infrastructure.parametersRef").withReason("InvalidParameters")
 	switch {
 	case invalid == nil:
 	case g.settings.KeepServing && g.useLastValid(o):
-		g.badParameters = g.badParameters.at("the last valid steps stay in force")
+		g.badParameters = g.badParameters.withPlace("the last valid steps stay in force")
 	default:
 		// The parameters may have had a guard for all routes.
-		g.closed = g.badParameters
+		g.closedBecause = g.badParameters
 		g.settings.SafeDefaults = false
-		namespace := g.namespaceResource([]fields{respond(http.StatusInternalServerError)}, reasonTags(g.closed)...)
+		namespace := g.namespaceResource([]fields{respond(http.StatusInternalServerError)}, reasonTags(g.closedBecause)...)
 		namespace.Filler = true
 		g.add(namespace)
 	}
@@ -64,7 +64,7 @@ func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 	}
 
 	namespace := g.namespaceResource(slices.Concat(g.misdirectionSteps(), m.steps), revisionTags(m.revision)...)
-	if invalid := cmp.Or(m.invalid, g.rejection(m.needs...), g.rejection(namespace)); invalid != nil {
+	if invalid := cmp.Or(m.invalid, g.earlierRejection(m.needs...), g.earlierRejection(namespace)); invalid != nil {
 		return invalid
 	}
 
@@ -79,8 +79,8 @@ func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 		content := lastValid{Name: o.Name, UID: o.UID, Spec: o.Spec, Sources: m.sources}
 		payload := append([]byte(lastValidPrefix), encode(content)...)
 		record := g.resource("module", LastValidModule, m.ref, fields{"payload": payload, "moduleType": "javascript"})
-		if rejected := g.rejection(record); rejected != nil {
-			g.status().warn("keepServing cannot record the Middleware: %s", rejected.message)
+		if rejected := g.earlierRejection(record); rejected != nil {
+			g.status().addWarning("keepServing cannot record the Middleware: %s", rejected.message)
 		} else {
 			g.add(record)
 		}

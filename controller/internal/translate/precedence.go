@@ -12,8 +12,8 @@ type cell struct{ host, pattern string }
 
 // addWinners turns the candidates into DGate routes that have the Gateway API's precedence.
 func (g *gateway) addWinners() {
-	cells := make(map[cell][]*candidate, 2*len(g.candidates))
-	for _, c := range g.candidates {
+	cells := make(map[cell][]*routeDraft, 2*len(g.drafts))
+	for _, c := range g.drafts {
 		for _, host := range c.hosts {
 			for _, pattern := range c.patterns {
 				at := cell{host, pattern}
@@ -28,19 +28,19 @@ func (g *gateway) addWinners() {
 		}
 	}
 
-	for _, c := range g.candidates {
+	for _, c := range g.drafts {
 		g.addRoutes(c)
 	}
 }
 
 // resolveCell marks the candidates of a cell that no request can reach as lost, and those whose order matters as
 // contested.
-func (g *gateway) resolveCell(at cell, competitors []*candidate) {
+func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 	// A stable sort keeps them in the order of age and of rules within a rank.
-	slices.SortStableFunc(competitors, func(a, b *candidate) int { return cmp.Compare(a.rank, b.rank) })
+	slices.SortStableFunc(competitors, func(a, b *routeDraft) int { return cmp.Compare(a.rank, b.rank) })
 
 	taken := map[string]portSet{} // by condition, the ports that earlier candidates serve
-	var conditional []*candidate
+	var conditional []*routeDraft
 	var used, shared portSet // the ports of at least one, and of several, conditional candidates
 	for _, c := range competitors {
 		// On all its ports, an earlier candidate has the same condition or none.
@@ -62,7 +62,7 @@ func (g *gateway) resolveCell(at cell, competitors []*candidate) {
 }
 
 // addRoutes adds one DGate route for a candidate, or one for each pattern if these differ in their hosts or rewrites.
-func (g *gateway) addRoutes(c *candidate) {
+func (g *gateway) addRoutes(c *routeDraft) {
 	if c.lost == nil && c.action.rewrite == nil {
 		g.addDGateRoute(c, c.hosts, c.patterns)
 		return
@@ -78,7 +78,7 @@ func (g *gateway) addRoutes(c *candidate) {
 	}
 
 	if len(c.lost) == len(c.hosts)*len(c.patterns) && c.rank < rankWidened {
-		g.statusOf(c.route.ref.Kind, c.route.object).warn(
+		g.statusOf(c.route.ref.Kind, c.route.object).addWarning(
 			"a rule for %s%s gets no requests on %s, because an older route or an earlier rule has the same match",
 			c.hosts[0], c.patterns[0], g.Ref,
 		)
@@ -86,7 +86,7 @@ func (g *gateway) addRoutes(c *candidate) {
 }
 
 // addDGateRoute adds the DGate route for some hosts and patterns of a candidate, with the resources that it needs.
-func (g *gateway) addDGateRoute(c *candidate, hosts, patterns []string) {
+func (g *gateway) addDGateRoute(c *routeDraft, hosts, patterns []string) {
 	if hosts[0] == "" {
 		hosts = nil
 	}
@@ -115,7 +115,7 @@ func (g *gateway) addDGateRoute(c *candidate, hosts, patterns []string) {
 
 // name returns the beginning of the names of a candidate's routes. If it is contested, names sort by rank, age, object
 // and rule.
-func (c *candidate) name() string {
+func (c *routeDraft) name() string {
 	name := c.route.ref.Namespace + "." + c.route.ref.Name
 	if c.rank == rankNoRoute {
 		return "no-route" // sorts after all ranks

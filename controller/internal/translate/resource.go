@@ -118,8 +118,8 @@ func (g *gateway) resource(kind, name string, source object.Ref, body any, tags 
 	return newResource(g.Namespace, Key{kind, name}, source, encode(body), tags...)
 }
 
-// rejection returns DGate's reason for rejecting one of the resources, or nil.
-func (t *translation) rejection(resources ...*Resource) *problem {
+// earlierRejection returns DGate's reason for rejecting one of the resources, or nil.
+func (t *translation) earlierRejection(resources ...*Resource) *problem {
 	for _, r := range resources {
 		if reason, ok := t.Rejected[r.Cause]; ok {
 			return unsupported("DGate rejects %s: %s", r.Source, forManifests(reason))
@@ -144,8 +144,8 @@ func (g *gateway) add(resources ...*Resource) {
 
 		g.added[r.Key] = true
 		g.Resources = append(g.Resources, r)
-		if r.backend.list != "" {
-			g.Backends[r.backend.list] = r.backend
+		if r.backend.instanceList != "" {
+			g.Backends[r.backend.instanceList] = r.backend
 		}
 	}
 }

@@ -17,8 +17,8 @@ type route struct {
 	ref     object.Ref
 	object  object.Object
 	parents []gatewayv1.ParentReference
-	// sites has one element, except in an Ingress, whose rules have their own hosts.
-	sites []site
+	// ruleGroups has one element, except in an Ingress, whose rules have their own hosts.
+	ruleGroups []ruleGroup
 	// invalid applies to all rules.
 	invalid *problem
 	// unserved is the problem of an Ingress that has no rule on which to report it.
@@ -26,8 +26,8 @@ type route struct {
 	tls      []networkingv1.IngressTLS
 }
 
-// site is a list of rules for the same hosts.
-type site struct {
+// ruleGroup is a list of rules for the same hosts.
+type ruleGroup struct {
 	hostnames []gatewayv1.Hostname
 	when      string // a further condition on the host
 	rules     []rule
@@ -62,12 +62,12 @@ func newRoute(
 	kind string, o object.Object, parents []gatewayv1.ParentReference, hostnames []gatewayv1.Hostname,
 	rules []gatewayv1.HTTPRouteRule,
 ) *route {
-	s := site{hostnames: hostnames}
+	s := ruleGroup{hostnames: hostnames}
 	for i := range rules {
 		s.rules = append(s.rules, rule{HTTPRouteRule: &rules[i], place: "rules[" + strconv.Itoa(i) + "]"})
 	}
 	return &route{
-		ref: object.RefOf(kind, o), object: o, parents: parents, sites: []site{s}, invalid: checkRouteAnnotations(o),
+		ref: object.RefOf(kind, o), object: o, parents: parents, ruleGroups: []ruleGroup{s}, invalid: checkRouteAnnotations(o),
 	}
 }
 

@@ -72,7 +72,7 @@ func (s *Status) Problems() (messages []string) {
 	return messages
 }
 
-func (s *Status) warn(format string, args ...any) {
+func (s *Status) addWarning(format string, args ...any) {
 	s.Warnings = appendUnique(s.Warnings, fmt.Sprintf(format, args...))
 }
 
@@ -103,16 +103,16 @@ func unsupported(format string, args ...any) *problem {
 	return problemf("UnsupportedValue", format, args...)
 }
 
-// at puts the place of the problem before its message.
-func (p *problem) at(place string) *problem {
+// withPlace puts the place of the problem before its message.
+func (p *problem) withPlace(place string) *problem {
 	if p == nil {
 		return nil
 	}
 	return &problem{reason: p.reason, message: place + ": " + p.message}
 }
 
-// as replaces the reason, because each kind of condition has its own set.
-func (p *problem) as(reason string) *problem {
+// withReason replaces the reason, because each kind of condition has its own set.
+func (p *problem) withReason(reason string) *problem {
 	if p == nil {
 		return nil
 	}

@@ -140,8 +140,8 @@ func (t *translation) acceptClasses() map[string]bool {
 	return isOurs
 }
 
-// get returns an object, or nil.
-func get[T object.Object](t *translation, ref object.Ref) T {
+// getObject returns an object, or nil.
+func getObject[T object.Object](t *translation, ref object.Ref) T {
 	o, _ := t.Objects.Get(ref).(T)
 	return o
 }
