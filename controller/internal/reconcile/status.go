@@ -62,6 +62,8 @@ func (r *report) statusOf(controller string, ref object.Ref, o object.Object) (c
 		return nil, nil // the next report will be about this generation
 	}
 
+	// Routes and policies have entries of several controllers, so they return at once, even if they are not ours. The
+	// other kinds are left alone unless they are ours.
 	switch o := o.(type) {
 	case *gatewayv1.HTTPRoute:
 		return o.Status.RouteStatus, gatewayv1.RouteStatus{Parents: b.parentStatuses(o.Status.Parents, maxParents)}
@@ -133,7 +135,7 @@ func truncateMessage(message string) string {
 }
 
 func (b statusBuilder) classStatus(current gatewayv1.GatewayClassStatus) (next gatewayv1.GatewayClassStatus) {
-	next.Conditions = b.mergeConditions(current.Conditions, b.Conditions, object.Ref{})
+	next.Conditions = b.mergeConditions(current.Conditions, b.Conditions, object.Ref{}) // a class depends on no Gateway
 	for _, name := range translate.Features {
 		next.SupportedFeatures = append(
 			next.SupportedFeatures,
@@ -216,7 +218,7 @@ func (b statusBuilder) parentStatuses(current []gatewayv1.RouteParentStatus, lim
 				return reflect.DeepEqual(p.Reference, entry.ParentRef)
 			})
 			if i < 0 {
-				continue
+				continue // our entry is obsolete
 			}
 			entry.Conditions = b.mergeConditions(entry.Conditions, missing[i].Conditions, missing[i].Gateway)
 			missing = slices.Delete(missing, i, i+1)
@@ -263,6 +265,7 @@ func (b statusBuilder) ingressStatus(current networkingv1.IngressStatus) network
 	}
 
 	gateway := b.Parents[0].Gateway
+	// KeepsAddresses is set if the class lists invalid addresses.
 	if _, isPending := b.pending[gateway]; isPending || b.KeepsAddresses {
 		return current
 	}

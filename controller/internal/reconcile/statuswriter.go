@@ -24,6 +24,7 @@ type statusWriter struct {
 // publish queues the objects whose status may have changed.
 func (w *statusWriter) publish(next *report) {
 	last := w.latest.Swap(next)
+	// Pending changes and addresses can affect any status without showing in next.statuses, so then all are checked.
 	hasPending := last != nil && len(last.pending)+len(next.pending) > 0
 	if last == nil || hasPending || !reflect.DeepEqual(last.exposures, next.exposures) {
 		for _, kind := range statusKinds {

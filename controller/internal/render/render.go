@@ -121,6 +121,7 @@ func simulateNginxMove(objects object.Map, class, namespace string) {
 	}
 	annotations[translate.ModeAnnotation] = translate.NginxMode
 
+	// addImplicitObjects creates the class anew, with our controller and Gateway.
 	delete(objects, ref)
 	addImplicitObjects(objects, class)
 	objects[ref].SetAnnotations(annotations)
@@ -156,6 +157,7 @@ func addImplicitObjects(objects object.Map, class string) (controller string) {
 	}
 	ensure("IngressClass", &networkingv1.IngressClass{ObjectMeta: classMeta, Spec: spec})
 
+	// Each namespace in use gets an object, with the label that Kubernetes gives every namespace.
 	for _, ref := range slices.Collect(maps.Keys(objects)) {
 		if ref.Namespace != "" {
 			o := ensure("Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ref.Namespace}})

@@ -30,14 +30,14 @@ type action struct {
 	needs       []*Resource // the resources that the route refers to
 	revision    string
 	middlewares []string
-	filler      bool // see [Resource.Filler]
+	filler      bool // it only responds with an error, in place of a real route
 	// An invalid action cannot be used. With an unresolved backend, only that backend's share of requests gets 500.
 	invalid, unresolved *problem
 	// badReference is set if the action is invalid because of another object, such as a Middleware.
 	badReference *problem
 }
 
-// share is one backend's part in a route's split.
+// share is one backend with its weight, in a route's split.
 type share struct {
 	Service string   `json:"service,omitempty"`
 	Weight  int32    `json:"weight"`
@@ -49,7 +49,8 @@ func errorAction(status int) *action {
 	return &action{Use: []fields{respond(status)}, Public: true, filler: true}
 }
 
-// newAction translates the filters and backends of a rule of the object from. Problems are recorded in the action.
+// newAction translates the filters and backends of a rule of the object from. scopes are the hosts and ports on which
+// it is served. Problems are recorded in the action.
 func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 	a := &action{gateway: g, route: from, scopes: scopes, revision: g.settingsRevision, invalid: r.invalid}
 	if r.Retry != nil || r.SessionPersistence != nil {
@@ -58,6 +59,7 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 
 	forward := forwarding{timeouts: ptr.Deref(r.Timeouts, gatewayv1.HTTPRouteTimeouts{})}
 	var before, after []fields
+	// An Ingress in the mode for ingress-nginx adds steps and settings from its annotations.
 	if nginxPath := r.nginx; nginxPath != nil {
 		forward = nginxPath.ingress.forwarding()
 		a.redirect = nginxPath.redirect
@@ -80,6 +82,7 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 		a.Use = append(a.Use, respond(http.StatusInternalServerError))
 	}
 
+	// Nothing is forwarded.
 	if a.Service == "" && a.Split == nil {
 		a.rewrite = nil
 		a.Public = a.Public || a.middlewares == nil // it is only a redirect or an error
@@ -87,6 +90,7 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 	}
 	a.Public = a.Public || (a.middlewares == nil && servesACMEChallenge(r.Matches))
 
+	// If DGate has rejected a resource that the route needs, the action is invalid.
 	rejected := g.earlierRejection(a.needs...)
 	a.invalidate(rejected)
 	a.badReference = cmp.Or(a.badReference, rejected.withReason(invalidMiddleware))
@@ -109,8 +113,8 @@ func servesACMEChallenge(matches []gatewayv1.HTTPRouteMatch) bool {
 // invalidate makes the action invalid, unless p is nil. The first problem is kept.
 func (a *action) invalidate(p *problem) { a.invalid = cmp.Or(a.invalid, p) }
 
-// weightedBackends returns a share for each backend with a positive weight. The share of an unresolved backend responds
-// with 500.
+// weightedBackends translates the backends of a rule that have a positive weight. One that does not resolve responds
+// with 500 to its part of the requests.
 func (a *action) weightedBackends(refs []gatewayv1.HTTPBackendRef, ruleForwarding forwarding) (weighted []share) {
 	for i, ref := range refs {
 		backend := share{Weight: ptr.Deref(ref.Weight, 1)}
@@ -124,7 +128,7 @@ func (a *action) weightedBackends(refs []gatewayv1.HTTPBackendRef, ruleForwardin
 		if backend.Service == "" {
 			backend.Use = append(backend.Use, respond(http.StatusInternalServerError))
 		} else {
-			a.backends = append(a.backends, a.needs[len(a.needs)-1].Source)
+			a.backends = append(a.backends, a.needs[len(a.needs)-1].Source) // resolveService has just appended the service
 		}
 
 		if backend.Weight > 0 {
@@ -134,7 +138,8 @@ func (a *action) weightedBackends(refs []gatewayv1.HTTPBackendRef, ruleForwardin
 	return weighted
 }
 
-// resolveService returns the name of the DGate service for a backend, or "" if the reference does not resolve.
+// resolveService returns the name of the DGate service for a backend, and adds it to a.needs, last. If the reference
+// does not resolve, it records that and returns "".
 func (a *action) resolveService(ref gatewayv1.BackendObjectReference, f forwarding) string {
 	needs, unresolved := a.gateway.serviceResources(a.route, ref, f)
 	if unresolved != nil {

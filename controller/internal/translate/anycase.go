@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// rankByLength returns the start of a rank above those of expressions and prefixes. Longer texts come first.
+// rankByLength returns the start of a rank above those of expressions and prefixes. Longer texts come first. A rank is
+// a string that orders the matches with the same host and pattern: the lowest wins.
 func rankByLength(text string) string {
 	return fmt.Sprintf("%s%04d", rankExact, max(9999-len(text), 0))
 }
@@ -21,9 +22,10 @@ func (m *match) startCondition() string {
 	return fmt.Sprintf("path_regexp(%q)", "(?i)^"+literalBraces.Replace(regexp.QuoteMeta(m.anyCaseStart)))
 }
 
-// addCopiesForOtherCases ranks case-insensitive expressions by their literal start in every letter case. Patterns are
+// addCopiesForOtherCases makes case-insensitive expressions take effect in every letter case. DGate's patterns are
 // case-sensitive, so a request for /ADMIN misses /admin* and matches a shorter pattern, such as /*. Each such pattern
-// therefore gets a copy of the candidate, ranked ahead of that pattern's own rules.
+// therefore gets a copy of the expression's draft (a route before precedence is settled), ranked ahead of that
+// pattern's own rules.
 func (g *gateway) addCopiesForOtherCases() {
 	if !slices.ContainsFunc(g.drafts, func(c *routeDraft) bool { return c.anyCaseStart != "" }) {
 		return
@@ -53,7 +55,7 @@ func (g *gateway) addCopiesForOtherCases() {
 
 		other := *c
 		other.rank = rankByLength(start) + c.rank
-		other.patterns = slices.DeleteFunc(shorter, func(pattern string) bool { return pattern == c.patterns[0] })
+		other.patterns = slices.DeleteFunc(shorter, func(pattern string) bool { return pattern == c.patterns[0] }) // the draft has that one itself
 		if len(other.patterns) > 0 {
 			g.drafts = append(g.drafts, &other)
 		}

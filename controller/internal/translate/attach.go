@@ -30,13 +30,14 @@ type scope struct {
 	ports portSet
 }
 
-// addRoute attaches a route to the listeners that admit it, adds its candidates, and writes its status.
+// addRoute attaches a route to the listeners that admit it, adds drafts of DGate routes for its rules, and writes its
+// status.
 func (g *gateway) addRoute(r *route) {
 	var attachments []attachment
 	var listeners []*listener
 	for _, parent := range r.parents {
 		if g.parents[parentOf(r.ref.Namespace, parent)] != g {
-			continue
+			continue // a parent of another Gateway
 		}
 		a := g.attach(r, parent)
 		attachments = append(attachments, a)
@@ -51,6 +52,7 @@ func (g *gateway) addRoute(r *route) {
 
 	status := g.statusOf(r.ref.Kind, r.object)
 	summary := ruleSummary{invalid: r.unserved}
+	// Only an Ingress has several groups of rules, each for its own hosts.
 	for _, s := range r.ruleGroups {
 		scopes := g.resolveScopes(r, s, listeners)
 		if scopes == nil && len(listeners) > 0 && len(r.ruleGroups) > 1 {
@@ -76,6 +78,7 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 	a := attachment{parent: parent}
 	matchesReference := false
 	admitted := false
+	// The parent is the Gateway itself, or one of its ListenerSets.
 	owner := parentOf(r.ref.Namespace, parent)
 	for _, l := range g.listenersOf(owner) {
 		if ptr.Deref(parent.SectionName, l.Name) != l.Name || ptr.Deref(parent.Port, l.Port) != l.Port {
@@ -106,7 +109,7 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 	return a
 }
 
-// resolveScopes returns the hosts and ports on which the listeners serve a site, and requests the automatic
+// scopesOf returns the hosts and ports on which the listeners serve a group of rules. It also requests the automatic
 // certificates that they need.
 func (g *gateway) resolveScopes(r *route, s ruleGroup, listeners []*listener) (scopes []scope) {
 	var hosts []string
@@ -123,7 +126,7 @@ func (g *gateway) resolveScopes(r *route, s ruleGroup, listeners []*listener) (s
 			if !l.automatic || r.ref.Kind == "Ingress" || host == "" {
 				continue
 			}
-			missing := g.assignCertificate(r.ref, hostOnPort{host, l.port}, nil)
+			missing := g.assignCertificate(r.ref, hostOnPort{host, l.port}, nil) // nil: an automatic one
 			if missing != nil && l.TLS.CertificateRefs == nil {
 				g.statusOf(r.ref.Kind, r.object).addWarning("%s", missing.message)
 			}
@@ -143,7 +146,8 @@ func (g *gateway) resolveScopes(r *route, s ruleGroup, listeners []*listener) (s
 	return scopes
 }
 
-// routeConditions returns the conditions of a route for one of its parents.
+// routeConditions returns the conditions of a route for one of its parents. refused is why it is not Accepted, and
+// unserved why it is not Programmed.
 func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) []Condition {
 	refused := a.refused
 	if !summary.anyValid {

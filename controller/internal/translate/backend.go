@@ -73,6 +73,7 @@ func (b Backend) portIn(slice *discoveryv1.EndpointSlice) (fallback int32) {
 		switch number := ptr.Deref(port.Port, 0); {
 		case stringOr(port.Name, "") == b.PortName:
 			return number
+			// Without the name, a port with the right number will do, or the only port of both.
 		case number == b.targetPort, b.isOnlyPort && len(slice.Ports) == 1:
 			fallback = number
 		}
@@ -114,7 +115,8 @@ type serviceBody struct {
 	} `json:"proxy,omitzero"`
 }
 
-// serviceResources returns the resources that a backend needs. The last of them is its DGate service.
+// serviceResources returns the resources that a backend needs. The last of them is its DGate service. Those for
+// backends without special settings are cached.
 func (g *gateway) serviceResources(from object.Ref, to gatewayv1.BackendObjectReference, f forwarding) ([]*Resource, *problem) {
 	service, port, missing := g.findPort(from, to)
 	if missing != nil {
@@ -200,6 +202,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	}
 
 	host := service.Name + "." + service.Namespace + ".svc"
+	// An external name is resolved by DNS, so it has no list of instances.
 	if service.Spec.Type == corev1.ServiceTypeExternalName {
 		host = service.Spec.ExternalName
 		body.Instances = ""

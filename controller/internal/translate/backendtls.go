@@ -117,6 +117,7 @@ func (t *translation) readPolicy(policy *gatewayv1.BackendTLSPolicy) (_ *backend
 	return settings, invalid, unresolved
 }
 
+// readCA returns the certificates in ca.crt of the ConfigMap that a policy refers to.
 func (t *translation) readCA(namespace string, to gatewayv1.LocalObjectReference) ([]*x509.Certificate, *problem) {
 	if to.Group != "" || to.Kind != "ConfigMap" {
 		return nil, problemf("InvalidKind", "%s must be a ConfigMap of the core group", to.Name)
