@@ -44,9 +44,9 @@ type Hub struct {
 	localWatches map[string]*queue      // the watches that began on this node, by their ids
 	leases       map[string]*time.Timer // the subscriptions of other nodes, by node and watch id
 
-	open    context.Context // ends with [Hub.Close]
-	close   context.CancelFunc
-	serving sync.WaitGroup
+	lifetime    context.Context // ends with [Hub.Close]
+	endLifetime context.CancelFunc
+	serving     sync.WaitGroup
 }
 
 // New returns a hub. The cluster need not have other nodes.
@@ -57,15 +57,15 @@ func New(cluster Cluster) *Hub {
 		queues:       map[*queue]bool{},
 		localWatches: map[string]*queue{},
 		leases:       map[string]*time.Timer{},
-		open:         open,
-		close:        end,
+		lifetime:     open,
+		endLifetime:  end,
 	}
 }
 
 // Close ends the subscriptions of other nodes, and waits for their goroutines.
 func (h *Hub) Close() {
 	h.mu.Lock()
-	h.close()
+	h.endLifetime()
 	h.mu.Unlock()
 	h.serving.Wait()
 }
@@ -220,37 +220,37 @@ func (h *Hub) Hear(from string, data []byte) error {
 		return nil
 	}
 
-	id := from + "/" + m.Watch
-	if timer := h.leases[id]; timer != nil {
+	leaseID := from + "/" + m.Watch
+	if timer := h.leases[leaseID]; timer != nil {
 		timer.Reset(leaseDuration)
 		return nil
 	}
 
-	if h.open.Err() != nil {
+	if h.lifetime.Err() != nil {
 		return errors.New("this node is shutting down")
 	}
 	if len(h.leases) >= maxWatches {
 		return errors.New("too many tail subscribers on this node")
 	}
 
-	ctx, cancel := context.WithCancel(h.open)
-	h.leases[id] = time.AfterFunc(leaseDuration, cancel)
+	ctx, cancel := context.WithCancel(h.lifetime)
+	h.leases[leaseID] = time.AfterFunc(leaseDuration, cancel)
 	q := newQueue(*m.Filter)
 	remove := h.addQueue(q) // before the other node learns that it is subscribed
 	h.serving.Go(func() {
 		defer remove()
-		h.forward(ctx, id, from, m, q)
+		h.forward(ctx, leaseID, from, m, q)
 	})
 	return nil
 }
 
 // forward sends the events in q to the node that has subscribed, until its lease ends.
-func (h *Hub) forward(ctx context.Context, id, to string, m message, q *queue) {
+func (h *Hub) forward(ctx context.Context, leaseID, to string, subscription message, q *queue) {
 	defer func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.leases[id].Stop()
-		delete(h.leases, id)
+		h.leases[leaseID].Stop()
+		delete(h.leases, leaseID)
 	}()
 
 	for {
@@ -260,7 +260,7 @@ func (h *Hub) forward(ctx context.Context, id, to string, m message, q *queue) {
 		}
 
 		// A batch that cannot be sent is reported as missed with the next one.
-		if data, err := json.Marshal(message{Watch: m.Watch, Batch: batch}); err != nil || !h.send(ctx, to, data) {
+		if data, err := json.Marshal(message{Watch: subscription.Watch, Batch: batch}); err != nil || !h.send(ctx, to, data) {
 			q.add(batch.Missed + uint64(len(batch.Events)))
 		}
 		waitForBatch(ctx)

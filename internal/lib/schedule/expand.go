@@ -11,20 +11,20 @@ import (
 // Extended reports whether a valid schedule has an interval in days or a step over a whole field, which nodes
 // below feature level 12 cannot parse.
 func Extended(text string) bool {
-	expanded, err := expand(text)
+	expanded, err := rewriteForCron(text)
 	return err == nil && expanded != text
 }
 
 var (
-	// days matches an interval that has days or weeks.
-	days = regexp.MustCompile(`(?i)[\d. ][dw]`)
-	// storedDays matches the intervals in days that nodes of feature level 12 parse, such as 1d and 1d12h.
-	storedDays = regexp.MustCompile(`^@every\s+[\d.]+d([\d.]+([nuµμm]?s|m|h))*$`)
+	// daysPattern matches an interval that has days or weeks.
+	daysPattern = regexp.MustCompile(`(?i)[\d. ][dw]`)
+	// olderDaysPattern matches the intervals in days that nodes of feature level 12 parse, such as 1d and 1d12h.
+	olderDaysPattern = regexp.MustCompile(`^@every\s+[\d.]+d([\d.]+([nuµμm]?s|m|h))*$`)
 )
 
 // Portable returns a schedule in a form that older releases parse: "@every 1 week" becomes "@every 168h0m0s".
 func Portable(text string) string {
-	if expanded, err := expand(text); err == nil && strings.Contains(text, "@every") && !storedDays.MatchString(text) {
+	if expanded, err := rewriteForCron(text); err == nil && strings.Contains(text, "@every") && !olderDaysPattern.MatchString(text) {
 		return expanded
 	}
 	return text
@@ -39,8 +39,8 @@ func cutZone(text string) (zone string, words []string) {
 	return "", words
 }
 
-// expand rewrites the forms that the cron parser rejects. It returns any other text unchanged.
-func expand(text string) (string, error) {
+// rewriteForCron rewrites the forms that the cron parser rejects. It returns any other text unchanged.
+func rewriteForCron(text string) (string, error) {
 	zone, words := cutZone(text)
 	if len(words) >= 2 && words[0] == "@every" {
 		interval := strings.Join(words[1:], " ")
@@ -50,7 +50,7 @@ func expand(text string) (string, error) {
 		switch portable := duration.Portable(interval); {
 		case portable == interval:
 			return text, nil
-		case zone != "" && days.MatchString(interval):
+		case zone != "" && daysPattern.MatchString(interval):
 			return "", fmt.Errorf("@every counts days in UTC; for local midnight, use %s @daily", zone)
 		default:
 			return strings.TrimSpace(zone + " @every " + portable), nil

@@ -67,9 +67,9 @@ func (k *Keeper) Follow(ctx context.Context) {
 				delete(gone, job)
 				continue
 			}
-			waiting, cancel := context.WithCancel(ctx)
+			scheduled, cancel := context.WithCancel(ctx)
 			cancels[job] = cancel
-			running.Go(func() { k.runOnSchedule(ctx, waiting, job) })
+			running.Go(func() { k.runOnSchedule(ctx, scheduled, job) })
 		}
 
 		for _, cancel := range gone {
@@ -88,7 +88,7 @@ func (k *Keeper) Follow(ctx context.Context) {
 }
 
 // runOnSchedule runs a job at its times until waiting ends. A run that is in progress then continues until ctx ends.
-func (k *Keeper) runOnSchedule(ctx, waiting context.Context, job Job) {
+func (k *Keeper) runOnSchedule(ctx, scheduled context.Context, job Job) {
 	times, err := Parse(job.Schedule)
 	if err != nil {
 		k.Failed(job, err)
@@ -102,18 +102,18 @@ func (k *Keeper) runOnSchedule(ctx, waiting context.Context, job Job) {
 		if !due.After(lastDue) {
 			due = times.Next(time.Now())
 		}
-		if due.IsZero() || !sleepUntil(waiting, due) {
+		if due.IsZero() || !sleepUntil(scheduled, due) {
 			return
 		}
 		if time.Now().Before(due) { // the clock was set back, so an earlier run may be next
 			continue
 		}
 
-		busy, err := k.attempt(ctx, job, due)
+		busy, err := k.runIfUnclaimed(ctx, job, due)
 		var pause time.Duration
 		switch {
 		case err != nil:
-			if waiting.Err() == nil {
+			if scheduled.Err() == nil {
 				k.Failed(job, err)
 			}
 			pause = retryPause
@@ -126,15 +126,15 @@ func (k *Keeper) runOnSchedule(ctx, waiting context.Context, job Job) {
 			}
 		}
 
-		if !sleepUntil(waiting, time.Now().Add(pause)) {
+		if !sleepUntil(scheduled, time.Now().Add(pause)) {
 			return
 		}
 	}
 }
 
-// attempt runs a job unless another node has claimed the run, or the job is busy. It claims the run only while it
-// holds the lock, so a node that dies while it waits takes no run with it.
-func (k *Keeper) attempt(ctx context.Context, job Job, due time.Time) (busy bool, err error) {
+// runIfUnclaimed runs a job unless another node has claimed the run, or the job is busy. It claims the run only while
+// it holds the lock, so a node that dies while it waits takes no run with it.
+func (k *Keeper) runIfUnclaimed(ctx context.Context, job Job, due time.Time) (busy bool, err error) {
 	if k.Claimed(job.Name, Slot(due)) {
 		return false, nil
 	}

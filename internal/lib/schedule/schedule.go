@@ -29,7 +29,7 @@ const everyHour = 1<<24 - 1
 // Parse reads a schedule, such as "30 3 * * *", "TZ=Europe/Berlin 0 9 * * mon-fri", "@daily" or "@every 10m".
 // Without a time zone it is in UTC.
 func Parse(text string) (Schedule, error) {
-	text, err := expand(text)
+	text, err := rewriteForCron(text)
 	if err != nil {
 		return Schedule{}, err
 	}
@@ -37,7 +37,7 @@ func Parse(text string) (Schedule, error) {
 	parser := cron.MustNewParser(syntax)
 	parsed, err := parser.Parse(text)
 	if err != nil {
-		return Schedule{}, explain(parser, text, err)
+		return Schedule{}, explainParseError(parser, text, err)
 	}
 
 	switch times := parsed.(type) {
@@ -62,9 +62,9 @@ var fields = [...]struct{ name, values string }{
 	{"weekdays", "0 to 7, or sun to sat"},
 }
 
-// explain returns an error that names the invalid field, which it finds by parsing each field alone. Otherwise it
-// returns the innermost cause of err.
-func explain(parser cron.Parser, text string, err error) error {
+// explainParseError returns an error that names the invalid field, which it finds by parsing each field alone.
+// Otherwise it returns the innermost cause of err.
+func explainParseError(parser cron.Parser, text string, err error) error {
 	_, words := cutZone(text)
 	if len(words) == len(fields) {
 		for i, field := range fields {

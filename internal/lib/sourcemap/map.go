@@ -30,9 +30,9 @@ func (m *Map) Comment() string {
 
 // Split separates a script from the inline source map on its last line. The map is nil if there is none.
 func Split(code []byte) ([]byte, *Map) {
-	last := bytes.TrimRight(code, "\r\n")
-	i := bytes.LastIndexByte(last, '\n') + 1
-	encoded, ok := bytes.CutPrefix(last[i:], []byte(commentPrefix))
+	trimmed := bytes.TrimRight(code, "\r\n")
+	lastLineStart := bytes.LastIndexByte(trimmed, '\n') + 1
+	encoded, ok := bytes.CutPrefix(trimmed[lastLineStart:], []byte(commentPrefix))
 	if !ok {
 		return code, nil
 	}
@@ -42,7 +42,7 @@ func Split(code []byte) ([]byte, *Map) {
 	if err != nil || json.Unmarshal(data, m) != nil {
 		return code, nil
 	}
-	return code[:i], m
+	return code[:lastLineStart], m
 }
 
 // Embed stores text as the content of the named source, and removes the content of all other sources. It adds name to
