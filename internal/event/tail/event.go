@@ -1,4 +1,7 @@
 // Package tail streams requests as they are served, and what scripts write to the console, from all nodes of a cluster.
+//
+// event.go has the events and their filter, hub.go the subscriptions between nodes, queue.go what happens if a reader
+// is slow, and outcome.go whose fault a failed request was.
 package tail
 
 import (

@@ -85,7 +85,7 @@ func (h *Hub) Add(e Event) {
 	defer h.mu.Unlock()
 	for q := range h.queues {
 		if q.filter.matches(&e) {
-			q.add(0, e)
+			q.add(0, e) // none were missed
 		}
 	}
 }
@@ -128,7 +128,7 @@ func (h *Hub) WatchAfter(
 	q := newQueue(filter)
 	id := rand.Text()
 	h.mu.Lock()
-	defer h.addQueue(q)()
+	defer h.addQueue(q)() // adds the queue now, and removes it on return
 	h.localWatches[id] = q
 	h.mu.Unlock()
 	defer func() {
@@ -204,7 +204,8 @@ func (h *Hub) send(ctx context.Context, to string, data []byte) bool {
 	return h.cluster.Tell(ctx, to, data) == nil
 }
 
-// Hear handles a message from another node: a batch for a watch of this node, or a subscription.
+// Hear handles a message from another node: a batch for a watch of this node, or a subscription. A new subscription
+// gets this node's events until its lease ends, and a repeated one renews that lease.
 func (h *Hub) Hear(from string, data []byte) error {
 	var m message
 	if err := json.Unmarshal(data, &m); err != nil {

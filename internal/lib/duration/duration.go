@@ -49,6 +49,7 @@ func Parse(text string) (time.Duration, error) {
 // toNanoseconds rewrites a number with one of the units as nanoseconds, and returns any other text unchanged. It uses
 // rationals, because floating point would make 0.7d shorter than 60480s.
 func toNanoseconds(text string) string {
+	// found[1] is the number, and found[2] its unit.
 	found := partPattern.FindStringSubmatch(text)
 	name := strings.ToLower(found[2])
 	unit := cmp.Or(units[name], units[strings.TrimSuffix(name, "s")])

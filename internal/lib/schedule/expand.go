@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
-// Extended reports whether a valid schedule has an interval in days or a step over a whole field, which nodes
-// below feature level 12 cannot parse.
+// Extended reports whether a valid schedule has an interval in days or a step over a whole field. Older nodes, those
+// below feature level 12, cannot parse that.
 func Extended(text string) bool {
 	expanded, err := rewriteForCron(text)
 	return err == nil && expanded != text
@@ -18,7 +18,8 @@ func Extended(text string) bool {
 var (
 	// daysPattern matches an interval that has days or weeks.
 	daysPattern = regexp.MustCompile(`(?i)[\d. ][dw]`)
-	// olderDaysPattern matches the intervals in days that nodes of feature level 12 parse, such as 1d and 1d12h.
+	// olderDaysPattern matches the intervals in days that the first releases with such intervals (feature level 12)
+	// parse, such as 1d and 1d12h.
 	olderDaysPattern = regexp.MustCompile(`^@every\s+[\d.]+d([\d.]+([nuµμm]?s|m|h))*$`)
 )
 
@@ -39,7 +40,8 @@ func cutZone(text string) (zone string, words []string) {
 	return "", words
 }
 
-// rewriteForCron rewrites the forms that the cron parser rejects. It returns any other text unchanged.
+// rewriteForCron rewrites the forms that the cron parser rejects: intervals in days or words, and steps over a whole
+// field. It returns any other text unchanged.
 func rewriteForCron(text string) (string, error) {
 	zone, words := cutZone(text)
 	if len(words) >= 2 && words[0] == "@every" {

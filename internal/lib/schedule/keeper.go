@@ -87,7 +87,8 @@ func (k *Keeper) Follow(ctx context.Context) {
 	}
 }
 
-// runOnSchedule runs a job at its times until waiting ends. A run that is in progress then continues until ctx ends.
+// runOnSchedule runs a job at its times until the context scheduled ends, as it does when the job is removed. A run
+// that is in progress then continues until ctx ends.
 func (k *Keeper) runOnSchedule(ctx, scheduled context.Context, job Job) {
 	times, err := Parse(job.Schedule)
 	if err != nil {
@@ -142,7 +143,7 @@ func (k *Keeper) runIfUnclaimed(ctx context.Context, job Job, due time.Time) (bu
 	var claimed bool
 	var claimErr, result error
 	busy, err = k.TryLock(ctx, job.Name, func(locked context.Context) {
-		claimed, claimErr = k.Once(locked, job.Name, Slot(due))
+		claimed, claimErr = k.Once(locked, job.Name, Slot(due)) // Once claims the run for this node
 		if claimed {
 			result = k.Run(locked, job, due)
 		}

@@ -1,4 +1,7 @@
 // Package schedule parses the schedules of recurring jobs, and makes sure that each run takes place once in a cluster.
+//
+// schedule.go and expand.go parse schedules and handle daylight saving time. keeper.go runs the jobs, and makes up for
+// missed runs.
 package schedule
 
 import (

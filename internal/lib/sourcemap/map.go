@@ -85,7 +85,7 @@ func (m *Map) Segments() ([][]Segment, error) {
 
 			// Each field is relative to the previous segment. The column starts anew on each line.
 			current.Column += fields[0]
-			if len(fields) < 4 {
+			if len(fields) < 4 { // a segment without a source
 				continue
 			}
 			current.Source += fields[1]
