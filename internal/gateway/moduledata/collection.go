@@ -7,9 +7,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// readCollection returns the record of a collection, or an error unless modules of the namespace caller may read it.
-// The record is decoded only for modules of other namespaces, because schemas can be large.
-func (d *Data) readCollection(r reader, caller string, key resource.Key) (state.Record, error) {
+// readAllowedCollection returns the record of a collection, or an error unless modules of the namespace caller may read
+// it. The record is decoded only for modules of other namespaces, because schemas can be large.
+func (d *Data) readAllowedCollection(r reader, caller string, key resource.Key) (state.Record, error) {
 	rec, ok, err := r.get(key)
 	if ok {
 		d.noteUse(key)
@@ -40,8 +40,8 @@ func collectionKey(namespace, name string) resource.Key {
 // Collection implements the host module's store.
 func (d *Data) Collection(ctx context.Context, caller, namespace, name string) (*resource.Collection, error) {
 	var rec state.Record
-	err := d.view(ctx, func(r reader) (err error) {
-		rec, err = d.readCollection(r, caller, collectionKey(namespace, name))
+	err := d.readState(ctx, func(r reader) (err error) {
+		rec, err = d.readAllowedCollection(r, caller, collectionKey(namespace, name))
 		return err
 	})
 	if err != nil {
@@ -52,7 +52,7 @@ func (d *Data) Collection(ctx context.Context, caller, namespace, name string) (
 
 // PutCollection implements the host module's store.
 func (d *Data) PutCollection(ctx context.Context, c *resource.Collection) (*resource.Collection, error) {
-	if err := checkNoReplay(ctx, c.Key()); err != nil {
+	if err := rejectInReplay(ctx, c.Key()); err != nil {
 		return nil, err
 	}
 
@@ -70,7 +70,7 @@ func (d *Data) PutCollection(ctx context.Context, c *resource.Collection) (*reso
 
 // DeleteCollection implements the host module's store.
 func (d *Data) DeleteCollection(ctx context.Context, namespace, name string) error {
-	if err := checkNoReplay(ctx, collectionKey(namespace, name)); err != nil {
+	if err := rejectInReplay(ctx, collectionKey(namespace, name)); err != nil {
 		return err
 	}
 	return d.remove(ctx, collectionKey(namespace, name), state.Condition{})

@@ -44,13 +44,13 @@ func (e *RejectedKeyError) Unwrap() error { return e.Err }
 // call.
 func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.Consumer, error) {
 	id := keyID{namespace: namespace, hash: resource.HashKey(text)}
-	db, err := d.consumers.open(ctx, d)
+	db, err := d.consumers.openDB(ctx, d)
 	if err != nil {
 		return nil, err
 	}
 
 	owner, err := d.consumers.find(db, id)
-	if view := overlay.ViewOf(ctx); view != nil && dependsOnCandidate(view, id, owner) && view.Applies() {
+	if view := overlay.ViewOf(ctx); view != nil && noteCandidateUse(view, id, owner) && view.Applies() {
 		owner, err = readConsumer(db, view, id)
 	}
 	if err != nil {
@@ -87,8 +87,8 @@ type keyID struct {
 	hash      [32]byte
 }
 
-// dependsOnCandidate reports whether a candidate changes a key or its consumer. live is nil if the store lacks the key.
-func dependsOnCandidate(view *overlay.View, id keyID, live *keyOwner) bool {
+// noteCandidateUse reports whether a candidate changes a key or its consumer. live is nil if the store lacks the key.
+func noteCandidateUse(view *overlay.View, id keyID, live *keyOwner) bool {
 	var keys []resource.Key
 	if key, ok := view.Key(id.namespace, hex.EncodeToString(id.hash[:])); ok {
 		keys = append(keys, key)
@@ -107,7 +107,7 @@ func readKey(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, e
 	hash := hex.EncodeToString(id.hash[:])
 	rec, ok, err := r.Claimant("key", id.namespace, hash)
 	if view != nil && err == nil {
-		if key, staged := view.Key(id.namespace, hash); staged {
+		if key, inCandidate := view.Key(id.namespace, hash); inCandidate {
 			rec, ok, err = view.Get(r, key)
 		} else if ok {
 			rec, ok, err = view.Get(r, rec.Key)
@@ -179,8 +179,8 @@ type consumerCache struct {
 	generation int // how often the cache has been emptied
 }
 
-// open returns the store's database. The first call opens it, and subscribes to its changes.
-func (c *consumerCache) open(ctx context.Context, d *Data) (*state.DB, error) {
+// openDB returns the store's database. The first call opens it, and subscribes to its changes.
+func (c *consumerCache) openDB(ctx context.Context, d *Data) (*state.DB, error) {
 	c.mu.Lock()
 	db := c.db
 	c.mu.Unlock()
@@ -209,7 +209,7 @@ func (c *consumerCache) open(ctx context.Context, d *Data) (*state.DB, error) {
 
 // find returns the consumer of a stored key, from the cache if possible.
 func (c *consumerCache) find(db *state.DB, id keyID) (*keyOwner, error) {
-	owner, generation, err := c.get(id)
+	owner, generation, err := c.refreshAndGet(id)
 	if owner != nil || err != nil {
 		return owner, err
 	}
@@ -221,8 +221,9 @@ func (c *consumerCache) find(db *state.DB, id keyID) (*keyOwner, error) {
 	return owner, err
 }
 
-// get returns a cached consumer or nil, and the cache's generation. It first empties the cache if that is outdated.
-func (c *consumerCache) get(id keyID) (*keyOwner, int, error) {
+// refreshAndGet returns a cached consumer or nil, and the cache's generation. It first empties the cache if that is
+// outdated.
+func (c *consumerCache) refreshAndGet(id keyID) (*keyOwner, int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	changes, resync, err := c.changes.Poll()

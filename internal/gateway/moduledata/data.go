@@ -37,8 +37,8 @@ func New(writer func(context.Context) (*change.Writer, error), keys Opener) *Dat
 	return &Data{writer: writer, keys: keys}
 }
 
-// view calls fn with a reader of the local state, as the request of ctx sees it.
-func (d *Data) view(ctx context.Context, fn func(reader) error) error {
+// readState calls fn with a reader of the local state, as the request of ctx sees it.
+func (d *Data) readState(ctx context.Context, fn func(reader) error) error {
 	w, err := d.writer(ctx)
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ var (
 func (d *Data) Secret(ctx context.Context, namespace, name string) (value string, ok bool, err error) {
 	key := resource.MustKind("secret").KeyOf(namespace, name)
 	var rec state.Record
-	err = d.view(ctx, func(r reader) (err error) {
+	err = d.readState(ctx, func(r reader) (err error) {
 		rec, ok, err = r.get(key)
 		return err
 	})
@@ -102,7 +102,7 @@ func (d *Data) Secret(ctx context.Context, namespace, name string) (value string
 
 // Applied returns the index of the last change that this node has applied.
 func (d *Data) Applied(ctx context.Context) (uint64, error) {
-	db, err := d.consumers.open(ctx, d) // the cache keeps the database at hand
+	db, err := d.consumers.openDB(ctx, d) // the cache keeps the database at hand
 	if err != nil {
 		return 0, err
 	}

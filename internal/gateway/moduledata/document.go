@@ -20,8 +20,8 @@ func (d *Data) Document(
 	ctx context.Context, caller string, key hoststate.Key,
 ) (doc *resource.Document, ok bool, err error) {
 	var rec state.Record
-	err = d.view(ctx, func(r reader) (err error) {
-		if _, err := d.readCollection(r, caller, collectionKey(key.Namespace, key.Collection)); err != nil {
+	err = d.readState(ctx, func(r reader) (err error) {
+		if _, err := d.readAllowedCollection(r, caller, collectionKey(key.Namespace, key.Collection)); err != nil {
 			return err
 		}
 		rec, ok, err = r.get(documentKey(key))
@@ -38,8 +38,8 @@ func (d *Data) Document(
 // Documents implements the host module's store.
 func (d *Data) Documents(ctx context.Context, caller string, page hoststate.Page) ([]*resource.Document, error) {
 	var recs []state.Record
-	err := d.view(ctx, func(r reader) error {
-		if _, err := d.readCollection(r, caller, collectionKey(page.Namespace, page.Collection)); err != nil {
+	err := d.readState(ctx, func(r reader) error {
+		if _, err := d.readAllowedCollection(r, caller, collectionKey(page.Namespace, page.Collection)); err != nil {
 			return err
 		}
 
@@ -95,7 +95,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 		seen[key] = true
 
 		view.Use(key, collectionKey(c.Namespace, c.Collection))
-		storeChanges[i] = change.Change{Key: key, Increment: c.Increment, If: condition(c.If)}
+		storeChanges[i] = change.Change{Key: key, Increment: c.Increment, If: storeCondition(c.If)}
 		if !c.Delete {
 			storeChanges[i].Object = &resource.Document{
 				ID: c.ID, Collection: c.Collection, Namespace: c.Namespace, Data: c.Data,
@@ -105,7 +105,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 	}
 
 	if run := rehearsal.Of(ctx); run != nil {
-		return d.simulate(ctx, run, storeChanges)
+		return d.simulateChanges(ctx, run, storeChanges)
 	}
 
 	results, err := w.Apply(ctx, storeChanges...)
@@ -123,8 +123,8 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 
 // DeleteDocument implements the host module's store.
 func (d *Data) DeleteDocument(ctx context.Context, key hoststate.Key, cond *hoststate.Condition) error {
-	err := d.view(ctx, func(r reader) error {
-		_, err := d.readCollection(r, key.Namespace, collectionKey(key.Namespace, key.Collection))
+	err := d.readState(ctx, func(r reader) error {
+		_, err := d.readAllowedCollection(r, key.Namespace, collectionKey(key.Namespace, key.Collection))
 		return err
 	})
 	if err != nil {
@@ -138,7 +138,7 @@ func (d *Data) DeleteDocument(ctx context.Context, key hoststate.Key, cond *host
 	return err
 }
 
-func condition(c *hoststate.Condition) state.Condition {
+func storeCondition(c *hoststate.Condition) state.Condition {
 	if c == nil {
 		return state.Condition{}
 	}

@@ -32,7 +32,7 @@ func (r reader) get(key resource.Key) (state.Record, bool, error) {
 		return rec, found, err
 	}
 
-	replayRec, differs := r.replayed(func(k resource.Key) bool { return k == key })[key]
+	replayRec, differs := r.replayDifferences(func(k resource.Key) bool { return k == key })[key]
 	if replayRec != nil {
 		return *replayRec, true, nil
 	}
@@ -42,8 +42,9 @@ func (r reader) get(key resource.Key) (state.Record, bool, error) {
 	return rec, found, nil
 }
 
-// replayed returns the selected records that a replay sees differently from the store, with nil for absent ones.
-func (r reader) replayed(selected func(resource.Key) bool) map[resource.Key]*state.Record {
+// replayDifferences returns the selected records that a replay sees differently from the store, with nil for absent
+// ones.
+func (r reader) replayDifferences(selected func(resource.Key) bool) map[resource.Key]*state.Record {
 	records, ok := r.db.Rewind(r.run.Start.Index, selected)
 	if !ok {
 		r.run.Undecided("too many documents have changed since the request began")
@@ -130,7 +131,7 @@ func (r reader) patches(collection resource.Key, prefix string) (patches map[res
 	}
 
 	if r.run != nil {
-		maps.Copy(patches, r.replayed(func(k resource.Key) bool {
+		maps.Copy(patches, r.replayDifferences(func(k resource.Key) bool {
 			return k.Kind == "document" && k.Namespace == collection.Namespace && strings.HasPrefix(k.Name, prefix)
 		}))
 	}

@@ -29,8 +29,8 @@ func (w *replayWrites) all(yield func(resource.Key, *state.Record) bool) {
 // errReplay is what a replay gets for a write that it cannot simulate.
 var errReplay = errors.New("a rehearsal does not change collections")
 
-// checkNoReplay rejects the change of a collection in a replay.
-func checkNoReplay(ctx context.Context, collection resource.Key) error {
+// rejectInReplay rejects the change of a collection in a replay.
+func rejectInReplay(ctx context.Context, collection resource.Key) error {
 	overlay.ViewOf(ctx).Use(collection)
 	if run := rehearsal.Of(ctx); run != nil {
 		run.Undecided("a module changes a collection")
@@ -39,9 +39,9 @@ func checkNoReplay(ctx context.Context, collection resource.Key) error {
 	return nil
 }
 
-// simulate applies document changes to the state of a replay, either all of them or none. Its errors have the same
-// codes as those of real writes.
-func (d *Data) simulate(
+// simulateChanges applies document changes to the state of a replay, either all of them or none. Its errors have the
+// same codes as those of real writes.
+func (d *Data) simulateChanges(
 	ctx context.Context, run *rehearsal.Run, changes []change.Change,
 ) ([]*resource.Document, error) {
 	writes := writesOf(run)
@@ -49,9 +49,9 @@ func (d *Data) simulate(
 	defer writes.writeMu.Unlock()
 
 	after := make([]*state.Record, len(changes))
-	err := d.view(ctx, func(r reader) (err error) {
+	err := d.readState(ctx, func(r reader) (err error) {
 		for i, c := range changes {
-			after[i], err = r.simulate(c)
+			after[i], err = r.simulateChange(c)
 			if err != nil {
 				return err
 			}
@@ -79,8 +79,8 @@ func (d *Data) simulate(
 	return docs, nil
 }
 
-// simulate returns the record of a document after a change, or nil if the change deletes it.
-func (r reader) simulate(c change.Change) (*state.Record, error) {
+// simulateChange returns the record of a document after a change, or nil if the change deletes it.
+func (r reader) simulateChange(c change.Change) (*state.Record, error) {
 	before, found, err := r.get(c.Key)
 	switch {
 	case err != nil:

@@ -19,7 +19,7 @@ type secretChanges struct {
 
 // SecretGeneration implements the host module's source.
 func (d *Data) SecretGeneration(ctx context.Context) (uint64, error) {
-	db, err := d.consumers.open(ctx, d) // the cache keeps the database at hand
+	db, err := d.consumers.openDB(ctx, d) // the cache keeps the database at hand
 	if err != nil {
 		return 0, err
 	}

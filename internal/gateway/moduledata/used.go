@@ -19,7 +19,7 @@ func (d *Data) noteUse(key resource.Key) { d.Traffic.KeyUsed(useID(key), clock.N
 // not expire, because a module may keep what it has read. d.Traffic must be set.
 func (d *Data) InUse(ctx context.Context, namespace string) (func(resource.Key) bool, error) {
 	used := map[resource.Key]bool{}
-	err := d.view(ctx, func(r reader) error { return d.addUsedKeys(r.stored, namespace, used) })
+	err := d.readState(ctx, func(r reader) error { return d.addUsedKeys(r.stored, namespace, used) })
 	return func(key resource.Key) bool {
 		if key.Kind == "document" {
 			key = collectionKey(key.Namespace, key.Fields()["collection"])
