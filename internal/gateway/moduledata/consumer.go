@@ -39,9 +39,9 @@ func (e *RejectedKeyError) Error() string { return e.Err.Error() }
 // Unwrap returns the reason.
 func (e *RejectedKeyError) Unwrap() error { return e.Err }
 
-// Consumer returns the consumer that the text of an API key belongs to. If the namespace has no such key, or no longer
-// has it, the error has the code unauthorized. The result reflects every change that this node has applied before the
-// call.
+// Consumer returns the consumer that the text of an API key belongs to, and records the key's use. If the key is
+// unknown, expired or suspended, the error has the code unauthorized. The result reflects every change that this node
+// has applied before the call.
 func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.Consumer, error) {
 	id := keyID{namespace: namespace, hash: resource.HashKey(text)}
 	db, err := d.consumers.openDB(ctx, d)
@@ -50,6 +50,7 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.
 	}
 
 	owner, err := d.consumers.find(db, id)
+	// The cache has only stored keys. If the request is served by a candidate that changes this one, it is read again.
 	if view := overlay.ViewOf(ctx); view != nil && noteCandidateUse(view, id, owner) && view.Applies() {
 		owner, err = readConsumer(db, view, id)
 	}
@@ -87,7 +88,8 @@ type keyID struct {
 	hash      [32]byte
 }
 
-// noteCandidateUse reports whether a candidate changes a key or its consumer. live is nil if the store lacks the key.
+// noteCandidateUse tells the view that the request depends on a key and its consumer, and reports whether the candidate
+// changes either. live is nil if the store lacks the key.
 func noteCandidateUse(view *overlay.View, id keyID, live *keyOwner) bool {
 	var keys []resource.Key
 	if key, ok := view.Key(id.namespace, hex.EncodeToString(id.hash[:])); ok {
@@ -105,7 +107,7 @@ func noteCandidateUse(view *overlay.View, id keyID, live *keyOwner) bool {
 // readKey returns the API key with a hash, or nil. view may be nil, and otherwise adds the changes of a candidate.
 func readKey(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, error) {
 	hash := hex.EncodeToString(id.hash[:])
-	rec, ok, err := r.Claimant("key", id.namespace, hash)
+	rec, ok, err := r.Claimant("key", id.namespace, hash) // the key with this hash
 	if view != nil && err == nil {
 		if key, inCandidate := view.Key(id.namespace, hash); inCandidate {
 			rec, ok, err = view.Get(r, key)
@@ -214,7 +216,7 @@ func (c *consumerCache) find(db *state.DB, id keyID) (*keyOwner, error) {
 		return owner, err
 	}
 
-	owner, err = readConsumer(db, nil, id)
+	owner, err = readConsumer(db, nil, id) // nil: without a candidate's changes
 	if err == nil {
 		c.add(id, owner, generation)
 	}
@@ -231,7 +233,7 @@ func (c *consumerCache) refreshAndGet(id keyID) (*keyOwner, int, error) {
 		return nil, 0, err
 	}
 
-	if resync || changesKeyOrConsumer(changes) {
+	if resync || changesKeyOrConsumer(changes) { // resync: changes were missed
 		clear(c.byKey)
 		c.size = 0
 		c.generation++

@@ -75,7 +75,7 @@ var (
 	_ secret.Source   = (*Data)(nil)
 )
 
-// Secret implements the host module's source.
+// Secret implements [secret.Source]. It returns the decrypted value, and records the use of the secret.
 func (d *Data) Secret(ctx context.Context, namespace, name string) (value string, ok bool, err error) {
 	key := resource.MustKind("secret").KeyOf(namespace, name)
 	var rec state.Record
@@ -94,6 +94,7 @@ func (d *Data) Secret(ctx context.Context, namespace, name string) (value string
 
 	value, err = d.keys.Open(key, "data", stored.Data)
 	d.noteUse(key)
+	// A rehearsal collects the values of the secrets that it has read.
 	if run := rehearsal.Of(ctx); run != nil && run.Start.Secrets != nil {
 		run.Start.Secrets.Store(value, true)
 	}

@@ -35,7 +35,7 @@ func (d *Data) Document(
 	return doc, err == nil, err
 }
 
-// Documents implements the host module's store.
+// Documents implements the host module's store. It returns one page of a collection that the namespace caller may read.
 func (d *Data) Documents(ctx context.Context, caller string, page hoststate.Page) ([]*resource.Document, error) {
 	var recs []state.Record
 	err := d.readState(ctx, func(r reader) error {
@@ -77,7 +77,8 @@ func (d *Data) Documents(ctx context.Context, caller string, page hoststate.Page
 	return docs, nil
 }
 
-// ChangeDocuments implements the host module's store.
+// ChangeDocuments implements the host module's store. It applies all changes or none, and returns the resulting
+// documents, with nil for a deleted one. In a rehearsal, the changes are only simulated.
 func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) ([]*resource.Document, error) {
 	w, err := d.writer(ctx)
 	if err != nil {
@@ -94,7 +95,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 		}
 		seen[key] = true
 
-		view.Use(key, collectionKey(c.Namespace, c.Collection))
+		view.Use(key, collectionKey(c.Namespace, c.Collection)) // notes that the request depends on these, in case a candidate changes them
 		storeChanges[i] = change.Change{Key: key, Increment: c.Increment, If: storeCondition(c.If)}
 		if !c.Delete {
 			storeChanges[i].Object = &resource.Document{

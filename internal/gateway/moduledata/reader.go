@@ -47,7 +47,7 @@ func (r reader) get(key resource.Key) (state.Record, bool, error) {
 func (r reader) replayDifferences(selected func(resource.Key) bool) map[resource.Key]*state.Record {
 	records, ok := r.db.Rewind(r.run.Start.Index, selected)
 	if !ok {
-		r.run.Undecided("too many documents have changed since the request began")
+		r.run.Undecided("too many documents have changed since the request began") // the replay cannot be judged
 		records = map[resource.Key]*state.Record{}
 	}
 	for key, rec := range writesOf(r.run).all {
@@ -58,7 +58,8 @@ func (r reader) replayDifferences(selected func(resource.Key) bool) map[resource
 	return records
 }
 
-// page lists the documents of a collection by id, without the first offset ones.
+// page lists the documents of a collection by id, without the first offset ones. Patches are the documents that the
+// request sees differently from the store, because of a candidate or a replay.
 func (r reader) page(ctx context.Context, collection resource.Key, offset int) iter.Seq2[state.Record, error] {
 	prefix := resource.DocumentNamePrefix(collection.Name)
 	patches, err := r.patches(collection, prefix)
@@ -110,8 +111,8 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 // patches returns the documents of a collection that the request sees differently from the store.
 func (r reader) patches(collection resource.Key, prefix string) (patches map[resource.Key]*state.Record, err error) {
 	changed := r.view.Documents(collection)
-	r.view.Use(changed...)
-	if !r.view.Applies() {
+	r.view.Use(changed...) // notes that the request depends on them
+	if !r.view.Applies() { // the request is not served by the candidate
 		changed = nil
 	}
 	if len(changed) == 0 && r.run == nil {

@@ -33,7 +33,7 @@ var errReplay = errors.New("a rehearsal does not change collections")
 func rejectInReplay(ctx context.Context, collection resource.Key) error {
 	overlay.ViewOf(ctx).Use(collection)
 	if run := rehearsal.Of(ctx); run != nil {
-		run.Undecided("a module changes a collection")
+		run.Undecided("a module changes a collection") // the replay cannot be judged
 		return errReplay
 	}
 	return nil
@@ -74,7 +74,7 @@ func (d *Data) simulateChanges(
 			effect["data"] = json.RawMessage(bytes.Clone(docs[i].Data))
 			effect["expiry"] = docs[i].Expires()
 		}
-		run.Did(rehearsal.Effect{Kind: "document writes", Target: c.Key.Name, Value: effect})
+		run.Did(rehearsal.Effect{Kind: "document writes", Target: c.Key.Name, Value: effect}) // records the write, for comparison
 	}
 	return docs, nil
 }

@@ -17,7 +17,7 @@ type secretChanges struct {
 	generation uint64
 }
 
-// SecretGeneration implements the host module's source.
+// SecretGeneration implements [secret.Source]. It returns a number that grows when any secret may have changed.
 func (d *Data) SecretGeneration(ctx context.Context) (uint64, error) {
 	db, err := d.consumers.openDB(ctx, d) // the cache keeps the database at hand
 	if err != nil {
@@ -36,7 +36,7 @@ func (d *Data) SecretGeneration(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if resync || slices.ContainsFunc(changes, changesSecret) {
+	if resync || slices.ContainsFunc(changes, changesSecret) { // resync: changes were missed
 		s.generation++
 	}
 	return s.generation, nil
