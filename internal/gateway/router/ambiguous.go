@@ -240,7 +240,7 @@ func (s *search) requireSteps(m *Match, servingEntry *Entry, steps []Guard, meth
 
 	for _, g := range steps {
 		alreadyRequired := g.runsOnCopy && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, servingEntry.Route)
-		if alreadyRequired || m.Route.Enforces(g) || s.gainsNothing(m, servingEntry, g) {
+		if alreadyRequired || m.Route.Enforces(g) || s.avoidingGainsNothing(m, servingEntry, g) {
 			continue
 		}
 
@@ -303,7 +303,7 @@ func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path s
 		if err != nil || !lacksGuard(m.Route, entry.Route) {
 			return
 		}
-		isWider := servingEntry != nil && compareReach(entry, servingEntry) > 0
+		isWider := servingEntry != nil && compareSpecificity(entry, servingEntry) > 0
 		if isWider {
 			return
 		}
@@ -318,7 +318,7 @@ func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path s
 		}
 
 		if pattern := entry.Route.Resource.Paths[entry.Index]; servingEntry != nil && areTwins(entry, servingEntry) {
-			err = s.requireSteps(m, entry, entry.Route.access, method, pattern)
+			err = s.requireSteps(m, entry, entry.Route.accessChecks, method, pattern)
 		} else {
 			err = s.requireMissingSteps(m, entry, method, pattern)
 		}

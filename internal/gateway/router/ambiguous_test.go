@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
-// guardedRoutes makes routes from lines of the form "name method pattern [strip] [key] [admin] [identify]
+// guardedRoutes makes routes from lines of the form "name method pattern [setStrippedRest] [key] [admin] [identify]
 // [check] [public] [>service]". If one is public, all are under denyByDefault.
 func guardedRoutes(t *testing.T, lines ...string) map[string]*Route {
 	t.Helper()
@@ -207,7 +207,7 @@ func TestAmbiguityFollowsChanges(t *testing.T) {
 
 func TestOrdinaryPathsAllocateNothing(t *testing.T) {
 	rt := New(guardedRoutes(t, "open * /*", "admin * /admin/* key", "pdf * /r/{name}.pdf key"), nil, nil, true)
-	b := rt.searchBy(Probe{}) // the race detector empties pools at random
+	b := rt.searchForProbe(Probe{}) // the race detector empties pools at random
 	for _, path := range []string{"/", "/Users/AbC/", "/admin/x", "/r/a.b.pdf", "/r/A.b.png"} {
 		if allocs := testing.AllocsPerRun(100, func() {
 			c := b.lookup("GET", path)

@@ -19,24 +19,24 @@ type Effects struct {
 	ProxiesElsewhere func(*Route) bool
 }
 
-// gainsNothing reports whether the request is known to gain nothing by avoiding a step of owner, which would serve
-// another of its readings.
-func (s *search) gainsNothing(m *Match, owner *Entry, g Guard) bool {
-	if g.Module == "" || owner.Route.Modules == nil || s.request == nil {
+// avoidingGainsNothing reports whether the request is known to gain nothing by avoiding a step of owner, which would
+// serve another of its readings.
+func (s *search) avoidingGainsNothing(m *Match, servingEntry *Entry, g Guard) bool {
+	if g.Module == "" || servingEntry.Route.Modules == nil || s.request == nil {
 		return false
 	}
 
-	effects := owner.Route.Modules()[g.Module]
+	effects := servingEntry.Route.Modules()[g.Module]
 	if effects.OnlyResponds {
 		// If the module only serves a site around the request's route, avoiding it gains nothing. A narrower route,
 		// however, may be there to block a path.
-		return m.Route.Resource.Proxies() && s.surrounds(owner, m)
+		return m.Route.Resource.Proxies() && s.matchesAsSent(servingEntry, m)
 	}
 
 	// Different addresses can lead to one process, so they count only together with what the operator has declared.
-	declaredOpen := m.Route.Guarded && owner.Route.Resource.Public && !owner.Route.declaresGuard(g.Module)
+	declaredOpen := m.Route.Guarded && servingEntry.Route.Resource.Public && !servingEntry.Route.declaresGuard(g.Module)
 	isSeparate := declaredOpen && effects.ProxiesElsewhere != nil && effects.ProxiesElsewhere(m.Route)
-	if isSeparate && s.surrounds(owner, m) {
+	if isSeparate && s.matchesAsSent(servingEntry, m) {
 		return true
 	}
 
@@ -52,9 +52,9 @@ func (route *Route) declaresGuard(module string) bool {
 	})
 }
 
-// surrounds reports whether an entry matches the request as it was sent, so that the matched route only takes
+// matchesAsSent reports whether an entry matches the request as it was sent, so that the matched route only takes
 // precedence.
-func (s *search) surrounds(entry *Entry, m *Match) bool {
+func (s *search) matchesAsSent(entry *Entry, m *Match) bool {
 	matches := entry.serves(s.request.Method) && s.matches(entry.matcher, urlpath.Normalize(m.Path))
 	return matches && entry.Route.condition == nil
 }

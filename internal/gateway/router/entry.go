@@ -29,15 +29,15 @@ func (e *Entry) serves(method string) bool {
 	return method == anyMethod || e.Route.Resource.Answers(method)
 }
 
-// compareReach orders entries that match the same request by host, then by pattern.
-func compareReach(a, b *Entry) int {
+// compareSpecificity orders entries that match the same request by host, then by pattern.
+func compareSpecificity(a, b *Entry) int {
 	return cmp.Or(a.Host.Compare(b.Host), pathtree.Compare(a.matcher, b.matcher))
 }
 
-// Compare orders entries like compareReach. Among equals, those with a condition come first, by the name of their
+// Compare orders entries like compareSpecificity. Among equals, those with a condition come first, by the name of their
 // route.
 func Compare(a, b *Entry) int {
-	order := cmp.Or(compareReach(a, b), compareBools(a.Route.condition == nil, b.Route.condition == nil))
+	order := cmp.Or(compareSpecificity(a, b), compareBools(a.Route.condition == nil, b.Route.condition == nil))
 	if order != 0 || a.Route.condition == nil {
 		return order
 	}
@@ -101,9 +101,9 @@ func namedMethods[R routable](routes map[string]R) []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// clashes lists the method and pattern pairs that several routes have. Only an older release can have stored them, with
-// one pattern written with escapes.
-func clashes[R routable](routes map[string]R) []string {
+// findClashes lists the method and pattern pairs that several routes have. Only an older release can have stored them,
+// with one pattern written with escapes.
+func findClashes[R routable](routes map[string]R) []string {
 	anyRespelled := false
 	for _, route := range routes {
 		anyRespelled = anyRespelled ||

@@ -96,7 +96,7 @@ func (route *Route) setGuards(owners []resource.Key) {
 
 	// The other lists are prefixes of checks.
 	route.checks = slices.Concat(guards, headerGuards, defaultDeny, otherChecks)
-	route.access = route.checks[:len(route.checks)-len(otherChecks)]
+	route.accessChecks = route.checks[:len(route.checks)-len(otherChecks)]
 	route.Protections = slices.Clip(route.checks[:len(guards)+len(headerGuards)])
 	route.Guards = slices.Clip(route.checks[:len(guards)])
 }

@@ -76,7 +76,7 @@ func (s *search) match(method, path string) (Match, error) {
 	escaped := s.request.URL.EscapedPath()
 	entry := s.lookup(method, path)
 	if entry == nil {
-		rejection := s.noMatch(method, path)
+		rejection := s.noMatchError(method, path)
 		referenced := s.referencedMatch(path)
 		if referenced.Route == nil {
 			return Match{Ambiguity: s.checkUnrouted(rejection, method, escaped)}, rejection
@@ -122,7 +122,7 @@ func (m *Match) capture(s *search, entry *Entry, path string) error {
 	s.matches(entry.matcher, path)
 	if strips {
 		wildcardValue := urlpath.Value(s.values[len(s.values)-1])
-		m.strip(urlpath.Last(m.Path, len(wildcardValue)))
+		m.setStrippedRest(urlpath.Last(m.Path, len(wildcardValue)))
 	}
 	if m.Route.NeedsParams {
 		m.Params = paramsOf(entry.matcher, s.values)
@@ -165,12 +165,12 @@ func (s *search) referencedMatch(path string) (m Match) {
 	return m
 }
 
-// noMatch returns 405 if the path has routes for other methods, and otherwise 404.
-func (s *search) noMatch(method, path string) *httpmsg.StatusError {
+// noMatchError returns 405 if the path has routes for other methods, and otherwise 404.
+func (s *search) noMatchError(method, path string) *httpmsg.StatusError {
 	// An error in the condition of a route for another method must not fail the request.
 	defer func(err *httpmsg.StatusError) { s.err = err }(s.err)
 
-	allow := s.allowed(path)
+	allow := s.allowedMethods(path)
 	if allow == nil {
 		return httpmsg.Errorf(http.StatusNotFound, "no route for %s", path)
 	}
@@ -179,8 +179,8 @@ func (s *search) noMatch(method, path string) *httpmsg.StatusError {
 	return err
 }
 
-// allowed returns the sorted methods for which a path has a route.
-func (s *search) allowed(path string) (allow []string) {
+// allowedMethods returns the sorted methods for which a path has a route.
+func (s *search) allowedMethods(path string) (allow []string) {
 	for _, methods := range [...][]string{resource.Methods, s.Methods} {
 		for _, m := range methods {
 			if s.lookup(m, path) != nil {

@@ -40,14 +40,14 @@ func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) err
 
 	for _, candidate := range slices.Compact(paths) {
 		// Without strictPaths there is only one spelling, to which Compact reduces the array.
-		variants := [...]string{candidate, candidate, candidate, candidate}
+		spellings := [...]string{candidate, candidate, candidate, candidate}
 		if m.strict {
-			variants = cond.spellings(candidate)
+			spellings = cond.spellings(candidate)
 		}
-		for _, variant := range slices.Compact(variants[:]) {
-			if variant != u.Path && holds(&url.URL{Path: variant, RawQuery: u.RawQuery}) {
+		for _, spelling := range slices.Compact(spellings[:]) {
+			if spelling != u.Path && holds(&url.URL{Path: spelling, RawQuery: u.RawQuery}) {
 				return ambiguousPath(
-					"an upstream may read %q as %q, for which route %s requires %s", m.Path, variant,
+					"an upstream may read %q as %q, for which route %s requires %s", m.Path, spelling,
 					m.Route.Resource.Name, cond.guard,
 				)
 			}

@@ -21,8 +21,8 @@ func (q Probe) Holds(route *Route, _ *http.Request, _ Reading) (bool, int, error
 	return slices.Contains(q.When[:], route.Resource.When), 0, nil
 }
 
-// searchBy starts the search for a probe. The caller must release it.
-func (rt *Router) searchBy(q Probe) *search {
+// searchForProbe starts the search for a probe. The caller must release it.
+func (rt *Router) searchForProbe(q Probe) *search {
 	s := searches.Get().(*search)
 	s.Router = rt
 	s.conditions = q
@@ -33,16 +33,16 @@ func (rt *Router) searchBy(q Probe) *search {
 
 // Find returns the entry that serves a probe, or nil.
 func (rt *Router) Find(q Probe, method, path string) *Entry {
-	s := rt.searchBy(q)
+	s := rt.searchForProbe(q)
 	defer s.release()
 	return s.lookup(method, path)
 }
 
 // Allowed returns the sorted methods for which a probe's path has a route.
 func (rt *Router) Allowed(q Probe, path string) []string {
-	s := rt.searchBy(q)
+	s := rt.searchForProbe(q)
 	defer s.release()
-	return s.allowed(path)
+	return s.allowedMethods(path)
 }
 
 // Lookup returns the entry that would serve r with the given method and normal path, or nil. It makes no checks.

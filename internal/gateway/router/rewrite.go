@@ -9,9 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// strip records that rest, the escaped value of the wildcard, follows a slash in the upstream's path. With a pattern
-// such as /a*, rest may begin with that slash itself.
-func (m *Match) strip(rest string) {
+// setStrippedRest records that rest, the escaped value of the wildcard, follows a slash in the upstream's path. With a
+// pattern such as /a*, rest may begin with that slash itself.
+func (m *Match) setStrippedRest(rest string) {
 	m.stripped = int32(len(m.Path) - len(rest))
 	if !strings.HasSuffix(m.Path[:m.stripped], "/") {
 		rest = strings.TrimPrefix(rest, "/")
@@ -26,7 +26,7 @@ func (m *Match) strip(rest string) {
 // in path, the normal form. The error is a 400 if a value could lead out of its place in the template.
 func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string) error {
 	// offset converts a position in the normal form to one in the escaped path.
-	offset := func(at int) int { return len(m.Path) - len(urlpath.Last(m.Path, len(urlpath.Value(path[at:])))) }
+	escapedOffset := func(at int) int { return len(m.Path) - len(urlpath.Last(m.Path, len(urlpath.Value(path[at:])))) }
 
 	template := m.Route.template
 	var b strings.Builder
@@ -40,10 +40,10 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string)
 		}
 
 		at := pattern.Offset(values, i)
-		start := offset(at)
-		value := m.Path[start:max(start, offset(at+len(values[i])))]
+		start := escapedOffset(at)
+		value := m.Path[start:max(start, escapedOffset(at+len(values[i])))]
 		if i == len(values)-1 && pattern.Wildcard() && strings.HasSuffix(template.Literals[n], "/") {
-			m.strip(value)
+			m.setStrippedRest(value)
 			if !strings.HasSuffix(m.Path[:start], "/") {
 				value = strings.TrimPrefix(value, "/")
 			}

@@ -27,7 +27,7 @@ type Route struct {
 	RewriteKey  string  // equal for routes that rewrite the path in the same way; empty if this one does not
 
 	checks         []Guard // what another reading must not avoid: Protections, then all else that can reject
-	access         []Guard // the start of checks: Protections, and the 403 of denyByDefault
+	accessChecks   []Guard // the start of checks: Protections, and the 403 of denyByDefault
 	stepGuards     []Guard // by index in Steps
 	denyByDefault  bool
 	judgesParams   bool                   // a rejecting step has a path parameter in its options

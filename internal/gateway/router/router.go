@@ -62,7 +62,7 @@ type Router struct {
 	hosts     map[HostKey]*pathtree.Tree[*Entry]
 	guards    map[Guard]int // how many routes have each guard
 	strict    bool          // strictPaths of the namespace
-	respelled bool          // a route has had a pattern that [clashes] must look at
+	respelled bool          // a route has had a pattern that [findClashes] must look at
 	Methods   []string      // nonstandard methods that routes name
 	Clashes   []string      // method and pattern pairs that several routes have
 }
@@ -119,7 +119,7 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 
 	rt.countGuards(guardDelta)
 	if requestsChange && rt.respelled {
-		rt.Clashes = clashes(routes)
+		rt.Clashes = findClashes(routes)
 	}
 	if methodsChange {
 		rt.Methods = namedMethods(routes)

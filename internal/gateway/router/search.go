@@ -81,12 +81,12 @@ func (s *search) lookup(method, path string) *Entry {
 	s.folded = pathtree.AppendFolded(s.folded[:0], path)
 	s.pathConditions = s.pathConditions[:0]
 
-	entry := s.best(method, path)
+	entry := s.bestEntry(method, path)
 	if method != http.MethodHead {
 		return entry
 	}
 
-	get := s.best(http.MethodGet, path)
+	get := s.bestEntry(http.MethodGet, path)
 	if entry == nil {
 		return get
 	}
@@ -97,8 +97,8 @@ func (s *search) lookup(method, path string) *Entry {
 	return entry
 }
 
-// best returns the entry that takes precedence for exactly one method. s.folded must hold the folded path.
-func (s *search) best(method, path string) *Entry {
+// bestEntry returns the entry that takes precedence for exactly one method. s.folded must hold the folded path.
+func (s *search) bestEntry(method, path string) *Entry {
 	for tree := range s.trees(s.host) {
 		var best *Entry
 		s.conditional = s.conditional[:0]
@@ -131,7 +131,7 @@ func (s *search) best(method, path string) *Entry {
 func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 	slices.SortFunc(s.conditional, Compare)
 	for _, entry := range s.conditional {
-		if fallback != nil && compareReach(fallback, entry) < 0 {
+		if fallback != nil && compareSpecificity(fallback, entry) < 0 {
 			break
 		}
 		if !entry.serves(method) || !s.matches(entry.matcher, path) {
@@ -148,7 +148,7 @@ func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 		case holds:
 			return entry
 		case s.preflight && when.readsHeaders:
-			if fallback == nil || compareReach(entry, fallback) < 0 {
+			if fallback == nil || compareSpecificity(entry, fallback) < 0 {
 				fallback = entry
 			}
 		case err != nil:

@@ -41,7 +41,7 @@ func NewSplit(route *resource.Route, shares []*Route) *Route {
 		split.RewriteKey = max(split.RewriteKey, share.RewriteKey)
 		split.Guards = union(split.Guards, share.Guards)
 		split.checks = union(split.checks, share.checks)
-		split.access = union(split.access, share.access)
+		split.accessChecks = union(split.accessChecks, share.accessChecks)
 		headers = union(headers, share.Protections[len(share.Guards):])
 	}
 	split.Protections = slices.Concat(split.Guards, headers)
