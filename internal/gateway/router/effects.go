@@ -19,8 +19,9 @@ type Effects struct {
 	ProxiesElsewhere func(*Route) bool
 }
 
-// avoidingGainsNothing reports whether the request is known to gain nothing by avoiding a step of owner, which would
-// serve another of its readings.
+// avoidingGainsNothing reports whether the request is known to gain nothing by avoiding the step g of servingEntry.
+// That entry would serve another reading of the request: another way in which an upstream may interpret it. Only
+// modules can be known to be harmless.
 func (s *search) avoidingGainsNothing(m *Match, servingEntry *Entry, g Guard) bool {
 	if g.Module == "" || servingEntry.Route.Modules == nil || s.request == nil {
 		return false
@@ -28,19 +29,21 @@ func (s *search) avoidingGainsNothing(m *Match, servingEntry *Entry, g Guard) bo
 
 	effects := servingEntry.Route.Modules()[g.Module]
 	if effects.OnlyResponds {
-		// If the module only serves a site around the request's route, avoiding it gains nothing. A narrower route,
-		// however, may be there to block a path.
+		// The module sends nothing upstream. If its pattern also matches the request as sent, it is a catch-all around
+		// the request's route, and protects nothing. A narrower route, however, may be there to block a path.
 		return m.Route.Resource.Proxies() && s.matchesAsSent(servingEntry, m)
 	}
 
-	// Different addresses can lead to one process, so they count only together with what the operator has declared.
+	// The module's route proxies to other addresses. Those can still lead to the same process, so that counts only if
+	// the operator has also declared that route public, while the request's own route is guarded.
 	declaredOpen := m.Route.Guarded && servingEntry.Route.Resource.Public && !servingEntry.Route.declaresGuard(g.Module)
 	isSeparate := declaredOpen && effects.ProxiesElsewhere != nil && effects.ProxiesElsewhere(m.Route)
 	if isSeparate && s.matchesAsSent(servingEntry, m) {
 		return true
 	}
 
-	// A module may overwrite a header so that clients cannot forge it.
+	// A module that only edits headers matters only if the client has sent one of them, which the module may overwrite
+	// to prevent forgery.
 	isSent := func(name string) bool { return s.request.Header.Values(name) != nil }
 	return effects.OnlyEditsHeaders && !slices.ContainsFunc(effects.RequestHeaders, isSent)
 }
@@ -52,8 +55,8 @@ func (route *Route) declaresGuard(module string) bool {
 	})
 }
 
-// matchesAsSent reports whether an entry matches the request as it was sent, so that the matched route only takes
-// precedence.
+// matchesAsSent reports whether an entry without a condition matches the request as it was sent, so that the matched
+// route has won only by precedence.
 func (s *search) matchesAsSent(entry *Entry, m *Match) bool {
 	matches := entry.serves(s.request.Method) && s.matches(entry.matcher, urlpath.Normalize(m.Path))
 	return matches && entry.Route.condition == nil

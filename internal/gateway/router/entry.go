@@ -62,7 +62,8 @@ func (e *Entry) precedes(other *Entry) bool {
 func compareEntries(a, b *Entry) int {
 	return cmp.Or(
 		compareBools(a.Route.Resource.AnyMethod(), b.Route.Resource.AnyMethod()),
-		// Earlier versions found a pattern only if it was not respelled.
+		// A pattern is respelled if it is written with escapes. Earlier versions found only the others, so those still
+		// win.
 		compareBools(a.Pattern().Respelled, b.Pattern().Respelled),
 		cmp.Compare(a.Route.Resource.Name, b.Route.Resource.Name),
 		cmp.Compare(a.Index, b.Index),

@@ -37,8 +37,9 @@ func (g Guard) String() string {
 // Header returns the identity header that an element of [Route.Protections] stands for, or "".
 func (g Guard) Header() string { return g.header }
 
-// setGuards classifies the steps of a route. Optional authentication rejects no guest, but a path around it would let
-// a client forge its identity headers.
+// setGuards sorts the steps of a route that can reject requests into Guards, Protections and the other lists, and sets
+// the flags that follow from its steps. owners has the resource that lists each step, and may be nil. Identity headers
+// count as protections: optional authentication rejects no guest, but a path around it would let a client forge them.
 func (route *Route) setGuards(owners []resource.Key) {
 	var guards, headerGuards, defaultDeny, otherChecks []Guard
 	hasParams := slices.ContainsFunc(route.Resource.Paths, func(path string) bool {
@@ -90,6 +91,7 @@ func (route *Route) setGuards(owners []resource.Key) {
 	if last := route.Resource.Last(); last.Module != "" && !last.NeverGuards {
 		guards = append(guards, Guard{Module: last.Module, Options: string(last.Options)})
 	}
+	// The 403 of denyByDefault counts as a guard of its own, which no other route has.
 	if route.NeedsGuard() && !route.Guarded {
 		defaultDeny = []Guard{{Policy: "a guard (denyByDefault)", Options: route.Resource.Name}}
 	}
@@ -127,7 +129,7 @@ func (route *Route) Runs(other *Route, step int) bool { return route.Enforces(ot
 
 // Enforces reports whether the route has the guard, with the same condition or without one.
 func (route *Route) Enforces(g Guard) bool {
-	if route.Shares != nil {
+	if route.Shares != nil { // a split enforces only what each of its shares does
 		return !slices.ContainsFunc(route.Shares, func(share *Route) bool { return !share.Enforces(g) })
 	}
 	return slices.ContainsFunc(route.checks, func(own Guard) bool {

@@ -71,12 +71,14 @@ func (rt *Router) Match(r *http.Request, conditions Evaluator) (Match, error) {
 	return m, err
 }
 
-// match does the work of [Router.Match]. path is in normal form.
+// match does the work of [Router.Match]: it finds the route, resolves dot segments, captures the parameters and checks
+// for ambiguity. path is in normal form.
 func (s *search) match(method, path string) (Match, error) {
 	escaped := s.request.URL.EscapedPath()
 	entry := s.lookup(method, path)
 	if entry == nil {
 		rejection := s.noMatchError(method, path)
+		// A preflight or a PURGE may still be answered by a step of the route that it refers to.
 		referenced := s.referencedMatch(path)
 		if referenced.Route == nil {
 			return Match{Ambiguity: s.checkUnrouted(rejection, method, escaped)}, rejection
@@ -121,7 +123,7 @@ func (m *Match) capture(s *search, entry *Entry, path string) error {
 
 	s.matches(entry.matcher, path)
 	if strips {
-		wildcardValue := urlpath.Value(s.values[len(s.values)-1])
+		wildcardValue := urlpath.Value(s.values[len(s.values)-1]) // the wildcard is the last value
 		m.setStrippedRest(urlpath.Last(m.Path, len(wildcardValue)))
 	}
 	if m.Route.NeedsParams {

@@ -19,7 +19,8 @@ func (pr *ParamReader) Param(m Match, name string) string {
 	return value
 }
 
-// ParamIn is Param for another reading of the path. If the route does not match that, the value is the request's.
+// ParamIn is Param for another reading of the path: a normal path that an upstream may take it for. If the route does
+// not match that, the value is the request's.
 func (pr *ParamReader) ParamIn(m Match, reading, name string) string {
 	if value, ok := pr.find(m.Route, reading, name); ok {
 		return value

@@ -13,9 +13,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// CheckSkipped is called when the condition of a step is false for a request. If the step can reject it and the
-// condition is true for another reading of the path, it returns a 400 error. Otherwise //admin/x would avoid a guard
-// with {path}.startsWith('/admin/'). holds evaluates the condition for another URL.
+// CheckSkipped is called when the condition of a step is false for a request. It returns a 400 error if the step can
+// reject requests, and the condition is true for another reading: a path that an upstream may take this one for.
+// Otherwise //admin/x would avoid a guard with {path}.startsWith('/admin/'). holds evaluates the condition for another
+// URL.
 func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) error {
 	if m.Route == nil || m.Route.pathConditions[step] == nil || m.Route.LiteralPaths {
 		return nil
@@ -110,7 +111,7 @@ func (c *pathCondition) recase(p string) string {
 	var recased []byte
 	for _, word := range c.words {
 		for i := 0; i+len(word) <= len(p); i++ {
-			if found := p[i : i+len(word)]; strings.EqualFold(found, word) && !slices.Contains(c.words, found) {
+			if found := p[i : i+len(word)]; strings.EqualFold(found, word) && !slices.Contains(c.words, found) { // a word that the condition names in this case stays
 				if recased == nil {
 					recased = []byte(p)
 				}

@@ -34,6 +34,7 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string)
 	for n, name := range template.Params {
 		b.WriteString(template.Literals[n])
 
+		// Find the position of the parameter in the pattern.
 		i := 0
 		for pattern.Name(i) != name { // validation has checked that it exists
 			i++
@@ -42,6 +43,7 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string)
 		at := pattern.Offset(values, i)
 		start := escapedOffset(at)
 		value := m.Path[start:max(start, escapedOffset(at+len(values[i])))]
+		// A wildcard after a slash in the template is treated as with stripPath, so that no slash is doubled.
 		if i == len(values)-1 && pattern.Wildcard() && strings.HasSuffix(template.Literals[n], "/") {
 			m.setStrippedRest(value)
 			if !strings.HasSuffix(m.Path[:start], "/") {

@@ -9,7 +9,8 @@ type Route struct {
 	Patterns []resource.Pattern
 	hosts    []HostKey // nil: all
 
-	// Shares is nil unless the route is the result of [NewSplit]. Its Steps and Guards are then those of all shares.
+	// Shares is nil unless the route splits its traffic, and is the result of [NewSplit]. It then has one route for
+	// each part, and its Steps and Guards are those of all of them.
 	Shares []*Route
 	// Owner is for the caller, to find the rest of the route.
 	Owner any
@@ -26,7 +27,7 @@ type Route struct {
 	Protections []Guard // Guards, then identity headers
 	RewriteKey  string  // equal for routes that rewrite the path in the same way; empty if this one does not
 
-	checks         []Guard // what another reading must not avoid: Protections, then all else that can reject
+	checks         []Guard // what an ambiguous path must not avoid: Protections, then all else that can reject
 	accessChecks   []Guard // the start of checks: Protections, and the 403 of denyByDefault
 	stepGuards     []Guard // by index in Steps
 	denyByDefault  bool

@@ -13,8 +13,8 @@
 //  3. It lists the readings. [urlpath.Readings] merges slashes, and takes %2F and backslashes for slashes. Only with
 //     strictPaths on the namespace are ;parameters, letter case and a trailing slash ignored too. A method is also read
 //     in upper case, and a repeated field that a route's condition tests is read as each of its values.
-//  4. It looks up each reading; the entry that would serve it is called its owner. A step of the owner is missing if it
-//     can reject requests, and the matched route does not have it with the same options ([Route.Enforces]).
+//  4. It looks up each reading, to find the entry that would serve it. A step of that entry is missing if it can
+//     reject requests, and the matched route does not have it with the same options ([Route.Enforces]).
 //
 // If no step is missing, the request proceeds. If all missing steps can run on a copy, the match has an [Ambiguity].
 // Such steps judge by the client alone, as key-auth, ip and rate-limit do. The router runs none of them: its caller
@@ -62,7 +62,7 @@ type Router struct {
 	hosts     map[HostKey]*pathtree.Tree[*Entry]
 	guards    map[Guard]int // how many routes have each guard
 	strict    bool          // strictPaths of the namespace
-	respelled bool          // a route has had a pattern that [findClashes] must look at
+	respelled bool          // a route has had a pattern with escapes, which [findClashes] must look at
 	Methods   []string      // nonstandard methods that routes name
 	Clashes   []string      // method and pattern pairs that several routes have
 }
@@ -87,7 +87,8 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 		methodsChange = methodsChange || unusualMethods(route.Resource) != nil
 	}
 
-	// deleted counts the old routes that have not been found again, so that the second loop can stop early.
+	// Index the new and changed routes. deleted counts the old routes that have not been found again, so that the
+	// second loop, which removes them, can stop early.
 	deleted := len(before)
 	for name, route := range routes {
 		old, known := before[name]
@@ -197,6 +198,7 @@ func (rt *Router) update(host HostKey, pattern *pathtree.Pattern, edit func([]*E
 // trees yields the trees whose routes match a canonical host, in order of precedence.
 func (rt *Router) trees(host string) iter.Seq[*pathtree.Tree[*Entry]] {
 	return func(yield func(*pathtree.Tree[*Entry]) bool) {
+		// Try the whole host, then each suffix that begins with a dot, which is the key of a wildcard.
 		for i := max(0, len(host)-resource.MaxHost); i < len(host); i++ { // no key is longer
 			if i > 0 && host[i] != '.' {
 				continue

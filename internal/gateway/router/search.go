@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// search looks up the routes for one request, which takes several lookups for HEAD, 405 and ambiguous paths. Searches
-// are pooled, so that a lookup allocates nothing.
+// search looks up the routes for one request, which takes several lookups for HEAD, 405 and ambiguous paths. A reading
+// is one way in which an upstream may interpret the request. Searches are pooled, so that a lookup allocates nothing.
 type search struct {
 	*Router
 	host       string        // canonical; may be empty if the router has no hosts
@@ -131,7 +131,7 @@ func (s *search) bestEntry(method, path string) *Entry {
 func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 	slices.SortFunc(s.conditional, Compare)
 	for _, entry := range s.conditional {
-		if fallback != nil && compareSpecificity(fallback, entry) < 0 {
+		if fallback != nil && compareSpecificity(fallback, entry) < 0 { // this entry and all later ones are less specific
 			break
 		}
 		if !entry.serves(method) || !s.matches(entry.matcher, path) {

@@ -6,9 +6,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// NewSplit returns the route that a router has for a split. shares are the routes of its entries, one of which is drawn
-// only after the match. So the result assumes the worst: it enforces only what all shares enforce, while another
-// spelling of its paths must meet the steps of each.
+// NewSplit returns the route that a router has for a route that splits its traffic. shares are the routes of its parts,
+// one of which is drawn only after the match. So the result assumes the worst: it enforces only what all shares
+// enforce, while another spelling of its paths must meet the steps of each.
 func NewSplit(route *resource.Route, shares []*Route) *Route {
 	first := shares[0]
 	split := &Route{
@@ -38,11 +38,11 @@ func NewSplit(route *resource.Route, shares []*Route) *Route {
 		split.judgesParams = split.judgesParams || share.judgesParams
 
 		split.Steps = append(split.Steps, share.Steps...)
-		split.RewriteKey = max(split.RewriteKey, share.RewriteKey)
+		split.RewriteKey = max(split.RewriteKey, share.RewriteKey) // not empty if any share rewrites
 		split.Guards = union(split.Guards, share.Guards)
 		split.checks = union(split.checks, share.checks)
 		split.accessChecks = union(split.accessChecks, share.accessChecks)
-		headers = union(headers, share.Protections[len(share.Guards):])
+		headers = union(headers, share.Protections[len(share.Guards):]) // its identity headers
 	}
 	split.Protections = slices.Concat(split.Guards, headers)
 	return split
