@@ -72,8 +72,8 @@ func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, r
 	}
 }
 
-// trafficBeforeCanary returns the request counts of the busiest routes for the 15 minutes before a canary began.
-func (n *Node) trafficBeforeCanary(ctx context.Context, rec *candidate.Record) map[candidate.Route]candidate.Earlier {
+// trafficBeforeCandidate returns the request counts of the busiest routes for the 15 minutes before a canary began.
+func (n *Node) trafficBeforeCandidate(ctx context.Context, rec *candidate.Record) map[candidate.Route]candidate.Earlier {
 	ctx, cancel := context.WithTimeout(ctx, countsInterval)
 	defer cancel()
 
@@ -147,7 +147,7 @@ func (c *canaryController) abort(ctx context.Context, rec *candidate.Record, rea
 	n.logger().Warn(
 		message, zap.String("reason", reason), zap.String("author", rec.Author), zap.String("namespace", rec.Namespace),
 	)
-	if config := n.config(); config != nil {
+	if config := n.activeConfig(); config != nil {
 		config.events.Emit(config.ctx, abortedEvent, map[string]any{
 			"id": rec.ID, "namespace": rec.Namespace, "author": rec.Author, "reason": reason,
 		})

@@ -175,7 +175,7 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 	var controller *canaryController
 	if cand.Record.Mode == candidate.Canary && cand.Record.Aborted == "" {
 		controller = &canaryController{node: n}
-		earlier := n.trafficBeforeCanary(ctx, cand.Record)
+		earlier := n.trafficBeforeCandidate(ctx, cand.Record)
 		subtractCanary(earlier, cand.Tally.Counts())
 		cand.Tally.SetEarlier(earlier)
 	}

@@ -109,7 +109,7 @@ func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 // about to stop.
 func (c *Config) Handle(_ context.Context, e caddy.Event) error {
 	if e.Name() == "started" {
-		c.recordStart()
+		c.addStartEvent()
 		c.started.Store(true)
 		c.endStartup()
 		// Apply the backup settings only after a successful start. A configuration that fails to start must not delete
@@ -125,18 +125,18 @@ func (c *Config) Handle(_ context.Context, e caddy.Event) error {
 	return nil
 }
 
-// recordStart adds the event for a configuration that has just started.
-func (c *Config) recordStart() {
+// addStartEvent adds the event for a configuration that has just started.
+func (c *Config) addStartEvent() {
 	message := "started with DGate " + version.Get().String()
-	if before := c.node.config(); before != nil {
-		message = "reloaded with DGate " + version.Get().String() + "; " + c.changesSince(before)
+	if before := c.node.activeConfig(); before != nil {
+		message = "reloaded with DGate " + version.Get().String() + "; " + c.describeChangesSince(before)
 	}
 	c.node.Events().Add(c.provisionedAt, event.Changed, event.Subject{Task: "Caddy"}, message)
 }
 
-// changesSince names the options of the dgate app that differ, without their values, which can be secrets. Other
-// changes cannot be named, because Caddy does not show a module the rest of its configuration.
-func (c *Config) changesSince(before *Config) string {
+// describeChangesSince names the options of the dgate app that differ, without their values, which can be secrets.
+// Other changes cannot be named, because Caddy does not show a module the rest of its configuration.
+func (c *Config) describeChangesSince(before *Config) string {
 	changed := maps.Clone(c.options)
 	maps.Copy(changed, before.options)
 	maps.DeleteFunc(changed, func(name string, _ json.RawMessage) bool {
@@ -183,12 +183,12 @@ func (n *Node) Configure(c *Config) error {
 }
 
 // Running reports whether a configuration has started. If so, loading another configuration is a reload.
-func (n *Node) Running() bool { return n.config() != nil }
+func (n *Node) Running() bool { return n.activeConfig() != nil }
 
-// config returns the configuration that the node's background work should use, or nil. This is the newest one that
-// has started all its apps and has not been canceled. If a reload fails after its apps have started, config
+// activeConfig returns the configuration that the node's background work should use, or nil. This is the newest one
+// that has started all its apps and has not been canceled. If a reload fails after its apps have started, config
 // therefore falls back to the previous configuration.
-func (n *Node) config() *Config {
+func (n *Node) activeConfig() *Config {
 	for _, c := range slices.Backward(*n.configs.Load()) {
 		if c.started.Load() && c.ctx.Err() == nil {
 			return c

@@ -14,30 +14,30 @@ import (
 func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, inUse []int) candidate.Coverage {
 	changes, err := change.ChangesOf(cand.Record)
 	diversions, complete := check.Changes{Gateway: n.Gateway}.Diversions(changes)
-	cov := candidate.Coverage{InUse: inUse, Diverts: err != nil || !complete}
+	coverage := candidate.Coverage{InUse: inUse, Diverts: err != nil || !complete}
 
 	// Unused routes count too: the next rehearsal may see their first request.
-	cov.Routes = map[string]uint64{}
+	coverage.Routes = map[string]uint64{}
 	addRoute := func(key resource.Key) {
 		if cand.Record.Rules >= candidate.Rules2 {
-			cov.Routes[key.Namespace+"/"+key.Name] = 0 // the tally adds its requests
+			coverage.Routes[key.Namespace+"/"+key.Name] = 0 // the tally adds its requests
 		}
 	}
 	for _, key := range cand.ChangedRoutes(n.Gateway.Table()) {
 		addRoute(key)
 	}
 	if len(diversions) == 0 {
-		return cov
+		return coverage
 	}
 
-	used := n.Gateway.InUse(ctx)
-	recent := n.trafficBeforeCanary(ctx, cand.Record)
+	resourcesInUse := n.Gateway.InUse(ctx)
+	recent := n.trafficBeforeCandidate(ctx, cand.Record)
 	shadowing := map[resource.Key]bool{}
 	for _, d := range diversions {
-		if !used[d.From] {
+		if !resourcesInUse[d.From] {
 			continue
 		}
-		cov.Diverts = true
+		coverage.Diverts = true
 		earlier := recent[candidate.Route{Namespace: d.From.Namespace, Name: d.From.Name}]
 		isRarelyUsed := earlier.Requests < candidate.Enough
 		if d.From.Kind == "route" && isRarelyUsed {
@@ -45,6 +45,6 @@ func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, i
 			addRoute(d.From)
 		}
 	}
-	cov.Shadowing = cand.Overlay.Positions(func(key resource.Key) bool { return shadowing[key] })
-	return cov
+	coverage.Shadowing = cand.Overlay.Positions(func(key resource.Key) bool { return shadowing[key] })
+	return coverage
 }

@@ -15,8 +15,8 @@ func WithEnv(ctx context.Context, names []string) context.Context {
 	return context.WithValue(ctx, envKey{}, names)
 }
 
-// env returns the environment variables visible to scripts.
-func (n *Node) env(ctx context.Context) map[string]string {
+// scriptEnv returns the environment variables visible to scripts.
+func (n *Node) scriptEnv(ctx context.Context) map[string]string {
 	settings := n.settings.Load()
 	names, ok := ctx.Value(envKey{}).([]string)
 	if !ok {

@@ -44,14 +44,14 @@ func (n *Node) emitChanges(ctx context.Context, sub *state.Subscription) {
 			return
 		}
 
-		if c := n.config(); missed && c != nil && c.events.ShouldEmit(changeEvent) {
+		if c := n.activeConfig(); missed && c != nil && c.events.ShouldEmit(changeEvent) {
 			n.logger().Warn(
 				"handlers of the event " + changeEvent +
 					" missed changes: they could not keep up, or a backup was restored",
 			)
 		}
 		for _, change := range changes {
-			if c := n.config(); c != nil && ctx.Err() == nil {
+			if c := n.activeConfig(); c != nil && ctx.Err() == nil {
 				c.emitChange(change, n.Store.DB().VersionOf(change.Index))
 			}
 		}

@@ -56,10 +56,10 @@ func (c *Config) stepDownDelay() time.Duration {
 	return 0
 }
 
-// closeAtExit reports whether the process is exiting, and if so defers closing the node to a [caddy.OnExit] hook.
-// Caddy releases CertMagic's locks only after all configurations have stopped. The store holds those locks and must
-// still be open then, or other nodes would have to wait for them to expire.
-func (n *Node) closeAtExit() bool {
+// deferCloseIfExiting reports whether the process is exiting, and if so defers closing the node to a [caddy.OnExit]
+// hook. Caddy releases CertMagic's locks only after all configurations have stopped. The store holds those locks and
+// must still be open then, or other nodes would have to wait for them to expire.
+func (n *Node) deferCloseIfExiting() bool {
 	if !caddy.Exiting() {
 		return false
 	}

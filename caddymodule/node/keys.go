@@ -35,7 +35,7 @@ func (n *Node) Unlock(ctx context.Context) {
 // onUnlock handles the result of decrypting the data keys, which encrypt secrets. It logs the result, and retries
 // the domain certificates whose private keys were unreadable. It is called whenever the data keys or the
 // configuration change.
-func (n *Node) onUnlock(renewed int, err error) {
+func (n *Node) onUnlock(reencryptedKeys int, err error) {
 	logger := n.logger()
 	n.Certs.Retry()
 	switch {
@@ -45,7 +45,7 @@ func (n *Node) onUnlock(renewed int, err error) {
 		logger.Error(
 			"failed to decrypt secrets, or to re-encrypt their data keys with the first encryption_key", zap.Error(err),
 		)
-	case renewed > 0:
+	case reencryptedKeys > 0:
 		logger.Info(
 			"secrets are encrypted with the first encryption_key now; older ones are not needed any more, except to restore earlier backups",
 		)

@@ -78,7 +78,7 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	if err := n.Store.Open(ctx); err != nil {
 		return false, err // the error already names the store
 	}
-	keepLimits, err := n.loadLimits()
+	keepSavingLimits, err := n.loadLimits()
 	if err != nil {
 		return false, err
 	}
@@ -95,9 +95,9 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	n.started = true
 	n.cancel = cancel
 
-	n.startLimits(runCtx, keepLimits) // must run before any change is applied to the routing table
+	n.startLimits(runCtx, keepSavingLimits) // must run before any change is applied to the routing table
 	n.startStats(runCtx)
-	go n.follow(runCtx, follower)
+	go n.followStore(runCtx, follower)
 	n.background.Go(func() { n.Keys.Watch(runCtx, n.onUnlock) })
 	n.background.Go(func() { followPurges(runCtx) })
 	n.startSchedules(runCtx)
@@ -107,15 +107,15 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	n.Certs.Start(runCtx)
 
 	close(n.Ready)
-	n.Storage.serve()
+	n.Storage.markOpen()
 	n.logger().Info(
 		"serving stored resources", zap.String("data", n.key.String()), zap.Uint64("index", n.Gateway.Table().Index),
 	)
 	return true, nil
 }
 
-// follow keeps the gateway's table up to date until the node is closed.
-func (n *Node) follow(ctx context.Context, follower *gateway.Follower) {
+// followStore keeps the gateway's table up to date until the node is closed.
+func (n *Node) followStore(ctx context.Context, follower *gateway.Follower) {
 	defer close(n.followDone)
 	if err := follower.Follow(ctx); err != nil {
 		n.logger().Error(
@@ -125,9 +125,9 @@ func (n *Node) follow(ctx context.Context, follower *gateway.Follower) {
 }
 
 // Destruct implements [caddy.Destructor]. It closes the node once no configuration uses it. If the process is exiting,
-// closing is deferred; see [Node.closeAtExit].
+// closing is deferred; see [Node.deferCloseIfExiting].
 func (n *Node) Destruct() error {
-	if n.closeAtExit() {
+	if n.deferCloseIfExiting() {
 		return nil
 	}
 	return n.close()

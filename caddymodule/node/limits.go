@@ -52,7 +52,7 @@ func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 // startLimits starts goroutines that run keepSaving, and exchange the counters with other nodes, until ctx is done.
 func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)) {
 	n.Limiter.SkipOwnersWhile(func() bool { return ctx.Err() == nil && n.Store.DB().UsedLevel() < state.LevelDeny })
-	billingCtx := n.afterLastBill(ctx)
+	billingCtx := n.contextUntilTotalsFinal(ctx)
 	n.Limiter.UseFormerNamesWhile(func() bool {
 		return billingCtx.Err() == nil && n.Store.DB().UsedLevel() < levelUserKeys
 	})
@@ -66,8 +66,8 @@ func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)
 		n.background.Go(func() { n.followUpgrade(ctx) })
 	}
 
-	n.carryOver()
-	n.background.Go(func() { n.followOlderCounts(ctx) })
+	n.importLegacyCounts()
+	n.background.Go(func() { n.followLegacyCounts(ctx) })
 	n.background.Go(func() { keepSaving(billingCtx) })
 	n.background.Go(func() {
 		n.Limiter.Share(billingCtx, limitPeers{limitCluster: n.limitCluster(), node: n, failing: new(sync.Map)})
@@ -103,13 +103,13 @@ func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 		return err
 	}
 
-	name, failing := p.failing.Load(to)
+	name, wasFailing := p.failing.Load(to)
 	switch {
-	case err == nil && !failing:
+	case err == nil && !wasFailing:
 		return nil
 	case err == nil:
 		p.failing.Delete(to)
-	case !failing:
+	case !wasFailing:
 		name, _ = p.failing.LoadOrStore(to, p.NameOf(to))
 	}
 
@@ -134,7 +134,7 @@ func (n *Node) followUpgrade(ctx context.Context) {
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
 
-	var recorded uint64
+	var recordedIndex uint64
 	for {
 		select {
 		case <-ticker.C:
@@ -147,8 +147,8 @@ func (n *Node) followUpgrade(ctx context.Context) {
 			n.Limiter.SetMixed(false)
 			return
 		}
-		if table.Index != recorded {
-			recorded = table.Index
+		if table.Index != recordedIndex {
+			recordedIndex = table.Index
 			ratelimit.RecordPositions(n.Limiter, table)
 		}
 	}
@@ -163,7 +163,7 @@ func (n *Node) Usage(consumer *resource.Consumer, reset bool) ([]adminext.Quota,
 	}
 
 	if reset {
-		n.carryOver()
+		n.importLegacyCounts()
 	}
 	return ratelimit.Usage(n.Limiter, n.Gateway.Table(), consumer, reset), nil
 }

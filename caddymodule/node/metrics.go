@@ -183,8 +183,8 @@ func (m *metrics) collectRoutes(out chan<- prometheus.Metric) {
 			out <- counter(m.policyResponses, count, name.Namespace, name.Route, response.Policy, status)
 		}
 
-		used := collectDurations(out, m.requestDuration, &s.Took, name.Namespace, name.Route)
-		if running := s.InFlight.Load(); name.Route != "" && (used || running > 0) {
+		hasSamples := collectDurations(out, m.requestDuration, &s.Took, name.Namespace, name.Route)
+		if running := s.InFlight.Load(); name.Route != "" && (hasSamples || running > 0) {
 			out <- gauge(m.inFlight, float64(running), name.Namespace, name.Route)
 		}
 

@@ -130,7 +130,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		Exiting: caddy.Exiting,
 		Told: map[string]func(string, []byte) error{
 			limitsSubject:    n.Limiter.Hear,
-			statsSubject:     n.takeStats,
+			statsSubject:     n.receiveStats,
 			candidateSubject: n.peerCounts.receive,
 			tailSubject:      func(from string, message []byte) error { return n.Gateway.Tail.Hear(from, message) },
 		},
@@ -141,7 +141,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		BackupUsage: limiter.Backup, RestoreUsage: limiter.Restore,
 	})
 
-	n.Keys = keyring.New(n.measured(), n.kekSource())
+	n.Keys = keyring.New(n.measuredStore(), n.kekSource())
 	n.Keys.Approve = n.approveRewrap
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbiddenAddresses.list()})
 	n.Data = moduledata.New(n.openedAndCaughtUp, n.Keys)
@@ -179,7 +179,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Certs = certs.New(certs.Node{
 		Store: n.Store, Keys: n.Keys, Storage: n.Storage, Logger: n.logger, Events: n.Events(),
 		Config: func() *certs.Config {
-			if c := n.config(); c != nil {
+			if c := n.activeConfig(); c != nil {
 				return c.Certs
 			}
 			return nil
@@ -195,7 +195,7 @@ func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 	deps.Secrets = n.Data
 	o.Modules = append(host.Modules(deps), test.Refused())
 	o.Globals = host.Globals(deps)
-	o.Env = n.env
+	o.Env = n.scriptEnv
 	return gateway.New(o, gateway.Options{Logger: zap.NewNop()})
 }
 
@@ -203,7 +203,7 @@ func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 func (n *Node) Writer() *change.Writer {
 	return &change.Writer{
 		Trusted: true,
-		Store:   n.measured(),
+		Store:   n.measuredStore(),
 		Code:    check.Changes{Gateway: n.Gateway},
 		Sealer:  n.Keys,
 		Needs:   handlers.SecretNeeds,
@@ -211,8 +211,8 @@ func (n *Node) Writer() *change.Writer {
 	}
 }
 
-// measured returns the store, instrumented with metrics for writes.
-func (n *Node) measured() measuredStore { return measuredStore{n.Store, &n.metrics.store} }
+// measuredStore returns the store, instrumented with metrics for writes.
+func (n *Node) measuredStore() measuredStore { return measuredStore{n.Store, &n.metrics.store} }
 
 // lookUpService looks up a service for a script, opening the store if necessary.
 func (n *Node) lookUpService(

@@ -77,9 +77,9 @@ func Release(key Key) error {
 	return err
 }
 
-// isCommand reports whether Caddy was started with one of the named subcommands. Flags may precede the subcommand, so
-// it is found by cobra, as in Caddy.
-func isCommand(names ...string) bool {
+// isCaddyCommand reports whether Caddy was started with one of the named subcommands. Flags may precede the subcommand,
+// so it is found by cobra, as in Caddy.
+func isCaddyCommand(names ...string) bool {
 	root := new(cobra.Command)
 	for _, name := range names {
 		root.AddCommand(&cobra.Command{Use: name})
@@ -89,13 +89,13 @@ func isCommand(names ...string) bool {
 }
 
 // IsValidating reports whether this process only validates configurations and never starts them.
-func IsValidating() bool { return isCommand("validate", "adapt") }
+func IsValidating() bool { return isCaddyCommand("validate", "adapt") }
 
 // KeyOf returns the key for a data_dir value, which may contain placeholders or be "" for the default.
 func KeyOf(dir string) (Key, error) {
 	if dir == "" {
 		dir, err := filepath.Abs(filepath.Join(caddy.AppDataDir(), "dgate"))
-		return Key{Dir: dir}, errors.Join(err, checkShellWords("data_dir", dir))
+		return Key{Dir: dir}, errors.Join(err, rejectShellExpansions("data_dir", dir))
 	}
 	dir, err := Directory("data_dir", dir)
 	return Key{Dir: dir}, err
@@ -111,12 +111,12 @@ func Directory(option, dir string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", option, err)
 	}
-	return dir, checkShellWords(option, dir)
+	return dir, rejectShellExpansions(option, dir)
 }
 
-// checkShellWords rejects path elements such as ~ and $HOME, which a shell would expand but Caddy does not. If dir
-// already exists under that literal name, it is accepted, since it may hold data.
-func checkShellWords(option, dir string) error {
+// rejectShellExpansions rejects path elements such as ~ and $HOME, which a shell would expand but Caddy does not. If
+// dir already exists under that literal name, it is accepted, since it may hold data.
+func rejectShellExpansions(option, dir string) error {
 	for word := range strings.SplitSeq(dir, string(filepath.Separator)) {
 		if word != "~" && !strings.HasPrefix(word, "$") {
 			continue

@@ -45,7 +45,7 @@ func (n *Node) Purge(ctx context.Context, what []byte) error {
 		}
 
 		op := state.Op{Key: purgesKey(), Data: data, If: state.IfVersion(version)}
-		if _, err = n.measured().Propose(ctx, op); resource.CodeOf(err) != resource.PreconditionFailed {
+		if _, err = n.measuredStore().Propose(ctx, op); resource.CodeOf(err) != resource.PreconditionFailed {
 			return err
 		}
 		if err := n.Store.Barrier(ctx); err != nil { // another purge won the race; catch up and retry

@@ -58,8 +58,8 @@ func (n *Node) sendStats(message []byte) error {
 	return err
 }
 
-// takeStats receives the statistics of a node that has left.
-func (n *Node) takeStats(_ string, message []byte) error {
+// receiveStats receives the statistics of a node that has left.
+func (n *Node) receiveStats(_ string, message []byte) error {
 	if !n.Open() || caddy.Exiting() {
 		return errors.New("the node is starting or stopping")
 	}

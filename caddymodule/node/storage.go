@@ -26,7 +26,7 @@ type Storage struct {
 }
 
 func newStorage(n *Node) *Storage {
-	return &Storage{node: n, local: certstore.New(n.measured(), n.Keys)}
+	return &Storage{node: n, local: certstore.New(n.measuredStore(), n.Keys)}
 }
 
 // backend is the certificate storage that [Storage] delegates to: either this process's store, or a client for
@@ -89,7 +89,7 @@ func (s *Storage) remoteBackend(ctx context.Context) backend {
 // checkStoreExists returns an error if this process is `caddy storage` and there is no store at key. That command must
 // not create a store.
 func checkStoreExists(key Key) error {
-	if !isCommand("storage") || key.Memory {
+	if !isCaddyCommand("storage") || key.Memory {
 		return nil
 	}
 	if !key.Used() {
@@ -101,9 +101,9 @@ func checkStoreExists(key Key) error {
 	return nil
 }
 
-// serve lets other processes, such as `caddy storage export`, use the certificate storage while this process has the
+// markOpen lets other processes, such as `caddy storage export`, use the certificate storage while this process has the
 // store open.
-func (s *Storage) serve() {
+func (s *Storage) markOpen() {
 	if s.node.key.Memory {
 		return
 	}

@@ -57,7 +57,7 @@ func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts
 	for i, id := range ids {
 		wg.Go(func() { failures[i] = n.Store.Ask(ctx, id, totalsSubject, request, nil) })
 	}
-	n.carryOver()
+	n.importLegacyCounts()
 	wg.Wait()
 
 	for i, id := range ids {
@@ -95,9 +95,9 @@ func (n *Node) handOverTotals() {
 	}
 }
 
-// afterLastBill returns a context that ends after ctx, once the totals are final. Caddy leaves requests running when
-// its grace period ends, and they would not be billed if the process exited before they have ended.
-func (n *Node) afterLastBill(ctx context.Context) context.Context {
+// contextUntilTotalsFinal returns a context that ends after ctx, once the totals are final. Caddy leaves requests
+// running when its grace period ends, and they would not be billed if the process exited before they have ended.
+func (n *Node) contextUntilTotalsFinal(ctx context.Context) context.Context {
 	settledCtx, markSettled := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {
 		defer markSettled()
@@ -110,20 +110,21 @@ func (n *Node) afterLastBill(ctx context.Context) context.Context {
 	return settledCtx
 }
 
-// followOlderCounts runs carryOver until ctx is done, so that renaming a limit during an upgrade loses little.
-func (n *Node) followOlderCounts(ctx context.Context) {
+// followLegacyCounts runs importLegacyCounts until ctx is done, so that renaming a limit during an upgrade loses
+// little.
+func (n *Node) followLegacyCounts(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(carryInterval):
-			n.carryOver()
+			n.importLegacyCounts()
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// carryOver copies the counts of releases up to 0.4.0 to the totals, if new ones have arrived.
-func (n *Node) carryOver() {
+// importLegacyCounts copies the counts of releases up to 0.4.0 to the totals, if new ones have arrived.
+func (n *Node) importLegacyCounts() {
 	n.Limiter.CarryIfDue(func() {
 		db := n.Store.DB()
 		if db == nil { // the node is closing
