@@ -117,6 +117,7 @@ func (c *Config) Handle(_ context.Context, e caddy.Event) error {
 		c.node.Backups.Configure(c.Backup)
 		c.node.Certs.Wake()
 	} else if caddy.Exiting() && c.node.Open() {
+		// The process may be killed before its last request ends, so save the counts of quotas often.
 		go c.node.Limiter.SaveOften(c.node.followDone)
 		// Transfer leadership or leave the cluster on a timer, instead of waiting for the node to close. Closing
 		// happens only after Caddy has drained its requests, which has no time limit by default.
@@ -186,7 +187,7 @@ func (n *Node) Configure(c *Config) error {
 func (n *Node) Running() bool { return n.activeConfig() != nil }
 
 // activeConfig returns the configuration that the node's background work should use, or nil. This is the newest one
-// that has started all its apps and has not been canceled. If a reload fails after its apps have started, config
+// that has started all its apps and has not been canceled. If a reload fails after its apps have started, activeConfig
 // therefore falls back to the previous configuration.
 func (n *Node) activeConfig() *Config {
 	for _, c := range slices.Backward(*n.configs.Load()) {

@@ -133,7 +133,7 @@ func (n *Node) Destruct() error {
 	return n.close()
 }
 
-// close closes the store, after waiting for scripts that may still need it.
+// close waits for the scripts that may still need the store, stops the background work, and then closes the store.
 func (n *Node) close() error {
 	finishCtx, cancelFinish := context.WithTimeout(context.Background(), stopTimeout)
 	n.Gateway.Finish(finishCtx)

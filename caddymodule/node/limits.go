@@ -18,7 +18,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// levelUserKeys is the feature level from which all nodes know a user by the same key in limits and in llm.
+// levelUserKeys is the feature level from which all nodes know a user by the same key in limits and in llm. A cluster's
+// feature level (UsedLevel) is the newest set of formats that all of its nodes support.
 const levelUserKeys = 16
 
 // loadLimits loads the saved rate limit counters and usage totals. It returns the function that keeps saving them.
@@ -51,6 +52,8 @@ func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 
 // startLimits starts goroutines that run keepSaving, and exchange the counters with other nodes, until ctx is done.
 func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)) {
+	// During a rolling upgrade, the limiter must not record which IDs belong to a user (owners), and must count users
+	// under the names that older nodes know.
 	n.Limiter.SkipOwnersWhile(func() bool { return ctx.Err() == nil && n.Store.DB().UsedLevel() < state.LevelDeny })
 	billingCtx := n.contextUntilTotalsFinal(ctx)
 	n.Limiter.UseFormerNamesWhile(func() bool {
@@ -58,7 +61,7 @@ func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)
 	})
 
 	hasLegacyMembers := n.hasLegacyMembers()
-	n.Limiter.SetMixed(hasLegacyMembers)
+	n.Limiter.SetMixed(hasLegacyMembers) // use the older format for messages and the file
 	if hasLegacyMembers || n.Limiter.LoadedLegacy() {
 		ratelimit.RecordPositions(n.Limiter, n.Gateway.Table())
 	}
@@ -70,6 +73,7 @@ func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)
 	n.background.Go(func() { n.followLegacyCounts(ctx) })
 	n.background.Go(func() { keepSaving(billingCtx) })
 	n.background.Go(func() {
+		// Share sends this node's counts to the others until the totals are final.
 		n.Limiter.Share(billingCtx, limitPeers{limitCluster: n.limitCluster(), node: n, failing: new(sync.Map)})
 		n.handOverTotals()
 	})
@@ -85,7 +89,7 @@ func (c limitCluster) Level() int {
 	if db := c.store.DB(); db != nil {
 		return db.UsedLevel()
 	}
-	return 1
+	return 1 // the lowest level
 }
 
 // limitPeers reports the nodes that do not receive this node's counts, and therefore admit too many requests.
@@ -114,6 +118,7 @@ func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 	}
 
 	subject := event.Subject{Task: "rate limit sharing", Name: "with " + name.(string)}
+	// Set reports whether the state has changed. The failure also ends if the other node leaves the cluster.
 	if p.node.Events().Set(subject, err, func() bool { return slices.Contains(p.Others(), to) }) {
 		message := "another node receives rate limit counts again"
 		if err != nil {

@@ -49,6 +49,7 @@ func (d *descList) add(name, help string, labels ...string) *prometheus.Desc {
 	return desc
 }
 
+// newMetrics declares all metrics of a node, and registers them in a registry of their own.
 func newMetrics(n *Node) *metrics {
 	m := &metrics{
 		node: n, registry: prometheus.NewPedanticRegistry(),
@@ -173,6 +174,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
+// collectRoutes sends the metrics of each route. Unmatched requests have the route "".
 func (m *metrics) collectRoutes(out chan<- prometheus.Metric) {
 	for name, s := range m.node.Gateway.Routes() {
 		for response, count := range s.Responses() {

@@ -7,7 +7,8 @@
 //   - node.go, pool.go, lifecycle.go and exit.go: creating, finding, starting and closing a node
 //   - config.go, env.go, forbidden.go and ownhosts.go: the settings of a configuration, and what scripts may reach
 //   - serving.go, firstload.go, selfcheck.go and health.go: whether the node and its services can take traffic
-//   - candidate.go, canary.go, coverage.go and replay.go: rehearsals and canaries
+//   - candidate.go, canary.go, coverage.go and replay.go: exchanging the counts of rehearsals and canaries, and
+//     advancing or aborting a canary. The verdicts come from internal/rollout/candidate.
 //   - keys.go and rewrap.go: the encryption keys of secrets
 //   - messenger.go and purges.go: messages to the other nodes
 //   - stats.go, events.go and the files named for metrics: statistics, Caddy events and Prometheus metrics
@@ -109,6 +110,7 @@ type Node struct {
 // [Node.Start] is called.
 func New(key Key) *Node { return newNode(key, ratelimit.New()) }
 
+// newNode creates the parts of a node and connects them to each other. It opens nothing, and starts no goroutines.
 func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n := &Node{
 		Limiter:         limiter,
@@ -128,6 +130,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		Logger:  func() *zap.Logger { return n.logger().Named("raft") },
 		Applied: func(took time.Duration) { n.metrics.store.applyDuration.Observe(took.Seconds()) },
 		Exiting: caddy.Exiting,
+		// Told has the handlers of one-way messages from other nodes, and Asked those of requests, by subject.
 		Told: map[string]func(string, []byte) error{
 			limitsSubject:    n.Limiter.Hear,
 			statsSubject:     n.receiveStats,
@@ -193,7 +196,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 // the live gateway and the gateways on which rehearsals replay requests.
 func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 	deps.Secrets = n.Data
-	o.Modules = append(host.Modules(deps), test.Refused())
+	o.Modules = append(host.Modules(deps), test.Refused()) // Refused stands in for "dgate/test" outside tests
 	o.Globals = host.Globals(deps)
 	o.Env = n.scriptEnv
 	return gateway.New(o, gateway.Options{Logger: zap.NewNop()})
