@@ -13,8 +13,8 @@ import (
 //go:embed app
 var sources embed.FS
 
-// build compiles the sources, and returns the files for browsers by name.
-func build() (map[string][]byte, error) {
+// compileSources compiles the sources, and returns the files for browsers by name.
+func compileSources() (map[string][]byte, error) {
 	page, err := sources.ReadFile("app/" + Page)
 	if err != nil {
 		return nil, err

@@ -38,9 +38,9 @@ type file struct {
 	etag        string
 }
 
-// files compiles and compresses the files once, at the first request.
-var files = sync.OnceValues(func() (map[string]file, error) {
-	plain, err := build()
+// compiledFiles compiles and compresses the files once, at the first request.
+var compiledFiles = sync.OnceValues(func() (map[string]file, error) {
+	plain, err := compileSources()
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func Wanted(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept
 
 // Serve responds with the named file.
 func Serve(w http.ResponseWriter, r *http.Request, name string) error {
-	all, err := files()
+	all, err := compiledFiles()
 	if err != nil {
 		return err
 	}

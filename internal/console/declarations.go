@@ -93,23 +93,23 @@ func (r *declarationReader) readLine(text string, depth int) {
 	}
 
 	if m := memberLine.FindStringSubmatch(text); m != nil && r.iface != nil && depth == r.depth {
-		r.add(&r.iface.Members, m)
+		r.addDeclaration(&r.iface.Members, m)
 	} else if m := exportLine.FindStringSubmatch(text); m != nil && r.module != "" && depth == 1 {
 		exports := r.all.Modules[r.module]
-		r.add(&exports, m)
+		r.addDeclaration(&exports, m)
 		r.all.Modules[r.module] = exports
 	} else if m := globalLine.FindStringSubmatch(text); m != nil && depth == 0 {
-		r.add(&r.all.Globals, m)
+		r.addDeclaration(&r.all.Globals, m)
 	} else if m := hookLine.FindStringSubmatch(text); m != nil {
 		name := []rune(m[1])
 		name[0] = unicode.ToLower(name[0])
-		r.add(&r.all.Hooks, []string{"", string(name), m[2]})
+		r.addDeclaration(&r.all.Hooks, []string{"", string(name), m[2]})
 	}
 }
 
-// add appends a declaration, whose name and text are match[1] and match[2]. Of an overloaded function, only the first
-// form is kept.
-func (r *declarationReader) add(to *[]declared, match []string) {
+// addDeclaration appends a declaration, whose name and text are match[1] and match[2]. Of an overloaded function, only
+// the first form is kept.
+func (r *declarationReader) addDeclaration(to *[]declared, match []string) {
 	for _, d := range *to {
 		if d.Name == match[1] {
 			return

@@ -62,10 +62,10 @@ func Get() Info {
 	if !ok {
 		return Info{Version: unknown, Follows: Release}
 	}
-	return infoFrom(build, checkout)
+	return infoFromBuild(build, checkout)
 }
 
-func infoFrom(build *debug.BuildInfo, checkout string) Info {
+func infoFromBuild(build *debug.BuildInfo, checkout string) Info {
 	info := Info{Version: checkout}
 	if checkout == "" {
 		info.Version = versionOf(build)

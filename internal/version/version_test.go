@@ -100,7 +100,7 @@ func TestRead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got := infoFrom(&tt.build, tt.checkout)
+			got := infoFromBuild(&tt.build, tt.checkout)
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("want -, got +\n%s", diff)
 			}

@@ -124,8 +124,8 @@ func (p *parser) parseAssignment() error {
 		value = strings.TrimRight(before, " \t")
 	}
 	quoted := strings.HasPrefix(value, `"`) || strings.HasPrefix(value, "'")
-	closed := quoted && len(value) > 1 && endsWithQuote(value, value[:1])
-	hashInQuotes := quoted && !closed        // as in KEY="a # b"
+	closedOnLine := quoted && len(value) > 1 && endsWithQuote(value, value[:1])
+	hashInQuotes := quoted && !closedOnLine  // as in KEY="a # b"
 	hashInWord := !quoted && value == before // as in KEY=a#b
 	if commented && (hashInQuotes || hashInWord) {
 		warn(
@@ -137,9 +137,9 @@ func (p *parser) parseAssignment() error {
 	if quoted {
 		first := p.lineNumber
 		var ended bool
-		value, ended = p.unquote(value, line)
+		value, ended = p.readQuotedValue(value, line)
 		switch {
-		case closed && (p.lineNumber > first || !ended):
+		case closedOnLine && (p.lineNumber > first || !ended):
 			warn(
 				"a comment after the closing quote makes the value of " + name +
 					" continue on the next lines; move the comment to its own line",
@@ -153,9 +153,9 @@ func (p *parser) parseAssignment() error {
 	return nil
 }
 
-// unquote completes a quoted value that begins on line. As in Caddy, it ends with the first line that ends in the
-// quote, and a backslash before a quote is removed only from values of several lines.
-func (p *parser) unquote(value, line string) (_ string, ended bool) {
+// readQuotedValue completes a quoted value that begins on line. As in Caddy, it ends with the first line that ends in
+// the quote, and a backslash before a quote is removed only from values of several lines.
+func (p *parser) readQuotedValue(value, line string) (_ string, ended bool) {
 	quote := value[:1]
 	escaped := `\` + quote
 	parts := []string{value}

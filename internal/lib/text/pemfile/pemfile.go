@@ -28,8 +28,8 @@ func Has(text string) bool { return boundaryPattern.MatchString(text) }
 // says which block is damaged. It does not repeat the text.
 func Decode(text string) ([]*pem.Block, error) {
 	var blocks []*pem.Block
-	begun := -1 // where the content of the open block begins, or -1 outside a block
-	kind := ""  // the type of the open block
+	contentStart := -1 // where the content of the open block begins, or -1 outside a block
+	kind := ""         // the type of the open block
 	for _, match := range boundaryPattern.FindAllStringSubmatchIndex(text, -1) {
 		if endsInComment(text[:match[0]]) {
 			continue
@@ -38,24 +38,24 @@ func Decode(text string) ([]*pem.Block, error) {
 		begins := text[match[2]:match[3]] == "BEGIN"
 		name := text[match[4]:match[5]]
 		switch number := len(blocks) + 1; {
-		case begins && begun >= 0:
+		case begins && contentStart >= 0:
 			return nil, fmt.Errorf("is damaged: block %d, %s, has no line -----END %[2]s-----", number, kind)
 		case begins:
-			begun = match[1]
+			contentStart = match[1]
 			kind = name
-		case begun < 0 || name != kind:
+		case contentStart < 0 || name != kind:
 			return nil, fmt.Errorf("is damaged: block %d has a line -----END %s----- but no BEGIN line", number, name)
 		default:
-			block, err := decode(kind, text[begun:match[0]])
+			block, err := decode(kind, text[contentStart:match[0]])
 			if err != nil {
 				return nil, fmt.Errorf("is damaged: block %d, %s, %w", number, kind, err)
 			}
 			blocks = append(blocks, block)
-			begun = -1
+			contentStart = -1
 		}
 	}
 
-	if begun >= 0 {
+	if contentStart >= 0 {
 		return nil, fmt.Errorf("is damaged: block %d, %s, has no line -----END %[2]s-----", len(blocks)+1, kind)
 	}
 	return blocks, nil
@@ -79,7 +79,7 @@ func decode(kind, content string) (*pem.Block, error) {
 	var digits strings.Builder
 	for line := range strings.Lines(content) {
 		if !strings.Contains(line, ":") {
-			digits.WriteString(strings.Map(dropFiller, line))
+			digits.WriteString(strings.Map(dropNonDigitFiller, line))
 		}
 	}
 
@@ -97,9 +97,9 @@ func decode(kind, content string) (*pem.Block, error) {
 	return &pem.Block{Type: kind, Bytes: data}, nil
 }
 
-// dropFiller is a mapping for [strings.Map] that removes what may stand between the digits of base64: white space,
-// quotes, backslashes and invisible characters.
-func dropFiller(r rune) rune {
+// dropNonDigitFiller is a mapping for [strings.Map] that removes what may stand between the digits of base64: white
+// space, quotes, backslashes and invisible characters.
+func dropNonDigitFiller(r rune) rune {
 	if unicode.IsSpace(r) || unicode.In(r, unicode.Cf) || strings.ContainsRune("\"'\\", r) {
 		return -1
 	}
