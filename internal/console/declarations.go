@@ -52,6 +52,7 @@ type declarationReader struct {
 	comment []string      // the lines of the preceding doc comment
 }
 
+// declarationsJSON returns the declarations of the modules' API as JSON, for the console's editor.
 func declarationsJSON() ([]byte, error) {
 	r := declarationReader{all: declarations{Types: map[string]*declaredType{}, Modules: map[string][]declared{}}}
 	for line := range strings.Lines(scripts.Declarations) {
@@ -66,7 +67,8 @@ func declarationsJSON() ([]byte, error) {
 	return json.Marshal(r.all)
 }
 
-// readLine records what a line declares. depth is its indentation, in tabs.
+// readLine records what a line declares. depth is its indentation, in tabs. In the patterns' matches, m[1] is the name
+// and m[2] the rest.
 func (r *declarationReader) readLine(text string, depth int) {
 	if depth == 0 {
 		r.module = ""
@@ -102,7 +104,7 @@ func (r *declarationReader) readLine(text string, depth int) {
 		r.addDeclaration(&r.all.Globals, m)
 	} else if m := hookLine.FindStringSubmatch(text); m != nil {
 		name := []rune(m[1])
-		name[0] = unicode.ToLower(name[0])
+		name[0] = unicode.ToLower(name[0]) // a hook is named like its type, in lower camel case
 		r.addDeclaration(&r.all.Hooks, []string{"", string(name), m[2]})
 	}
 }

@@ -65,6 +65,7 @@ func Get() Info {
 	return infoFromBuild(build, checkout)
 }
 
+// infoFromBuild derives the information from Go's record of a build. checkout is as the variable of that name.
 func infoFromBuild(build *debug.BuildInfo, checkout string) Info {
 	info := Info{Version: checkout}
 	if checkout == "" {

@@ -91,7 +91,8 @@ func (p *parser) next() string {
 	return strings.TrimSuffix(p.lines[p.lineNumber-1], "\r")
 }
 
-// parseAssignment parses the next line, and the following ones that belong to its value.
+// parseAssignment parses the next line, and the following ones that belong to its value. It warns where Caddy's rules,
+// which it follows, probably give another value than the author meant.
 func (p *parser) parseAssignment() error {
 	line := strings.TrimSpace(p.next())
 	if strings.Contains(line, "\r") {
@@ -164,7 +165,8 @@ func (p *parser) readQuotedValue(value, line string) (_ string, ended bool) {
 		parts = append(parts, line)
 	}
 
-	for i := range parts { // Caddy unescapes everything so far each time it looks for another line
+	// Caddy unescapes everything so far each time it looks for another line, so earlier lines are unescaped more often.
+	for i := range parts {
 		rounds := len(parts) - i
 		if ended {
 			rounds--

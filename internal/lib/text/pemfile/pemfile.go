@@ -35,6 +35,7 @@ func Decode(text string) ([]*pem.Block, error) {
 			continue
 		}
 
+		// match has the bounds of the whole line, of BEGIN or END, and of the block's type.
 		begins := text[match[2]:match[3]] == "BEGIN"
 		name := text[match[4]:match[5]]
 		switch number := len(blocks) + 1; {
@@ -78,7 +79,7 @@ func decode(kind, content string) (*pem.Block, error) {
 
 	var digits strings.Builder
 	for line := range strings.Lines(content) {
-		if !strings.Contains(line, ":") {
+		if !strings.Contains(line, ":") { // a line with a colon is a header
 			digits.WriteString(strings.Map(dropNonDigitFiller, line))
 		}
 	}
