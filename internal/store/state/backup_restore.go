@@ -226,7 +226,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 		return err
 	}
 
-	if err := l.begin(); err != nil {
+	if err := l.ensureTx(); err != nil {
 		return err
 	}
 	if err := checkRefs(l.tx); err != nil {

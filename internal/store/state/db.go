@@ -201,7 +201,7 @@ func (db *DB) publish(m meta, changes []Change, hashes []hashAt) {
 	db.meta = m
 	db.mu.Unlock()
 	db.feed.publish(changes)
-	db.waiters.reached(m.index)
+	db.waiters.wakeUpTo(m.index)
 }
 
 // acquireHandle takes a reference to the current file. The caller must release it.

@@ -191,7 +191,7 @@ func (r *Reader) list(
 			return
 		}
 
-		expired, err := expiredBy(r.tx, r.now, 1)
+		someExpired, err := expiredBy(r.tx, r.now, 1)
 		if err != nil {
 			yield(Record{}, err)
 			return
@@ -208,7 +208,7 @@ func (r *Reader) list(
 					yield(Record{}, context.Cause(ctx))
 					return
 				}
-				if len(expired) == 0 { // nothing has expired, so skip without decoding
+				if len(someExpired) == 0 { // nothing has expired, so skip without decoding
 					skip--
 					continue
 				}

@@ -20,8 +20,8 @@ type waiter struct {
 	ready chan struct{}
 }
 
-// reached wakes the waiters for all indexes up to index.
-func (w *waiters) reached(index uint64) {
+// wakeUpTo wakes the waiters for all indexes up to index.
+func (w *waiters) wakeUpTo(index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.applied = index

@@ -72,12 +72,12 @@ func readHeader(r byteReader, sum hash.Hash) (m meta, magic string, err error) {
 func readSnapshot(r io.Reader, magic string, add func(s section, key, value []byte) error) (meta, error) {
 	sum := sha256.New()
 	in := bufio.NewReaderSize(r, 64<<10)
-	m, found, err := readHeader(in, sum)
+	m, foundMagic, err := readHeader(in, sum)
 	if err != nil {
 		return m, err
 	}
-	if found != magic {
-		return m, fmt.Errorf("it is a %s and not a %s", magicName(found), magicName(magic))
+	if foundMagic != magic {
+		return m, fmt.Errorf("it is a %s and not a %s", magicName(foundMagic), magicName(magic))
 	}
 
 	dec, err := zstd.NewReader(
@@ -174,9 +174,9 @@ func decodeRecord(msg []byte) (s section, key, value []byte, err error) {
 
 // decodeResource decodes and checks a record of the resource section.
 func decodeResource(recordKey, value []byte) (resource.Key, *storedValue, error) {
-	kind, item, ok := strings.Cut(string(recordKey), "\x00")
-	key, ok2 := splitItemKey(kind, []byte(item))
-	if !ok || !ok2 || checkKey(key) != nil {
+	kind, item, hasKind := strings.Cut(string(recordKey), "\x00")
+	key, hasName := splitItemKey(kind, []byte(item))
+	if !hasKind || !hasName || checkKey(key) != nil {
 		return key, nil, errMalformed
 	}
 

@@ -51,7 +51,7 @@ func (db *DB) swapDatabase(b *bolt.DB, m meta) {
 
 	db.retireHandle(old)
 	db.feed.reset(m.index)
-	db.waiters.reached(m.index)
+	db.waiters.wakeUpTo(m.index)
 }
 
 // buildFromSnapshot creates a database from a snapshot and renames it over state.db.
@@ -65,7 +65,7 @@ func (db *DB) buildFromSnapshot(r io.Reader) (*bolt.DB, meta, error) {
 		return nil, meta{}, err
 	}
 
-	m, err := load(b, r)
+	m, err := loadSnapshot(b, r)
 	if err == nil {
 		err = b.Sync()
 	}
@@ -78,8 +78,8 @@ func (db *DB) buildFromSnapshot(r io.Reader) (*bolt.DB, meta, error) {
 	return b, m, nil
 }
 
-// load fills an empty database from a snapshot.
-func load(b *bolt.DB, r io.Reader) (m meta, err error) {
+// loadSnapshot fills an empty database from a snapshot.
+func loadSnapshot(b *bolt.DB, r io.Reader) (m meta, err error) {
 	l := &loader{db: b}
 	if err := b.Update(func(tx *bolt.Tx) error { return createBuckets(tx, &meta{format: fileFormat}) }); err != nil {
 		return m, err
@@ -90,11 +90,11 @@ func load(b *bolt.DB, r io.Reader) (m meta, err error) {
 		return m, err
 	}
 
-	if err := l.begin(); err != nil {
+	if err := l.ensureTx(); err != nil {
 		return m, err
 	}
-	if m.idCount != l.ids {
-		return m, fmt.Errorf("it has %d command ids instead of %d", l.ids, m.idCount)
+	if m.idCount != l.commandIDCount {
+		return m, fmt.Errorf("it has %d command ids instead of %d", l.commandIDCount, m.idCount)
 	}
 
 	if m.chunkBytes, err = countChunks(l.tx); err != nil {
@@ -112,16 +112,16 @@ func load(b *bolt.DB, r io.Reader) (m meta, err error) {
 
 // loader writes records in transactions of a bounded size.
 type loader struct {
-	db    *bolt.DB
-	tx    *bolt.Tx
-	bytes int
-	ids   uint64
+	db             *bolt.DB
+	tx             *bolt.Tx
+	bytes          int
+	commandIDCount uint64
 }
 
 // loadBatchBytes is how many bytes are written in one transaction.
 const loadBatchBytes = 4 << 20
 
-func (l *loader) begin() (err error) {
+func (l *loader) ensureTx() (err error) {
 	if l.tx == nil {
 		l.tx, err = l.db.Begin(true)
 	}
@@ -143,7 +143,7 @@ func (l *loader) rollback() {
 
 // add writes one record of a snapshot.
 func (l *loader) add(s section, key, value []byte) error {
-	if err := l.begin(); err != nil {
+	if err := l.ensureTx(); err != nil {
 		return err
 	}
 	if err := l.put(s, key, value); err != nil {
@@ -162,7 +162,7 @@ func (l *loader) put(s section, key, value []byte) error {
 	case sectionResource:
 		return l.putResource(key, value)
 	case sectionID:
-		l.ids++
+		l.commandIDCount++
 		index, ok := rememberedIndex(value)
 		if !ok || len(key) != 16 {
 			return errMalformed

@@ -101,7 +101,7 @@ func check(r io.ReaderAt, size int64) (Report, error) {
 
 // readMeta reads the newer of the valid meta pages.
 func (c *checker) readMeta() (root uint64, err error) {
-	var newest uint64
+	var newestTxID uint64
 	found := false
 	// The second meta page starts at an offset equal to the page size, which only the meta pages record. The first one
 	// may be damaged, so try every possible page size.
@@ -125,13 +125,13 @@ func (c *checker) readMeta() (root uint64, err error) {
 		txid := byteOrder.Uint64(meta[48:])
 		plausibleSize := size >= 512 && size <= 1<<20
 		wellPlaced := offset == 0 || offset == size
-		losesToFirst := found && (size != c.pageSize || txid < newest)
+		losesToFirst := found && (size != c.pageSize || txid < newestTxID)
 		if !plausibleSize || !wellPlaced || losesToFirst {
 			continue
 		}
 
 		found = true
-		newest = txid
+		newestTxID = txid
 		c.pageSize = size
 		root = byteOrder.Uint64(meta[16:])
 		c.highWater = byteOrder.Uint64(meta[40:])
@@ -230,10 +230,10 @@ func (c *checker) checkBranch(p *page, low, high []byte, depth int) error {
 	for i := range p.count {
 		at := headerSize + i*elementSize
 		pos := byteOrder.Uint32(p.data[at:])
-		ksize := byteOrder.Uint32(p.data[at+4:])
+		keySize := byteOrder.Uint32(p.data[at+4:])
 		children[i] = byteOrder.Uint64(p.data[at+8:])
 
-		key, err := p.slice(at, pos, ksize)
+		key, err := p.slice(at, pos, keySize)
 		if err != nil {
 			return err
 		}
@@ -269,15 +269,15 @@ func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) err
 		at := headerSize + i*elementSize
 		flags := byteOrder.Uint32(p.data[at:])
 		pos := byteOrder.Uint32(p.data[at+4:])
-		ksize := byteOrder.Uint32(p.data[at+8:])
-		vsize := byteOrder.Uint32(p.data[at+12:])
+		keySize := byteOrder.Uint32(p.data[at+8:])
+		valueSize := byteOrder.Uint32(p.data[at+12:])
 
-		key, err := p.slice(at, pos, ksize)
+		key, err := p.slice(at, pos, keySize)
 		if err != nil {
 			return err
 		}
-		value, err := p.slice(at, pos+ksize, vsize)
-		if err != nil || pos+ksize < pos {
+		value, err := p.slice(at, pos+keySize, valueSize)
+		if err != nil || pos+keySize < pos {
 			return fmt.Errorf("page %d: a value is outside of its page", id)
 		}
 
