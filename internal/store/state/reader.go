@@ -26,7 +26,7 @@ func (db *DB) View(fn func(*Reader) error) error {
 	}
 	defer db.releaseHandle(h)
 	//nolint:forbidigo // reads do not affect replicated state
-	return h.bolt.View(func(tx *bolt.Tx) error { return fn(&Reader{tx, time.Now()}) })
+	return h.bolt.View(func(tx *bolt.Tx) error { return fn(&Reader{tx: tx, now: time.Now()}) })
 }
 
 // Get opens a view and calls [Reader.Get].
