@@ -67,7 +67,7 @@ func (db *DB) ViewChanges(s *Subscription, fn func(r *Reader, changes []Change, 
 	}
 	defer db.releaseHandle(h)
 
-	tx, err := h.bolt.Begin(false)
+	tx, err := h.bolt.Begin(false) // read-only
 	if err != nil {
 		db.applyMu.Unlock()
 		return err
@@ -92,7 +92,7 @@ func (r *Reader) Index() uint64 {
 }
 
 // WithExpired returns a reader of the same state that also shows expired resources which have not been deleted yet.
-func (r *Reader) WithExpired() *Reader { return &Reader{tx: r.tx} }
+func (r *Reader) WithExpired() *Reader { return &Reader{tx: r.tx} } // nothing has expired by the zero time
 
 // Get reads one resource and reports whether it exists. The record stays valid after the view ends.
 func (r *Reader) Get(key resource.Key) (Record, bool, error) {
@@ -180,8 +180,8 @@ func (r *Reader) Count(kind, namespace, prefix string) int {
 	return n
 }
 
-// list iterates over the resources whose database keys begin with prefix. It seeks to startKey, and then skips offset
-// resources.
+// list iterates over the unexpired resources whose database keys begin with prefix. It seeks to startKey, and then
+// skips offset resources. mayMatch, unless it is nil, filters the undecoded values, as in [Reader.Filter].
 func (r *Reader) list(
 	ctx context.Context, kind string, prefix, startKey []byte, offset int, mayMatch func([]byte) bool,
 ) iter.Seq2[Record, error] {
@@ -191,6 +191,8 @@ func (r *Reader) list(
 			return
 		}
 
+		// If any resource has expired, even skipped values must be decoded, because expired ones do not count toward
+		// offset.
 		someExpired, err := expiredBy(r.tx, r.now, 1)
 		if err != nil {
 			yield(Record{}, err)
@@ -265,7 +267,7 @@ func (r *Reader) Level(ctx context.Context, kind, namespace, prefix string) iter
 			}
 
 			slash := bytes.IndexByte(k[len(keyPrefix):], '/')
-			if slash < 0 {
+			if slash < 0 { // a resource, not a directory
 				if !yield(key.Name, nil) {
 					return
 				}

@@ -96,7 +96,7 @@ func (db *DB) Subscribe(from uint64) *Subscription {
 	kept := min(f.next, feedSize)
 	for s.position > f.next-kept {
 		c := f.ring[(s.position-1)%feedSize]
-		if c.Keys == nil || c.Index <= from {
+		if c.Keys == nil || c.Index <= from { // an empty slot, or a change that the subscriber has seen
 			return s
 		}
 		s.position--
@@ -112,7 +112,7 @@ func (db *DB) Subscribe(from uint64) *Subscription {
 // [ErrClosed].
 func (s *Subscription) Next(ctx context.Context) (changes []Change, resync bool, err error) {
 	for {
-		changes, resync, wake, err := s.take(true)
+		changes, resync, wake, err := s.take(true) // wait
 		if wake == nil {
 			return changes, resync, err
 		}
@@ -139,7 +139,7 @@ func (s *Subscription) take(wait bool) (changes []Change, resync bool, wake <-ch
 	switch {
 	case f.closed:
 		return nil, false, nil, ErrClosed
-	case s.resync || s.generation != f.generation || s.position+feedSize < f.next:
+	case s.resync || s.generation != f.generation || s.position+feedSize < f.next: // the state was replaced, or unread changes were overwritten
 		s.resync = false
 		s.generation = f.generation
 		s.position = f.next

@@ -72,6 +72,7 @@ func (l *rewindLog) recordOldValues(index uint64, p *plan) {
 	if l.until.IsZero() {
 		return
 	}
+	// Recording has timed out.
 	if p.now.After(l.until) {
 		l.until = time.Time{}
 		l.entries = nil
@@ -91,6 +92,7 @@ func (l *rewindLog) recordOldValues(index uint64, p *plan) {
 		l.size += entry.size()
 	}
 
+	// Drop the oldest entries, after which Rewind can no longer go back that far.
 	for l.size > maxRewindBytes {
 		l.floor = l.entries[0].index
 		l.size -= l.entries[0].size()
@@ -111,6 +113,7 @@ func (db *DB) Rewind(index uint64, selected func(resource.Key) bool) (map[resour
 		return nil, false
 	}
 
+	// Go from newest to oldest, so that each key ends up with its value before its first change after index.
 	values := map[resource.Key]*Record{}
 	for _, e := range slices.Backward(l.entries) {
 		if e.index <= index {

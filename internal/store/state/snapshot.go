@@ -144,7 +144,8 @@ func (s *Snapshot) Write(w io.Writer) error {
 	return nil
 }
 
-// writeFramed writes the header, the records from sections, and the trailer.
+// writeFramed writes a snapshot or backup in the format above: the header, the records that sections writes, and the
+// trailer.
 func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter) error) error {
 	sum := sha256.New()
 	header := append([]byte(magic), snapshotVersion)

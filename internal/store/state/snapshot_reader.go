@@ -98,7 +98,7 @@ func readSnapshot(r io.Reader, magic string, add func(s section, key, value []by
 			return m, err
 		}
 		if len(msg) == 0 {
-			break
+			break // the end marker
 		}
 		count++
 		s, key, value, err := decodeRecord(msg)
@@ -150,6 +150,7 @@ func readTrailer(body io.Reader, sum hash.Hash, count uint64) error {
 	return nil
 }
 
+// decodeRecord is the inverse of [recordWriter.writeRecord].
 func decodeRecord(msg []byte) (s section, key, value []byte, err error) {
 	err = eachField(msg, func(f field) (err error) {
 		switch f.number {

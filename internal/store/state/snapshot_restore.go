@@ -78,7 +78,7 @@ func (db *DB) buildFromSnapshot(r io.Reader) (*bolt.DB, meta, error) {
 	return b, m, nil
 }
 
-// loadSnapshot fills an empty database from a snapshot.
+// loadSnapshot fills an empty database from a snapshot, and returns its metadata with the sizes recomputed.
 func loadSnapshot(b *bolt.DB, r io.Reader) (m meta, err error) {
 	l := &loader{db: b}
 	if err := b.Update(func(tx *bolt.Tx) error { return createBuckets(tx, &meta{format: fileFormat}) }); err != nil {
@@ -90,7 +90,7 @@ func loadSnapshot(b *bolt.DB, r io.Reader) (m meta, err error) {
 		return m, err
 	}
 
-	if err := l.ensureTx(); err != nil {
+	if err := l.ensureTx(); err != nil { // add may have just committed
 		return m, err
 	}
 	if m.idCount != l.commandIDCount {

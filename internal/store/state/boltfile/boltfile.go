@@ -92,14 +92,14 @@ func check(r io.ReaderAt, size int64) (Report, error) {
 	}
 
 	c.seen = make([]uint64, c.highWater/64+1)
-	c.used = 2 * c.pageSize // the two meta pages
-	if err := c.checkTree(root, nil, nil, 0); err != nil {
+	c.used = 2 * c.pageSize                                // the two meta pages
+	if err := c.checkTree(root, nil, nil, 0); err != nil { // no bounds on the keys
 		return Report{}, err
 	}
 	return Report{Size: size, Used: c.used}, nil
 }
 
-// readMeta reads the newer of the valid meta pages.
+// readMeta reads the newer of the valid meta pages. It sets c.pageSize and c.highWater, and returns the root page's ID.
 func (c *checker) readMeta() (root uint64, err error) {
 	var newestTxID uint64
 	found := false
@@ -156,7 +156,7 @@ var byteOrder = binary.NativeEndian
 
 // readPage reads a page with its overflow and marks it as seen.
 func (c *checker) readPage(id uint64) (*page, error) {
-	if id < 2 || id >= c.highWater {
+	if id < 2 || id >= c.highWater { // pages 0 and 1 are the meta pages
 		return nil, fmt.Errorf("page %d is outside of the file", id)
 	}
 
@@ -203,7 +203,8 @@ func (c *checker) readPage(id uint64) (*page, error) {
 	return p, nil
 }
 
-// checkTree verifies the subtree rooted at page id. Its keys must be sorted and lie in the range [low, high).
+// checkTree verifies the subtree rooted at page id. Its keys must be sorted and lie in the range [low, high), where nil
+// means no bound.
 func (c *checker) checkTree(id uint64, low, high []byte, depth int) error {
 	if depth > maxDepth {
 		return fmt.Errorf("page %d is nested too deeply", id)
@@ -228,6 +229,7 @@ func (c *checker) checkBranch(p *page, low, high []byte, depth int) error {
 	keys := make([][]byte, p.count)
 	children := make([]uint64, p.count)
 	for i := range p.count {
+		// A branch element has the key's position and size, and the child's page ID.
 		at := headerSize + i*elementSize
 		pos := byteOrder.Uint32(p.data[at:])
 		keySize := byteOrder.Uint32(p.data[at+4:])
@@ -266,6 +268,7 @@ func (c *checker) checkBranch(p *page, low, high []byte, depth int) error {
 func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) error {
 	var previous []byte
 	for i := range p.count {
+		// A leaf element has flags, the key's position and size, and the size of the value, which follows the key.
 		at := headerSize + i*elementSize
 		flags := byteOrder.Uint32(p.data[at:])
 		pos := byteOrder.Uint32(p.data[at+4:])
@@ -277,7 +280,7 @@ func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) err
 			return err
 		}
 		value, err := p.slice(at, pos+keySize, valueSize)
-		if err != nil || pos+keySize < pos {
+		if err != nil || pos+keySize < pos { // the second test catches an overflow
 			return fmt.Errorf("page %d: a value is outside of its page", id)
 		}
 
@@ -290,7 +293,7 @@ func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) err
 		previous = key
 
 		switch flags {
-		case 0:
+		case 0: // an ordinary value
 		case leafBucket:
 			if err := c.checkBucket(id, value, depth); err != nil {
 				return err
