@@ -34,9 +34,9 @@ func (n *nginxIngress) basicAuthStep(a *action) fields {
 	g := n.gateway
 	if g.basicAuthModule == nil {
 		body := fields{"payload": basicAuthModule, "moduleType": "javascript"}
-		g.basicAuthModule = g.resource("module", "basic-auth", g.Ref, body)
+		g.basicAuthModule = g.namedResource("module", "basic-auth", g.Ref, body)
 	}
-	options := fields{"realm": n.values["auth-realm"]}
+	options := fields{"realm": n.annotations["auth-realm"]}
 
 	users, missing := n.usersSecret(a.route)
 	if missing == nil {
@@ -53,7 +53,7 @@ func (n *nginxIngress) basicAuthStep(a *action) fields {
 // usersSecret returns the DGate secret with the users of auth-secret.
 func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 	g := n.gateway
-	ref := object.Ref{Kind: "Secret", Namespace: from.Namespace, Name: n.values["auth-secret"]}
+	ref := object.Ref{Kind: "Secret", Namespace: from.Namespace, Name: n.annotations["auth-secret"]}
 	if namespace, name, found := strings.Cut(ref.Name, "/"); found {
 		ref.Namespace = namespace
 		ref.Name = name
@@ -62,10 +62,10 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 		return nil, refused
 	}
 
-	form := cmp.Or(n.values["auth-secret-type"], "auth-file")
+	secretType := cmp.Or(n.annotations["auth-secret-type"], "auth-file")
 	data := offlineSecret // a placeholder that names no user
 	if !g.Offline {
-		lines, missing := readUsers(getObject[*corev1.Secret](g.translation, ref), ref, form)
+		lines, missing := readUsers(getObject[*corev1.Secret](g.translation, ref), ref, secretType)
 		if missing != nil {
 			return nil, missing
 		}
@@ -81,17 +81,17 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 	}
 
 	// This cannot clash with a Middleware's secret, whose name has no dot before its first underscore.
-	name := fmt.Sprintf("%s.%s_%s", form, ref.Namespace, ref.Name)
-	return g.resource("secret", name, ref, fields{"data": data}), nil
+	name := fmt.Sprintf("%s.%s_%s", secretType, ref.Namespace, ref.Name)
+	return g.namedResource("secret", name, ref, fields{"data": data}), nil
 }
 
 // readUsers returns the lines "user:hash" of a Secret, which may be nil. form is auth-file or auth-map.
-func readUsers(secret *corev1.Secret, ref object.Ref, form string) (lines []string, _ *problem) {
+func readUsers(secret *corev1.Secret, ref object.Ref, secretType string) (lines []string, _ *problem) {
 	if secret == nil {
 		return nil, unsupported("there is no %s", ref)
 	}
 
-	if form == "auth-map" {
+	if secretType == "auth-map" {
 		for _, user := range slices.Sorted(maps.Keys(secret.Data)) {
 			lines = append(lines, user+":"+strings.TrimSpace(string(secret.Data[user])))
 		}

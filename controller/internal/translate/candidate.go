@@ -12,12 +12,12 @@ import (
 type routeDraft struct {
 	match
 	scope
-	route  *route
-	rule   int
-	action *action
-	body   []byte   // the action as JSON
-	cause  Digest   // identifies it in DGate's rejections; see [Resource.Cause]
-	fault  *problem // why it only responds with 500
+	route     *route
+	ruleIndex int
+	action    *action
+	body      []byte   // the action as JSON
+	cause     Digest   // identifies it in DGate's rejections; see [Resource.Cause]
+	fault     *problem // why it only responds with 500
 
 	// The results of the comparison:
 	lost      []cell // where other candidates take all its requests
@@ -25,15 +25,15 @@ type routeDraft struct {
 }
 
 // addRule adds the candidates of the rule at index in a site, and adds its problems to summary.
-func (g *gateway) addRule(r *route, s ruleGroup, index int, scopes []scope, summary *ruleSummary) {
-	rule := s.rules[index]
+func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, summary *ruleSummary) {
+	rule := group.rules[index]
 	a := g.newAction(r.ref, rule, scopes)
 	if scopes != nil {
 		g.recordIdentityHeaders(a)
 	}
 
 	for _, m := range rule.allMatches() {
-		m.when = allOf(s.when, m.when)
+		m.when = allOf(group.when, m.when)
 		if rule.lastResort {
 			m.rank = rankLastResort
 			m.anyCaseStart = ""
@@ -42,12 +42,12 @@ func (g *gateway) addRule(r *route, s ruleGroup, index int, scopes []scope, summ
 		invalid := cmp.Or(r.invalid, cmp.Or(a.invalid, m.invalid).withPlace(rule.place))
 		var rejected *problem
 		for _, sc := range scopes {
-			c := routeDraft{match: m, scope: sc, route: r, rule: index, action: a}
+			draft := routeDraft{match: m, scope: sc, route: r, ruleIndex: index, action: a}
 			if invalid != nil {
-				g.addErrorCandidate(c, invalid)
-			} else if reason := g.addCandidate(c); reason != "" {
+				g.addErrorDraft(draft, invalid)
+			} else if reason := g.addDraftUnlessRejected(draft); reason != "" {
 				rejected = a.explainRejection(reason).withPlace(rule.place)
-				g.addErrorCandidate(c, rejected)
+				g.addErrorDraft(draft, rejected)
 				if a.middlewares != nil {
 					a.badReference = a.explainRejection(reason).withReason(invalidMiddleware)
 				}
@@ -76,8 +76,9 @@ func (r rule) allMatches() (all []match) {
 	return all
 }
 
-// addCandidate adds a candidate, unless DGate has rejected it before. In that case, it returns DGate's reason.
-func (g *gateway) addCandidate(c routeDraft) (reason string) {
+// addDraftUnlessRejected adds a candidate, unless DGate has rejected it before. In that case, it returns DGate's
+// reason.
+func (g *gateway) addDraftUnlessRejected(c routeDraft) (reason string) {
 	c.body = encode(c.action)
 	rewrite := ""
 	if c.action.rewrite != nil {
@@ -96,30 +97,30 @@ func (g *gateway) addCandidate(c routeDraft) (reason string) {
 	return reason
 }
 
-// addErrorCandidate makes the requests of an invalid candidate fail with 500. If the fault is in its condition, it is
+// addErrorDraft makes the requests of an invalid candidate fail with 500. If the fault is in its condition, it is
 // unknown which requests those are, so it takes all requests on its path that no valid route for that same path
 // matches.
-func (g *gateway) addErrorCandidate(c routeDraft, fault *problem) {
+func (g *gateway) addErrorDraft(c routeDraft, fault *problem) {
 	c.fault = fault
 	c.action = errorAction(http.StatusInternalServerError)
 	if c.invalid != nil && !c.keepsRank {
 		c.rank = rankWidened
 	}
-	if g.addCandidate(c) == "" {
+	if g.addDraftUnlessRejected(c) == "" {
 		return
 	}
 
 	// DGate has rejected even that, perhaps because a hand-made route has one of the patterns. Try each on its own.
 	for _, pattern := range c.patterns {
 		c.match = match{patterns: []string{pattern}, rank: rankWidened, anyCaseStart: c.anyCaseStart, when: c.startCondition()}
-		g.addCandidate(c)
+		g.addDraftUnlessRejected(c)
 	}
 }
 
 // explainRejection relates DGate's reason, which speaks of a route's use list, to the objects that the user has
 // written.
 func (a *action) explainRejection(reason string) *problem {
-	reason = forManifests(reason)
+	reason = rewordForManifests(reason)
 	if a.middlewares != nil {
 		reason += " (with the steps of Middleware " + strings.Join(a.middlewares, ", ") + ")"
 	} else if a.gateway.settings.SafeDefaults && !a.Public {
@@ -128,9 +129,9 @@ func (a *action) explainRejection(reason string) *problem {
 	return unsupported("%s", reason)
 }
 
-// addFallbacks responds with 404 to the requests that match a listener but none of its routes. Otherwise they would
-// reach the routes of a wider listener, and get 405 if only their method is wrong.
-func (g *gateway) addFallbacks() {
+// addNotFoundDrafts responds with 404 to the requests that match a listener but none of its routes. Otherwise they
+// would reach the routes of a wider listener, and get 405 if only their method is wrong.
+func (g *gateway) addNotFoundDrafts() {
 	var hosts []string
 	ports := map[string]portSet{}
 	for _, l := range g.listeners {
@@ -141,7 +142,7 @@ func (g *gateway) addFallbacks() {
 	}
 
 	for _, host := range hosts {
-		g.addCandidate(routeDraft{
+		g.addDraftUnlessRejected(routeDraft{
 			match:  match{patterns: []string{"/*"}, rank: rankNoRoute},
 			scope:  scope{hosts: []string{host}, ports: ports[host]},
 			route:  &route{ref: g.Ref, object: g.Object},

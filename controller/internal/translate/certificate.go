@@ -70,7 +70,7 @@ func (t *translation) readKeyPair(
 // isValidFor reports whether the certificate is valid for a host name, or for some name below a wildcard. "" stands for
 // all hosts.
 func (k *keyPair) isValidFor(host string) bool {
-	within := func(name string) bool { return covers(host, strings.ToLower(name)) }
+	within := func(name string) bool { return hostCovers(host, strings.ToLower(name)) }
 	return host == "" || k.leaf.VerifyHostname(host) == nil || slices.ContainsFunc(k.leaf.DNSNames, within)
 }
 
@@ -158,8 +158,8 @@ func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resourc
 
 	// A client without a matching name gets the certificate of the listener for all hosts, if there is one.
 	isForAll := func(other *listener) bool { return other.port == l.port && other.host == "" }
-	isFallback := l.owner == g.Ref && !slices.ContainsFunc(g.listeners, isForAll)
-	body["defaultCert"] = index == 0 && (l.host == "" || isFallback)
+	standsInForAll := l.owner == g.Ref && !slices.ContainsFunc(g.listeners, isForAll)
+	body["defaultCert"] = index == 0 && (l.host == "" || standsInForAll)
 
 	if isExactHost(l.host) {
 		g.certified[hostOnPort{l.host, l.port}] = certificateSource{owner: l.owner, secret: pair.secret}
@@ -169,7 +169,7 @@ func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resourc
 	if l.owner != g.Ref {
 		name = l.owner.Namespace + "_" + l.owner.Name + "_" + name
 	}
-	return g.resource("domain", name, l.owner, body)
+	return g.namedResource("domain", name, l.owner, body)
 }
 
 // domainBody returns a domain with a certificate. Without a pair, DGate obtains one at the first handshake.
@@ -191,15 +191,15 @@ func (g *gateway) assignCertificate(owner object.Ref, target hostOnPort, pair *k
 		source.secret = pair.secret
 	}
 
-	if first, ok := g.certified[target]; ok {
-		if pair == nil || first.secret == source.secret {
+	if earlier, ok := g.certified[target]; ok {
+		if pair == nil || earlier.secret == source.secret {
 			return nil
 		}
 
 		// An object may replace an automatic certificate that its own namespace has asked for.
-		ownAutomatic := first.secret.Name == "" && first.owner.Namespace == owner.Namespace
+		ownAutomatic := earlier.secret.Name == "" && earlier.owner.Namespace == owner.Namespace
 		if !ownAutomatic {
-			return unsupported("%s keeps the certificate that %s gives it", target.host, first.owner)
+			return unsupported("%s keeps the certificate that %s gives it", target.host, earlier.owner)
 		}
 	}
 
@@ -214,7 +214,7 @@ func (g *gateway) assignCertificate(owner object.Ref, target hostOnPort, pair *k
 	if pair != nil {
 		name = "ingress-" + name // DGate prefers it to an automatic one
 	}
-	domain := g.resource("domain", name, owner, domainBody(target, pair))
+	domain := g.namedResource("domain", name, owner, domainBody(target, pair))
 	if rejected := g.earlierRejection(domain); rejected != nil {
 		return rejected
 	}
@@ -241,7 +241,7 @@ func (g *gateway) prepareClientCertificate() {
 	pair, invalid := g.readKeyPair(g.Ref, *config.Backend.ClientCertificateRef, reason)
 	if pair != nil {
 		body := fields{"data": pair.cert + "\n" + pair.key}
-		g.clientCertificate = g.resource("secret", "client-certificate", g.Ref, body)
+		g.clientCertificate = g.namedResource("secret", "client-certificate", g.Ref, body)
 		invalid = g.earlierRejection(g.clientCertificate).withReason(reason)
 		// DGate would notice a wrong key only once a service uses it.
 		if _, err := tls.X509KeyPair([]byte(pair.cert), []byte(pair.key)); err != nil {

@@ -67,7 +67,7 @@ func (a *action) authSteps(call authCall, server []*Resource) []fields {
 	g := a.gateway
 	if g.authModule == nil {
 		body := fields{"payload": authModule, "moduleType": "javascript"}
-		g.authModule = g.resource("module", "external-auth", g.Ref, body)
+		g.authModule = g.namedResource("module", "external-auth", g.Ref, body)
 	}
 
 	if len(server) > 0 {

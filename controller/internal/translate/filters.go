@@ -17,11 +17,11 @@ var proxyOwnHeaders = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X
 
 // translateFilters returns the steps for the filters of a rule or of a backend. backend is the backend's place in
 // messages, such as "backendRefs[0].", or "" for a rule.
-func (a *action) translateFilters(backend string, filters []gatewayv1.HTTPRouteFilter, f *forwarding) (steps []fields) {
+func (a *action) translateFilters(backendPlace string, filters []gatewayv1.HTTPRouteFilter, f *forwarding) (steps []fields) {
 	for i, filter := range filters {
-		filterSteps, invalid := a.translateFilter(filter, backend != "", f)
+		filterSteps, invalid := a.translateFilter(filter, backendPlace != "", f)
 		if invalid != nil && a.route.Kind != "Ingress" {
-			invalid = invalid.withPlace(fmt.Sprintf("%sfilters[%d]", backend, i))
+			invalid = invalid.withPlace(fmt.Sprintf("%sfilters[%d]", backendPlace, i))
 		}
 		a.invalidate(invalid)
 		steps = append(steps, filterSteps...)
@@ -91,7 +91,7 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, ofBackend 
 func (f *forwarding) takeProxyHeaders(
 	filter *gatewayv1.HTTPHeaderFilter,
 ) (_ *gatewayv1.HTTPHeaderFilter, invalid *problem) {
-	take := func(h gatewayv1.HTTPHeader) bool {
+	moveIfProxyOwn := func(h gatewayv1.HTTPHeader) bool {
 		name := http.CanonicalHeaderKey(string(h.Name))
 		if !slices.Contains(proxyOwnHeaders, name) {
 			return false
@@ -104,9 +104,9 @@ func (f *forwarding) takeProxyHeaders(
 	}
 
 	rest := filter.DeepCopy()
-	rest.Set = slices.DeleteFunc(rest.Set, take)
+	rest.Set = slices.DeleteFunc(rest.Set, moveIfProxyOwn)
 	rest.Remove = slices.DeleteFunc(rest.Remove, func(name string) bool {
-		return take(gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name)})
+		return moveIfProxyOwn(gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name)})
 	})
 
 	for _, h := range rest.Add {

@@ -33,7 +33,7 @@ type gateway struct {
 	added           map[Key]bool
 	middlewares     map[object.Ref]*middleware
 	plainServices   map[backendUse][]*Resource
-	identity        map[object.Ref][]string // the headers that guards set, by Service
+	identityHeaders map[object.Ref][]string // the headers that guards set, by Service
 	nginxHosts      map[string]*nginxHost
 	authModule      *Resource
 	basicAuthModule *Resource
@@ -49,12 +49,12 @@ func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
 			Ref: object.RefOf("Gateway", o), Object: o, Backends: map[string]Backend{},
 			Namespace: Shorten(NamespacePrefix+o.Namespace+"."+o.Name, maxName),
 		},
-		added:         map[Key]bool{},
-		middlewares:   map[object.Ref]*middleware{},
-		plainServices: map[backendUse][]*Resource{},
-		identity:      map[object.Ref][]string{},
-		nginxHosts:    map[string]*nginxHost{},
-		certified:     map[hostOnPort]certificateSource{},
+		added:           map[Key]bool{},
+		middlewares:     map[object.Ref]*middleware{},
+		plainServices:   map[backendUse][]*Resource{},
+		identityHeaders: map[object.Ref][]string{},
+		nginxHosts:      map[string]*nginxHost{},
+		certified:       map[hostOnPort]certificateSource{},
 	}
 
 	for i := range o.Spec.Listeners {
@@ -92,16 +92,16 @@ func (g *gateway) prepare() {
 
 // finish adds the routes and domains, and writes the Gateway's status.
 func (g *gateway) finish() *Gateway {
-	g.protectIdentity()
+	g.protectIdentityHeaders()
 	g.addCopiesForOtherCases()
-	g.addFallbacks()
-	g.addWinners()
+	g.addNotFoundDrafts()
+	g.addWinningRoutes()
 
 	// Domains come last: if a new Gateway needs several transactions, it must not serve only some of its routes.
-	g.add(g.domains...)
+	g.addResources(g.domains...)
 	for _, port := range g.Ports {
 		body := fields{"patterns": []string{"*"}, "tls": "off", "ports": []int32{port.Target}}
-		g.add(g.resource("domain", fmt.Sprint("port-", port.Number), g.Ref, body))
+		g.addResources(g.namedResource("domain", fmt.Sprint("port-", port.Number), g.Ref, body))
 	}
 
 	g.writeStatus()
@@ -140,7 +140,7 @@ func (g *gateway) writeStatus() {
 		condition("ResolvedRefs", g.badParameters, g.badClientCertificate, unresolved),
 	}
 	for _, set := range g.listenerSets {
-		g.writeSetStatus(set, accepted.True)
+		g.writeListenerSetStatus(set, accepted.True)
 	}
 }
 

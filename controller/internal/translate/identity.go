@@ -77,14 +77,14 @@ func (g *gateway) recordIdentityHeaders(a *action) {
 			continue
 		}
 		for _, service := range a.backends {
-			g.identity[service] = appendUnique(g.identity[service], name)
+			g.identityHeaders[service] = appendUnique(g.identityHeaders[service], name)
 		}
 	}
 }
 
-// protectIdentity deals with headers that the guard of one rule sets for a Service, and that clients could send through
-// another rule. With the safe defaults, it removes them from such requests. Otherwise it warns.
-func (g *gateway) protectIdentity() {
+// protectIdentityHeaders deals with headers that the guard of one rule sets for a Service, and that clients could send
+// through another rule. With the safe defaults, it removes them from such requests. Otherwise it warns.
+func (g *gateway) protectIdentityHeaders() {
 	for _, c := range g.drafts {
 		names := g.forgeableHeaders(c.action)
 		switch {
@@ -109,7 +109,7 @@ const IdentityRemedy = "remove it with a RequestHeaderModifier filter, or the st
 // set, remove, nor read as credentials.
 func (g *gateway) forgeableHeaders(a *action) (names []string) {
 	for _, service := range a.backends {
-		names = append(names, g.identity[service]...)
+		names = append(names, g.identityHeaders[service]...)
 	}
 	if names == nil {
 		return nil

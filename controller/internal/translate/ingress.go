@@ -51,7 +51,7 @@ func (t *translation) ingresses() (routes []*route) {
 		r := &route{
 			ref:        object.RefOf("Ingress", ingress),
 			object:     ingress,
-			ruleGroups: t.ingressSites(ingress),
+			ruleGroups: t.ingressRuleGroups(ingress),
 			tls:        ingress.Spec.TLS,
 			parents:    []gatewayv1.ParentReference{parentReference(parent)},
 		}
@@ -73,40 +73,40 @@ func (t *translation) ingresses() (routes []*route) {
 	}
 
 	for _, n := range nginxIngresses {
-		n.adapt()
+		n.applyAnnotations()
 	}
 	return routes
 }
 
-// ingressSites returns a site for each rule of an Ingress, or one for all hosts if it has no rules.
-func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []ruleGroup) {
+// ingressRuleGroups returns a site for each rule of an Ingress, or one for all hosts if it has no rules.
+func (t *translation) ingressRuleGroups(ingress *networkingv1.Ingress) (groups []ruleGroup) {
 	rules := ingress.Spec.Rules
 	if len(rules) == 0 {
 		rules = []networkingv1.IngressRule{{}}
 	}
 	for i, ingressRule := range rules {
-		var s ruleGroup
+		var group ruleGroup
 		if ingressRule.Host != "" {
-			s.hostnames = []gatewayv1.Hostname{gatewayv1.Hostname(ingressRule.Host)}
+			group.hostnames = []gatewayv1.Hostname{gatewayv1.Hostname(ingressRule.Host)}
 		}
 		if strings.HasPrefix(ingressRule.Host, "*") { // in an Ingress, * stands for exactly one label
-			s.when = fmt.Sprintf("{host}.matches('^[^.]+([.][^.]+){%d}[.]?$')", strings.Count(ingressRule.Host, "."))
+			group.when = fmt.Sprintf("{host}.matches('^[^.]+([.][^.]+){%d}[.]?$')", strings.Count(ingressRule.Host, "."))
 		}
 
 		if ingressRule.HTTP != nil {
 			for j, path := range ingressRule.HTTP.Paths {
-				s.rules = append(s.rules, t.ingressRule(ingress, fmt.Sprintf("rules[%d].http.paths[%d]", i, j), path))
+				group.rules = append(group.rules, t.ingressRule(ingress, fmt.Sprintf("rules[%d].http.paths[%d]", i, j), path))
 			}
 		}
 		// The default backend covers only the hosts of its own Ingress, which leaves those of other teams alone.
 		if backend := ingress.Spec.DefaultBackend; backend != nil {
 			r := t.ingressRule(ingress, defaultBackend, networkingv1.HTTPIngressPath{Backend: *backend})
 			r.lastResort = true
-			s.rules = append(s.rules, r)
+			group.rules = append(group.rules, r)
 		}
-		sites = append(sites, s)
+		groups = append(groups, group)
 	}
-	return sites
+	return groups
 }
 
 // ingressRule converts a path of an Ingress to the equivalent rule of an HTTPRoute.
@@ -154,18 +154,18 @@ func (t *translation) ingressBackend(
 // setIngressPath sets the rule's match. It rejects a path that was written for a controller with wildcards or regular
 // expressions. As a literal, that path would leave its requests to a wider route, so the invalid rule matches what that
 // controller would.
-func (r *rule) setIngressPath(kind, value string) {
-	special := "*([{?|"
-	if kind == "ImplementationSpecific" {
-		special += `+$^\`
+func (r *rule) setIngressPath(pathType, value string) {
+	patternChars := "*([{?|"
+	if pathType == "ImplementationSpecific" {
+		patternChars += `+$^\`
 	}
 
 	path := pathMatch(gatewayv1.PathMatchPathPrefix, value)
-	if kind == "Exact" {
+	if pathType == "Exact" {
 		path = pathMatch(gatewayv1.PathMatchExact, value)
-	} else if strings.ContainsAny(value, special) {
+	} else if strings.ContainsAny(value, patternChars) {
 		r.invalid = unsupported("the path %s must be a plain prefix; only an HTTPRoute has expressions", value)
-		if start := strings.TrimRight(value, "(.*)"); !strings.ContainsAny(start, special) {
+		if start := strings.TrimRight(value, "(.*)"); !strings.ContainsAny(start, patternChars) {
 			value = start
 			r.lastResort = true // a valid rule for the same prefix keeps its requests
 		}
@@ -202,7 +202,7 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 		used := false
 		for _, s := range r.ruleGroups {
 			for _, host := range tlsHosts(entry, s) {
-				warn(g.certifyOn(listeners, r.ref, host, pair))
+				warn(g.assignCertificateOnListeners(listeners, r.ref, host, pair))
 				used = true
 			}
 		}
@@ -224,13 +224,13 @@ func tlsHosts(entry networkingv1.IngressTLS, s ruleGroup) (hosts []string) {
 	return slices.DeleteFunc(hosts, func(host string) bool { return host == "" })
 }
 
-// certifyOn gives a host a certificate on each of the HTTPS listeners that serves it. A nil pair asks for an automatic
-// one.
-func (g *gateway) certifyOn(listeners []*listener, owner object.Ref, host string, pair *keyPair) (failed *problem) {
+// assignCertificateOnListeners gives a host a certificate on each of the HTTPS listeners that serves it. A nil pair
+// asks for an automatic one.
+func (g *gateway) assignCertificateOnListeners(listeners []*listener, owner object.Ref, host string, pair *keyPair) (failed *problem) {
 	found := false
 	for _, l := range listeners {
 		suits := l.port.Protocol == "HTTPS" && l.isUsable() && (l.automatic || pair != nil)
-		if suits && covers(l.host, host) && g.isMostSpecificFor(l, host) {
+		if suits && hostCovers(l.host, host) && g.isMostSpecificFor(l, host) {
 			found = true
 			failed = cmp.Or(failed, g.assignCertificate(owner, hostOnPort{host, l.port}, pair))
 		}

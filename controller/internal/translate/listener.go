@@ -123,8 +123,8 @@ func (t *translation) selectsNamespace(from string, selector *metav1.LabelSelect
 	return err == nil && namespace != nil && parsed.Matches(labels.Set(namespace.Labels)), err
 }
 
-// covers reports whether all names that match narrow also match wide. Each is a name, a wildcard, or "" for all.
-func covers(wide, narrow string) bool {
+// hostCovers reports whether all names that match narrow also match wide. Each is a name, a wildcard, or "" for all.
+func hostCovers(wide, narrow string) bool {
 	suffix, isWildcard := strings.CutPrefix(wide, "*")
 	return wide == "" || wide == narrow || (isWildcard && strings.HasSuffix(narrow, suffix))
 }
@@ -135,9 +135,9 @@ func commonHosts(pattern string, hostnames []gatewayv1.Hostname) (hosts []string
 		return []string{pattern}
 	}
 	for _, hostname := range hostnames {
-		if host := string(hostname); covers(pattern, host) {
+		if host := string(hostname); hostCovers(pattern, host) {
 			hosts = append(hosts, host)
-		} else if covers(host, pattern) {
+		} else if hostCovers(host, pattern) {
 			hosts = append(hosts, pattern)
 		}
 	}
@@ -148,8 +148,8 @@ func commonHosts(pattern string, hostnames []gatewayv1.Hostname) (hosts []string
 // may serve it.
 func (g *gateway) isMostSpecificFor(l *listener, host string) bool {
 	return !slices.ContainsFunc(g.listeners, func(other *listener) bool {
-		narrower := other.host != l.host && covers(l.host, other.host)
-		return other.port == l.port && narrower && covers(other.host, host)
+		narrower := other.host != l.host && hostCovers(l.host, other.host)
+		return other.port == l.port && narrower && hostCovers(other.host, host)
 	})
 }
 

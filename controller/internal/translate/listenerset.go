@@ -45,13 +45,13 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	g.listenerSets = append(g.listenerSets, ref)
 	for _, entry := range set.Spec.Listeners {
 		l := newListener(ref, new(gatewayv1.Listener(entry)), nil)
-		l.refused = cmp.Or(g.conflict(l), l.refused)
+		l.refused = cmp.Or(g.findConflict(l), l.refused)
 		g.listeners = append(g.listeners, l)
 	}
 }
 
-// conflict compares a listener of a set with those that take precedence: the Gateway's, and those of older sets.
-func (g *gateway) conflict(l *listener) *problem {
+// findConflict compares a listener of a set with those that take precedence: the Gateway's, and those of older sets.
+func (g *gateway) findConflict(l *listener) *problem {
 	for _, other := range g.listeners {
 		switch {
 		case other.Port != l.Port || other.refused != nil:
@@ -69,7 +69,7 @@ func (g *gateway) listenersOf(owner object.Ref) []*listener {
 	return slices.DeleteFunc(slices.Clone(g.listeners), func(l *listener) bool { return l.owner != owner })
 }
 
-func (g *gateway) writeSetStatus(set object.Ref, parentAccepted bool) {
+func (g *gateway) writeListenerSetStatus(set object.Ref, parentAccepted bool) {
 	status := g.statuses[set]
 	listeners := g.listenersOf(set)
 	for _, l := range listeners {

@@ -226,7 +226,7 @@ func (m *middleware) bindModule(holder fields) *problem {
 		body["moduleType"] = "javascript"
 	}
 
-	module := m.gateway.resource("module", name, ref, body)
+	module := m.gateway.namedResource("module", name, ref, body)
 	holder["module"] = module.Name
 	m.needs = append(m.needs, module)
 	m.revision += module.Digest.short()
@@ -258,7 +258,7 @@ func (m *middleware) bindSecret(options fields) *problem {
 		m.revision += secret.ResourceVersion // a hash of the value would let readers of the tag test guesses
 	}
 
-	secret := m.gateway.resource("secret", name, ref, fields{"data": value})
+	secret := m.gateway.namedResource("secret", name, ref, fields{"data": value})
 	options["secret"] = secret.Name
 	m.needs = append(m.needs, secret)
 	return nil

@@ -15,11 +15,11 @@ import (
 // nginxIngress is an Ingress whose class has [NginxMode].
 type nginxIngress struct {
 	*networkingv1.Ingress
-	class   *networkingv1.IngressClass
-	gateway *gateway
-	route   *route
-	values  nginxValues
-	hosts   []*nginxHost // one for each site of the route
+	class       *networkingv1.IngressClass
+	gateway     *gateway
+	route       *route
+	annotations nginxValues
+	hosts       []*nginxHost // one for each site of the route
 }
 
 // nginxHost is what the Ingresses of a host have in common, because ingress-nginx merges them into one server block.
@@ -43,12 +43,12 @@ type nginxPath struct {
 }
 
 // newNginxIngress reads the annotations, and adds the Ingress to its hosts. Its rules depend on the other Ingresses of
-// those hosts, so call [nginxIngress.adapt] only after all have been added.
+// those hosts, so call [nginxIngress.applyAnnotations] only after all have been added.
 func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *nginxIngress {
 	n := &nginxIngress{Ingress: r.object.(*networkingv1.Ingress), class: class, gateway: g, route: r}
 
 	annotations := readNginxAnnotations(n.Ingress, class)
-	n.values = annotations.values
+	n.annotations = annotations.values
 	r.invalid = cmp.Or(annotations.problem(), checkForwardedFor(class))
 	for _, name := range annotations.unknown {
 		g.statusOf("Ingress", n.Ingress).addWarning("the annotation %s is ignored, as it was by ingress-nginx", name)
@@ -78,7 +78,7 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 		}
 		for i := range s.rules {
 			p := &nginxPath{
-				HTTPIngressPath: *s.rules[i].path, ingress: n, host: host, redirect: n.values.redirectStep(),
+				HTTPIngressPath: *s.rules[i].path, ingress: n, host: host, redirect: n.annotations.redirectStep(),
 			}
 			p.Path = cmp.Or(p.Path, "/")
 			s.rules[i].nginx = p
@@ -97,16 +97,16 @@ func checkForwardedFor(class *networkingv1.IngressClass) *problem {
 }
 
 func (p *nginxPath) rewrites() bool {
-	target := p.ingress.values["rewrite-target"]
+	target := p.ingress.annotations["rewrite-target"]
 	return target != "" && target != p.Path
 }
 
 func (p *nginxPath) isExpression() bool {
-	return p.rewrites() || p.ingress.values.flag("use-regex", false)
+	return p.rewrites() || p.ingress.annotations.flag("use-regex", false)
 }
 
-// adapt gives the rules the matches of ingress-nginx, and adds the redirects that annotations ask for.
-func (n *nginxIngress) adapt() {
+// applyAnnotations gives the rules the matches of ingress-nginx, and adds the redirects that annotations ask for.
+func (n *nginxIngress) applyAnnotations() {
 	n.route.unserved = n.checkPathless()
 
 	for i, s := range n.route.ruleGroups {
@@ -122,7 +122,7 @@ func (n *nginxIngress) adapt() {
 		}
 
 		host := n.hosts[i]
-		if root := n.values["app-root"]; root != "" && root != "/" {
+		if root := n.annotations["app-root"]; root != "" && root != "/" {
 			r := n.redirectRule("app-root", host, gatewayv1.PathMatchExact, redirectTo(root, "302"))
 			n.route.ruleGroups[i].rules = slices.Insert(s.rules, 0, r)
 		}
@@ -131,7 +131,7 @@ func (n *nginxIngress) adapt() {
 		if !hasWWW {
 			otherHost = "www." + host.name
 		}
-		if n.values.flag("from-to-www-redirect", false) && isExactHost(host.name) &&
+		if n.annotations.flag("from-to-www-redirect", false) && isExactHost(host.name) &&
 			n.gateway.nginxHosts[otherHost] == nil {
 			step := fields{"redirect": fields{"host": host.name, "status": http.StatusPermanentRedirect}}
 			r := n.redirectRule("from-to-www-redirect", &nginxHost{}, gatewayv1.PathMatchPathPrefix, step)
@@ -154,7 +154,7 @@ func (n *nginxIngress) checkPathless() *problem {
 	if n.route.invalid != nil {
 		return n.route.invalid
 	}
-	if n.values.redirectStep() != nil {
+	if n.annotations.redirectStep() != nil {
 		return unsupported("its redirect has no effect without a path: add the path /, with any Service")
 	}
 	return nil
@@ -162,7 +162,7 @@ func (n *nginxIngress) checkPathless() *problem {
 
 // warnOfPathlessHosts names the hosts that lose the redirect of an Ingress whose other hosts get it.
 func (n *nginxIngress) warnOfPathlessHosts() {
-	if n.values.redirectStep() == nil {
+	if n.annotations.redirectStep() == nil {
 		return
 	}
 
@@ -263,5 +263,5 @@ func certainStart(expression string) string {
 
 // mayGuard reports whether an Ingress keeps some clients out. An annotation that is refused may have done so.
 func (n *nginxIngress) mayGuard() bool {
-	return n.hasLogin() || len(n.values.ipOptions()) > 0 || n.route.invalid != nil
+	return n.hasLogin() || len(n.annotations.ipOptions()) > 0 || n.route.invalid != nil
 }

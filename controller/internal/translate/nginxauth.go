@@ -21,7 +21,7 @@ var serviceHost = regexp.MustCompile(`^([\w-]+)\.([\w-]+)\.svc(\.cluster\.local\
 // authSteps returns the guard for the annotation auth-url.
 func (p *nginxPath) authSteps(a *action) []fields {
 	const place = nginxPrefix + "auth-url"
-	values := p.ingress.values
+	values := p.ingress.annotations
 	target, err := url.Parse(values["auth-url"])
 	if err == nil && isExactHost(p.host.name) {
 		// The rule's host, not the request's: a client must not choose the server or its port.
@@ -44,7 +44,7 @@ func (p *nginxPath) authSteps(a *action) []fields {
 
 // hasLogin reports whether an Ingress asks who the client is. A Middleware may do so.
 func (n *nginxIngress) hasLogin() bool {
-	return n.values["auth-url"] != "" || n.values["auth-type"] != "" || n.Annotations[middlewareAnnotation] != ""
+	return n.annotations["auth-url"] != "" || n.annotations["auth-type"] != "" || n.Annotations[middlewareAnnotation] != ""
 }
 
 // signInURL returns the URL of the login page, with the parameter that leads back from it.
@@ -92,7 +92,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	case allowed:
 		origin := target.Scheme + "://" + target.Host
 		body := serviceBody{URLs: []string{origin}, Retries: 1, HideDGateHeaders: true}
-		return []*Resource{g.resource("service", "auth-"+digestOf(origin).long(), g.Ref, body)}, nil
+		return []*Resource{g.namedResource("service", "auth-"+digestOf(origin).long(), g.Ref, body)}, nil
 	default:
 		return nil, problemf(
 			"RefNotPermitted",

@@ -32,7 +32,7 @@ func caddyStep(format string, args ...any) fields {
 // stepsBefore returns the steps that precede those of the Ingress's Middlewares, in the order of nginx's phases.
 // isSolver is true for a rule that solves ACME challenges, which gets no login.
 func (p *nginxPath) stepsBefore(a *action, isSolver bool) []fields {
-	values := p.ingress.values
+	values := p.ingress.annotations
 	steps := append(forwardedSteps(), p.spellingSteps()...)
 	if p.redirect != nil {
 		return steps
@@ -83,7 +83,7 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 		return nil
 	}
 
-	values := p.ingress.values
+	values := p.ingress.annotations
 	if prefix := values["x-forwarded-prefix"]; prefix != "" {
 		steps = append(steps, fields{"headers": fields{"request_set": fields{"X-Forwarded-Prefix": prefix}}})
 	}
@@ -187,7 +187,7 @@ func (v nginxValues) cookieName() string { return cmp.Or(v["session-cookie-name"
 
 // cookieStep replaces the attributes of the sticky cookie, which Caddy does not let us configure.
 func (p *nginxPath) cookieStep() fields {
-	values := p.ingress.values
+	values := p.ingress.annotations
 	path := "/"
 	if literalStart.FindString(p.Path) == p.Path {
 		path = p.Path
@@ -219,7 +219,7 @@ func (p *nginxPath) cookieStep() fields {
 
 // forwarding returns the settings that the annotations give the services of an Ingress.
 func (n *nginxIngress) forwarding() forwarding {
-	values := n.values
+	values := n.annotations
 	f := forwarding{protocol: strings.ToUpper(cmp.Or(values["backend-protocol"], "HTTP"))}
 	if seconds := values.seconds("proxy-read-timeout"); seconds > 0 {
 		// DGate has one limit for the pauses of an upload and the wait for the response.

@@ -31,7 +31,7 @@ type lastValid struct {
 func (g *gateway) addNamespace() {
 	infrastructure := g.Object.Spec.Infrastructure
 	if infrastructure == nil || infrastructure.ParametersRef == nil {
-		g.add(g.namespaceResource(g.misdirectionSteps()))
+		g.addResources(g.namespaceResource(g.misdirectionSteps()))
 		return
 	}
 
@@ -53,7 +53,7 @@ func (g *gateway) addNamespace() {
 		g.settings.SafeDefaults = false
 		namespace := g.namespaceResource([]fields{respond(http.StatusInternalServerError)}, reasonTags(g.closedBecause)...)
 		namespace.Filler = true
-		g.add(namespace)
+		g.addResources(namespace)
 	}
 }
 
@@ -72,17 +72,17 @@ func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 	if g.settings.SafeDefaults {
 		g.settingsRevision = digestOf(string(o.Spec.Use)).short()
 	}
-	g.add(m.needs...)
-	g.add(namespace)
+	g.addResources(m.needs...)
+	g.addResources(namespace)
 
 	if g.settings.KeepServing && !g.Offline {
 		content := lastValid{Name: o.Name, UID: o.UID, Spec: o.Spec, Sources: m.sources}
 		payload := append([]byte(lastValidPrefix), encode(content)...)
-		record := g.resource("module", LastValidModule, m.ref, fields{"payload": payload, "moduleType": "javascript"})
+		record := g.namedResource("module", LastValidModule, m.ref, fields{"payload": payload, "moduleType": "javascript"})
 		if rejected := g.earlierRejection(record); rejected != nil {
 			g.status().addWarning("keepServing cannot record the Middleware: %s", rejected.message)
 		} else {
-			g.add(record)
+			g.addResources(record)
 		}
 	}
 	return nil
@@ -111,7 +111,7 @@ func (g *gateway) namespaceResource(steps []fields, tags ...string) *Resource {
 	if len(steps) > 0 {
 		body["use"] = steps
 	}
-	return g.resource("namespace", g.Namespace, g.Ref, body, tags...)
+	return g.namedResource("namespace", g.Namespace, g.Ref, body, tags...)
 }
 
 func (g *gateway) trusts(namespace string) bool {

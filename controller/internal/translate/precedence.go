@@ -10,8 +10,8 @@ import (
 // routes with a condition in the order of their names, and then the one without. It rejects equal conditions.
 type cell struct{ host, pattern string }
 
-// addWinners turns the candidates into DGate routes that have the Gateway API's precedence.
-func (g *gateway) addWinners() {
+// addWinningRoutes turns the candidates into DGate routes that have the Gateway API's precedence.
+func (g *gateway) addWinningRoutes() {
 	cells := make(map[cell][]*routeDraft, 2*len(g.drafts))
 	for _, c := range g.drafts {
 		for _, host := range c.hosts {
@@ -109,8 +109,8 @@ func (g *gateway) addDGateRoute(c *routeDraft, hosts, patterns []string) {
 	resource.Cause = c.cause
 	resource.Filler = c.action.filler
 
-	g.add(c.action.needs...)
-	g.add(resource)
+	g.addResources(c.action.needs...)
+	g.addResources(resource)
 }
 
 // name returns the beginning of the names of a candidate's routes. If it is contested, names sort by rank, age, object
@@ -125,5 +125,5 @@ func (c *routeDraft) name() string {
 	}
 	created := max(c.route.object.GetCreationTimestamp().Unix(), 0)
 	// The two hyphens sort the object a before the object a-b.
-	return fmt.Sprintf("%s-%010d-%s--%02d", c.rank, created, name, c.rule)
+	return fmt.Sprintf("%s-%010d-%s--%02d", c.rank, created, name, c.ruleIndex)
 }

@@ -113,8 +113,8 @@ func EmptyNamespace(namespace string) *Resource {
 	return newResource("", Key{"namespace", namespace}, object.Ref{}, []byte("{}"))
 }
 
-// resource builds a resource in the Gateway's namespace, without adding it.
-func (g *gateway) resource(kind, name string, source object.Ref, body any, tags ...string) *Resource {
+// namedResource builds a resource in the Gateway's namespace, without adding it.
+func (g *gateway) namedResource(kind, name string, source object.Ref, body any, tags ...string) *Resource {
 	return newResource(g.Namespace, Key{kind, name}, source, encode(body), tags...)
 }
 
@@ -122,7 +122,7 @@ func (g *gateway) resource(kind, name string, source object.Ref, body any, tags 
 func (t *translation) earlierRejection(resources ...*Resource) *problem {
 	for _, r := range resources {
 		if reason, ok := t.Rejected[r.Cause]; ok {
-			return unsupported("DGate rejects %s: %s", r.Source, forManifests(reason))
+			return unsupported("DGate rejects %s: %s", r.Source, rewordForManifests(reason))
 		}
 	}
 	return nil
@@ -130,13 +130,13 @@ func (t *translation) earlierRejection(resources ...*Resource) *problem {
 
 var missingImport = regexp.MustCompile(`(module "[^"]*" not found)[:;].*imports.*`)
 
-// forManifests replaces DGate's advice about the field imports, which manifests lack.
-func forManifests(reason string) string {
+// rewordForManifests replaces DGate's advice about the field imports, which manifests lack.
+func rewordForManifests(reason string) string {
 	return missingImport.ReplaceAllString(reason, "$1: bundle the module and its imports into one file")
 }
 
-// add appends the resources that the Gateway does not have yet.
-func (g *gateway) add(resources ...*Resource) {
+// addResources appends the resources that the Gateway does not have yet.
+func (g *gateway) addResources(resources ...*Resource) {
 	for _, r := range resources {
 		if g.added[r.Key] {
 			continue
