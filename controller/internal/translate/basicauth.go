@@ -29,7 +29,8 @@ var (
 	hashScheme = regexp.MustCompile(`^(\{(S?SHA|PLAIN)\}|\$([156y]|argon2id)\$|\$2[aby]\$\d\d)`)
 )
 
-// basicAuthStep returns the guard for auth-type: basic.
+// basicAuthStep returns the guard for the annotation auth-type: basic. It adds the module and the secret that the guard
+// needs to the action, or makes the action invalid.
 func (n *nginxIngress) basicAuthStep(a *action) fields {
 	g := n.gateway
 	if g.basicAuthModule == nil {
@@ -64,7 +65,7 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 
 	secretType := cmp.Or(n.annotations["auth-secret-type"], "auth-file")
 	data := offlineSecret // a placeholder that names no user
-	if !g.Offline {
+	if !g.Offline {       // without a cluster, as in the command render, there are no Secrets
 		lines, missing := readUsers(getObject[*corev1.Secret](g.translation, ref), ref, secretType)
 		if missing != nil {
 			return nil, missing
@@ -85,7 +86,8 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 	return g.namedResource("secret", name, ref, fields{"data": data}), nil
 }
 
-// readUsers returns the lines "user:hash" of a Secret, which may be nil. form is auth-file or auth-map.
+// readUsers returns the lines "user:hash" of a Secret, which may be nil. secretType is auth-map for a key per user, or
+// auth-file for the output of htpasswd in the key auth.
 func readUsers(secret *corev1.Secret, ref object.Ref, secretType string) (lines []string, _ *problem) {
 	if secret == nil {
 		return nil, unsupported("there is no %s", ref)

@@ -8,7 +8,8 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 )
 
-// routeDraft is one match of a rule in one scope, before it is compared with those of other rules.
+// routeDraft is one match of a rule in one scope (hosts and ports). It becomes a DGate route, unless the comparison
+// with the drafts of other rules shows that they take all its requests.
 type routeDraft struct {
 	match
 	scope
@@ -24,7 +25,8 @@ type routeDraft struct {
 	contested bool   // whether its name must decide between it and another candidate
 }
 
-// addRule adds the candidates of the rule at index in a site, and adds its problems to summary.
+// addRule adds a draft for each match of the rule at index in a group, in each scope, and adds the rule's problems to
+// summary. An invalid or rejected match gets a draft that responds with 500.
 func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, summary *ruleSummary) {
 	rule := group.rules[index]
 	a := g.newAction(r.ref, rule, scopes)
@@ -34,6 +36,7 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 
 	for _, m := range rule.allMatches() {
 		m.when = allOf(group.when, m.when)
+		// The rank orders the matches with the same host and pattern. A default backend comes after all other rules.
 		if rule.lastResort {
 			m.rank = rankLastResort
 			m.anyCaseStart = ""
@@ -76,8 +79,7 @@ func (r rule) allMatches() (all []match) {
 	return all
 }
 
-// addDraftUnlessRejected adds a candidate, unless DGate has rejected it before. In that case, it returns DGate's
-// reason.
+// addDraftUnlessRejected adds a draft, unless DGate has rejected it before. In that case, it returns DGate's reason.
 func (g *gateway) addDraftUnlessRejected(c routeDraft) (reason string) {
 	c.body = encode(c.action)
 	rewrite := ""
@@ -85,6 +87,7 @@ func (g *gateway) addDraftUnlessRejected(c routeDraft) (reason string) {
 		rewrite = rewriteFor("*", c.action.rewrite)
 	}
 
+	// The digest covers all that could change DGate's verdict, so that an edited rule is tried again.
 	c.cause = digestOf(
 		g.Namespace, c.route.ref.String(), strings.Join(c.hosts, " "), strings.Join(c.patterns, " "), c.when,
 		string(c.body), rewrite, c.action.revision,
@@ -97,14 +100,13 @@ func (g *gateway) addDraftUnlessRejected(c routeDraft) (reason string) {
 	return reason
 }
 
-// addErrorDraft makes the requests of an invalid candidate fail with 500. If the fault is in its condition, it is
-// unknown which requests those are, so it takes all requests on its path that no valid route for that same path
-// matches.
+// addErrorDraft makes the requests of an invalid draft fail with 500. If the fault is in its condition, it is unknown
+// which requests those are, so it takes all requests on its path that no valid route for that same path matches.
 func (g *gateway) addErrorDraft(c routeDraft, fault *problem) {
 	c.fault = fault
 	c.action = errorAction(http.StatusInternalServerError)
 	if c.invalid != nil && !c.keepsRank {
-		c.rank = rankWidened
+		c.rank = rankWidened // below the valid routes for the same path
 	}
 	if g.addDraftUnlessRejected(c) == "" {
 		return

@@ -74,7 +74,8 @@ func (k *keyPair) isValidFor(host string) bool {
 	return host == "" || k.leaf.VerifyHostname(host) == nil || slices.ContainsFunc(k.leaf.DNSNames, within)
 }
 
-// prepareTLS adds the domains with a listener's certificates.
+// prepareTLS checks the TLS settings of an HTTPS listener, and adds a domain for each of its certificates. It records
+// problems in the listener.
 func (g *gateway) prepareTLS(l *listener) {
 	config := ptr.Deref(l.TLS, gatewayv1.ListenerTLSConfig{})
 	l.refused = cmp.Or(checkTLSOptions(config), g.checkClientValidation(l))
@@ -84,7 +85,7 @@ func (g *gateway) prepareTLS(l *listener) {
 
 	l.automatic = config.Options[automaticOption] != ""
 	if l.automatic && isExactHost(l.host) {
-		g.assignCertificate(l.owner, hostOnPort{l.host, l.port}, nil)
+		g.assignCertificate(l.owner, hostOnPort{l.host, l.port}, nil) // nil: an automatic one
 	}
 
 	// A certificate that is missing, or not issued yet, must not take down the hosts of the others.
@@ -93,7 +94,7 @@ func (g *gateway) prepareTLS(l *listener) {
 		pair, invalid := g.readKeyPair(l.owner, ref, "InvalidCertificateRef")
 		if pair != nil && !pair.isValidFor(l.host) {
 			g.statuses[l.owner].addWarning("%s: the certificate in %s is not valid for %s", l.place(), pair.secret, l.host)
-			if l.owner != g.Ref {
+			if l.owner != g.Ref { // a ListenerSet
 				pair = nil // it could serve only the hosts of others
 			}
 		}

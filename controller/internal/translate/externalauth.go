@@ -55,6 +55,7 @@ func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]
 		}
 	}
 
+	// The service without a Host header is for all other hosts.
 	server, missing := a.gateway.serviceResources(a.route, filter.BackendRef, forwarding{})
 	a.badReference = cmp.Or(a.badReference, missing)
 	return a.authSteps(call, server), missing

@@ -15,12 +15,12 @@ import (
 // proxyOwnHeaders are set by the proxy after all steps have run, so only a service can change them.
 var proxyOwnHeaders = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"}
 
-// translateFilters returns the steps for the filters of a rule or of a backend. backend is the backend's place in
+// translateFilters returns the steps for the filters of a rule or of a backend. backendPlace is the backend's place in
 // messages, such as "backendRefs[0].", or "" for a rule.
 func (a *action) translateFilters(backendPlace string, filters []gatewayv1.HTTPRouteFilter, f *forwarding) (steps []fields) {
 	for i, filter := range filters {
 		filterSteps, invalid := a.translateFilter(filter, backendPlace != "", f)
-		if invalid != nil && a.route.Kind != "Ingress" {
+		if invalid != nil && a.route.Kind != "Ingress" { // the filters of an Ingress are not in its manifest
 			invalid = invalid.withPlace(fmt.Sprintf("%sfilters[%d]", backendPlace, i))
 		}
 		a.invalidate(invalid)
@@ -106,7 +106,7 @@ func (f *forwarding) takeProxyHeaders(
 	rest := filter.DeepCopy()
 	rest.Set = slices.DeleteFunc(rest.Set, moveIfProxyOwn)
 	rest.Remove = slices.DeleteFunc(rest.Remove, func(name string) bool {
-		return moveIfProxyOwn(gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name)})
+		return moveIfProxyOwn(gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name)}) // an empty value removes the header
 	})
 
 	for _, h := range rest.Add {
@@ -137,6 +137,7 @@ func headerSteps(side string, filter *gatewayv1.HTTPHeaderFilter) []fields {
 	return []fields{{"headers": options}}
 }
 
+// redirectOptions returns the options of DGate's policy redirect for a filter.
 func (a *action) redirectOptions(filter *gatewayv1.HTTPRequestRedirectFilter) fields {
 	options := fields{}
 	if filter.Scheme != nil {
@@ -177,6 +178,7 @@ func (a *action) mirrorSteps(filter *gatewayv1.HTTPRequestMirrorFilter) []fields
 	return []fields{{"mirror": fields{"service": service, "share": strconv.FormatFloat(percent, 'f', -1, 64) + "%"}}}
 }
 
+// corsOptions returns the options of DGate's policy cors for a filter.
 func corsOptions(filter *gatewayv1.HTTPCORSFilter) fields {
 	options := fields{
 		"origins":     filter.AllowOrigins,

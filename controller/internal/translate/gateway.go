@@ -99,6 +99,7 @@ func (g *gateway) finish() *Gateway {
 
 	// Domains come last: if a new Gateway needs several transactions, it must not serve only some of its routes.
 	g.addResources(g.domains...)
+	// On each of its ports, the Gateway's namespace gets the requests for all hosts.
 	for _, port := range g.Ports {
 		body := fields{"patterns": []string{"*"}, "tls": "off", "ports": []int32{port.Target}}
 		g.addResources(g.namedResource("domain", fmt.Sprint("port-", port.Number), g.Ref, body))
@@ -112,6 +113,8 @@ func (g *gateway) finish() *Gateway {
 // writeStatus sets the conditions of the Gateway, of its listeners and of its ListenerSets.
 func (g *gateway) writeStatus() {
 	status := g.status()
+	// refused and unresolved are the first such problems of any listener. noneAccepted and noneServes are set only if
+	// all listeners have a problem.
 	var refused, unresolved, noneAccepted, noneServes *problem
 	for _, l := range g.listenersOf(g.Ref) {
 		status.Listeners = append(status.Listeners, l.status(g.closedBecause))
@@ -129,6 +132,7 @@ func (g *gateway) writeStatus() {
 	badType, unusable := g.chooseAddress()
 	g.Unaddressable = badType != nil
 	accepted := condition("Accepted", g.closedBecause, badType, noneAccepted)
+	// With some valid listeners, the Gateway is accepted, but its condition names the problem of the others.
 	if accepted.True && refused != nil {
 		accepted.Reason = refused.reason
 		accepted.Message = refused.message

@@ -21,6 +21,7 @@ type headerUse struct {
 	credentials []string // a guard reads them
 }
 
+// add records the headers that the steps set, overwrite or read as credentials.
 func (u *headerUse) add(steps ...fields) {
 	for _, step := range steps {
 		for policy, value := range step {
@@ -34,13 +35,14 @@ func (u *headerUse) add(steps ...fields) {
 				_ = json.Unmarshal(encode(options["any"]), &methods) // DGate rejects other shapes
 				u.add(methods...)
 			case "headers":
-				if step["when"] == nil {
+				if step["when"] == nil { // a conditional step may leave the client's value
 					u.overwritten = append(u.overwritten, headerNames(options["request_set"])...)
 					u.overwritten = append(u.overwritten, headerNames(options["request_remove"])...)
 				}
 			}
 		}
 
+		// This is the controller's own step for external authentication.
 		if call, ok := step["options"].(authCall); ok {
 			u.identity = append(u.identity, headerNames(call.Copy)...)
 		}
@@ -72,6 +74,7 @@ func (g *gateway) recordIdentityHeaders(a *action) {
 	}
 
 	for _, name := range use.identity {
+		// placeholderName matches the plain header names, which are the only ones handled.
 		isKept := slices.Contains(nonIdentityHeaders, name) || slices.Contains(proxyOwnHeaders, name)
 		if isKept || !placeholderName.MatchString(name) {
 			continue

@@ -78,7 +78,7 @@ func (t *translation) ingresses() (routes []*route) {
 	return routes
 }
 
-// ingressRuleGroups returns a site for each rule of an Ingress, or one for all hosts if it has no rules.
+// ingressRuleGroups returns a group for each rule of an Ingress, or one for all hosts if it has no rules.
 func (t *translation) ingressRuleGroups(ingress *networkingv1.Ingress) (groups []ruleGroup) {
 	rules := ingress.Spec.Rules
 	if len(rules) == 0 {
@@ -165,6 +165,7 @@ func (r *rule) setIngressPath(pathType, value string) {
 		path = pathMatch(gatewayv1.PathMatchExact, value)
 	} else if strings.ContainsAny(value, patternChars) {
 		r.invalid = unsupported("the path %s must be a plain prefix; only an HTTPRoute has expressions", value)
+		// For a path such as /api/* or /api(.*), the part before the wildcard is a plain prefix.
 		if start := strings.TrimRight(value, "(.*)"); !strings.ContainsAny(start, patternChars) {
 			value = start
 			r.lastResort = true // a valid rule for the same prefix keeps its requests
@@ -191,7 +192,7 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 		if entry.SecretName != "" {
 			var invalid *problem
 			secret := gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)}
-			pair, invalid = g.readKeyPair(r.ref, secret, "")
+			pair, invalid = g.readKeyPair(r.ref, secret, "") // "": a warning needs no reason
 			warn(invalid)
 			if pair == nil {
 				continue
@@ -212,7 +213,7 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 	}
 }
 
-// tlsHosts returns the hosts that both a TLS entry and a site match.
+// tlsHosts returns the hosts that both a TLS entry and a group of rules match.
 func tlsHosts(entry networkingv1.IngressTLS, s ruleGroup) (hosts []string) {
 	listed := entry.Hosts
 	if len(listed) == 0 {

@@ -162,11 +162,12 @@ const maxComparedListeners = 64
 func (g *gateway) misdirectionSteps() (steps []fields) {
 	const serverName = "{http.request.tls.server_name}"
 	for _, port := range g.Ports {
-		// Two names belong to the same listener if each listener matches both or neither.
+		// Two names belong to the same listener if each listener matches both or neither. For each listener, differs
+		// tests whether it matches only one of the two names, and known whether it matches the Host header.
 		var differs, known []string
 		for _, l := range g.listeners {
 			switch {
-			case l.port != port:
+			case l.port != port: // on another port
 			case l.host == "":
 				known = append(known, "true")
 			default:
