@@ -33,10 +33,10 @@ const maxStates = 20_000
 // Find returns a string that is in both a and b, and that no other pattern takes first. rival is called with each
 // candidate, and returns the set that takes precedence there, or nil to accept the candidate. The search is then
 // repeated without the members of that set.
-func Find(a, b *Set, budget *Budget, rival func(candidate string) *Set) (example string, ok bool) {
+func Find(a, b *Set, budget *Budget, findRival func(candidate string) *Set) (example string, ok bool) {
 	for _, s := range []*Set{a, b} {
-		if s.single {
-			return s.text, rival(s.text) == nil
+		if s.isLiteral {
+			return s.text, findRival(s.text) == nil
 		}
 	}
 
@@ -47,7 +47,7 @@ func Find(a, b *Set, budget *Budget, rival func(candidate string) *Set) (example
 			return "", false
 		}
 
-		other := rival(example)
+		other := findRival(example)
 		if other == nil {
 			return example, true
 		}
@@ -82,7 +82,7 @@ func search(sets []*Set, budget *Budget) (string, bool) {
 			*budget = -1
 			return "", false
 		}
-		start.threads[i] = s.follow(nil, uint32(s.prog.Start), beginning, budget)
+		start.threads[i] = s.addThread(nil, uint32(s.prog.Start), beginning, budget)
 	}
 
 	// This is a breadth-first search, so the first match is a shortest one.
@@ -116,9 +116,9 @@ const (
 	ending    = syntax.EmptyEndText | syntax.EmptyEndLine
 )
 
-// follow adds the instruction pc to the sorted list threads, with all that it reaches without input. at says whether
+// addThread adds the instruction pc to the sorted list threads, with all that it reaches without input. at says whether
 // the position is the beginning or the end of the text. Word boundaries are assumed to hold.
-func (s *Set) follow(threads []uint32, pc uint32, at syntax.EmptyOp, budget *Budget) []uint32 {
+func (s *Set) addThread(threads []uint32, pc uint32, at syntax.EmptyOp, budget *Budget) []uint32 {
 	i, found := slices.BinarySearch(threads, pc)
 	if found || !budget.Spend(1) {
 		return threads
@@ -127,12 +127,12 @@ func (s *Set) follow(threads []uint32, pc uint32, at syntax.EmptyOp, budget *Bud
 	threads = slices.Insert(threads, i, pc)
 	switch inst := &s.prog.Inst[pc]; inst.Op {
 	case syntax.InstAlt, syntax.InstAltMatch:
-		return s.follow(s.follow(threads, inst.Out, at, budget), inst.Arg, at, budget)
+		return s.addThread(s.addThread(threads, inst.Out, at, budget), inst.Arg, at, budget)
 	case syntax.InstNop, syntax.InstCapture:
-		return s.follow(threads, inst.Out, at, budget)
+		return s.addThread(threads, inst.Out, at, budget)
 	case syntax.InstEmptyWidth:
 		if syntax.EmptyOp(inst.Arg)&(beginning|ending)&^at == 0 { // all anchors that it needs hold here
-			return s.follow(threads, inst.Out, at, budget)
+			return s.addThread(threads, inst.Out, at, budget)
 		}
 	}
 	return threads
@@ -149,7 +149,7 @@ func (st *state) step(sets []*Set, r rune, budget *Budget) *state {
 		var threads []uint32
 		for _, pc := range st.threads[i] {
 			if inst := &s.prog.Inst[pc]; inst.MatchRune(r) {
-				threads = s.follow(threads, inst.Out, 0, budget)
+				threads = s.addThread(threads, inst.Out, 0, budget)
 			}
 		}
 		if threads == nil && i < 2 {
@@ -165,7 +165,7 @@ func (st *state) accepts(sets []*Set, budget *Budget) bool {
 	for i, s := range sets {
 		var final []uint32
 		for _, pc := range st.threads[i] {
-			final = s.follow(final, pc, ending, budget)
+			final = s.addThread(final, pc, ending, budget)
 		}
 
 		matches := slices.ContainsFunc(final, func(pc uint32) bool { return s.prog.Inst[pc].Op == syntax.InstMatch })

@@ -96,13 +96,13 @@ func (x *Index[T]) Overlapping(found []T, key Key, budget *Budget) []T {
 	}
 
 	if len(key) == 0 || (len(key) == 1 && key[0] < firstLiteral) {
-		found = x.collect(found, budget)
+		found = x.appendValues(found, budget)
 	}
 
 	for i, label := range x.labels {
 		switch child := x.children[i]; {
 		case label == anyRest:
-			found = child.collect(found, budget)
+			found = child.appendValues(found, budget)
 		case len(key) == 0:
 		case key[0] == anyRest, key[0] == anySegment && label != '/':
 			found = child.Overlapping(found, key, budget)
@@ -122,7 +122,7 @@ func (x *Index[T]) Overlapping(found []T, key Key, budget *Budget) []T {
 // valueCost stands for the work that the caller does with a value.
 const valueCost = 20
 
-func (x *Index[T]) collect(found []T, budget *Budget) []T {
+func (x *Index[T]) appendValues(found []T, budget *Budget) []T {
 	budget.Spend(valueCost * len(x.values))
 	return append(found, x.values...)
 }

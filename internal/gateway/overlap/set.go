@@ -17,16 +17,16 @@ import (
 
 // Set is the set of strings that a pattern matches.
 type Set struct {
-	text   string // a regular expression for the whole string, or the only member
-	single bool
-	host   bool         // members are host names
-	prog   *syntax.Prog // compiled on first use
+	text      string // a regular expression for the whole string, or the only member
+	isLiteral bool
+	host      bool         // members are host names
+	prog      *syntax.Prog // compiled on first use
 }
 
 // Path returns the normalized paths that a route pattern matches.
 func Path(p resource.Pattern) *Set {
 	if p.Fixed {
-		return &Set{text: p.Text, single: true}
+		return &Set{text: p.Text, isLiteral: true}
 	}
 	return &Set{text: pathtree.Compile(p.Text).Expr()}
 }
@@ -37,7 +37,7 @@ func Host(p resource.HostPattern) *Set {
 	switch p.Form {
 	case resource.HostExact:
 		s.text = p.Text
-		s.single = true
+		s.isLiteral = true
 	case resource.HostSuffix:
 		s.text = ".*" + s.text
 	case resource.HostPrefix:
@@ -59,7 +59,7 @@ func (s *Set) compile() error {
 	}
 
 	flags := syntax.Perl | syntax.DotNL
-	if s.single {
+	if s.isLiteral {
 		flags = syntax.Literal
 	}
 	re, err := syntax.Parse(s.text, flags)
@@ -96,7 +96,7 @@ func Template(rw resource.Rewrite) *Set {
 // Lax returns the paths of s in any letter case, with or without a further trailing slash.
 func (s *Set) Lax() *Set {
 	text := s.text
-	if s.single {
+	if s.isLiteral {
 		text = regexp.QuoteMeta(text)
 	}
 	return &Set{text: "(?i:" + text + ")/?"}

@@ -55,10 +55,10 @@ type Upstreams struct {
 
 // Upstreams returns the upstreams that are unhealthy on any node.
 func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
-	p := r.newQuery()
+	cq := r.newClusterQuery()
 	var all, merged []Upstream
 	var omitted int
-	for _, n := range p.askNodes(ctx, topicUpstreams, q) {
+	for _, n := range cq.askNodes(ctx, topicUpstreams, q) {
 		name := r.Cluster.NameOf(n.id)
 		for _, up := range n.Upstreams {
 			up.Nodes = []string{name}
@@ -88,7 +88,7 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 	}
 
 	merged, more := truncate(merged, MaxRows)
-	return Upstreams{Upstreams: merged, More: max(more, omitted), Missing: p.missing}
+	return Upstreams{Upstreams: merged, More: max(more, omitted), Missing: cq.missingNodes}
 }
 
 // Certificate is a certificate of a domain.
@@ -118,10 +118,10 @@ type Certificates struct {
 
 // Certificates returns the expiring certificates of all nodes.
 func (r *Reporter) Certificates(ctx context.Context, q Query) Certificates {
-	p := r.newQuery()
+	cq := r.newClusterQuery()
 	var all []Certificate
 	var omitted int
-	for _, n := range p.askNodes(ctx, topicCertificates, q) {
+	for _, n := range cq.askNodes(ctx, topicCertificates, q) {
 		all = append(all, n.Certificates...)
 		omitted = max(omitted, n.More)
 	}
@@ -129,7 +129,7 @@ func (r *Reporter) Certificates(ctx context.Context, q Query) Certificates {
 	slices.SortFunc(all, compareCertificates)
 	all = slices.CompactFunc(all, func(a, b Certificate) bool { return compareCertificates(a, b) == 0 })
 	all, more := truncate(all, MaxRows)
-	return Certificates{Certificates: all, More: max(more, omitted), Missing: p.missing}
+	return Certificates{Certificates: all, More: max(more, omitted), Missing: cq.missingNodes}
 }
 
 // Quota is a limit that a consumer has nearly used up.
@@ -152,8 +152,8 @@ type Quotas struct {
 
 // Truncate sorts the quotas, and keeps the fullest.
 func (q *Quotas) Truncate(limit int) {
-	share := func(q *Quota) float64 { return float64(q.Used) / float64(max(q.Limit, 1)) }
-	slices.SortStableFunc(q.Quotas, func(a, b Quota) int { return cmp.Compare(share(&b), share(&a)) })
+	usedFraction := func(q *Quota) float64 { return float64(q.Used) / float64(max(q.Limit, 1)) }
+	slices.SortStableFunc(q.Quotas, func(a, b Quota) int { return cmp.Compare(usedFraction(&b), usedFraction(&a)) })
 	first, more := truncate(q.Quotas, limit)
 	q.Quotas = slices.Clone(first)
 	q.More += more

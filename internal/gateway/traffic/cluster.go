@@ -95,7 +95,7 @@ func (r *Reporter) Respond(request []byte) ([]byte, error) {
 
 	var message any = res
 	if !req.Fine {
-		message = convert(res, (*Counts).coarse)
+		message = convertCounts(res, (*Counts).toCoarse)
 	}
 
 	var out bytes.Buffer
@@ -150,48 +150,48 @@ func truncate[T any](list []T, limit int) (first []T, more int) {
 // clusterQuery is one query, which may take several rounds. A node that has failed is not asked again.
 type clusterQuery struct {
 	*Reporter
-	others  []string // the IDs of the nodes that have responded so far
-	missing []string // the names of those that have not
+	others       []string // the IDs of the nodes that have responded so far
+	missingNodes []string // the names of those that have not
 }
 
-func (r *Reporter) newQuery() *clusterQuery {
-	return &clusterQuery{Reporter: r, others: r.Cluster.Others(), missing: []string{}}
+func (r *Reporter) newClusterQuery() *clusterQuery {
+	return &clusterQuery{Reporter: r, others: r.Cluster.Others(), missingNodes: []string{}}
 }
 
 // askNodes sends a query to all nodes, and returns their responses, with that of this node first.
-func (p *clusterQuery) askNodes(ctx context.Context, t topic, q Query) []*nodeResponse {
+func (cq *clusterQuery) askNodes(ctx context.Context, t topic, q Query) []*nodeResponse {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	responses := make([]*nodeResponse, len(p.others))
+	responses := make([]*nodeResponse, len(cq.others))
 	var wg sync.WaitGroup
-	for i, id := range p.others {
-		wg.Go(func() { responses[i] = p.askRemote(ctx, id, nodeRequest{Topic: t, Query: q, Fine: true}) })
+	for i, id := range cq.others {
+		wg.Go(func() { responses[i] = cq.askRemote(ctx, id, nodeRequest{Topic: t, Query: q, Fine: true}) })
 	}
-	all := []*nodeResponse{p.respondLocally(t, &q)}
-	all[0].id = p.Cluster.Self()
+	all := []*nodeResponse{cq.respondLocally(t, &q)}
+	all[0].id = cq.Cluster.Self()
 	wg.Wait()
 
 	var responding []string
-	for i, id := range p.others {
+	for i, id := range cq.others {
 		if responses[i] == nil {
-			p.missing = append(p.missing, p.Cluster.NameOf(id))
+			cq.missingNodes = append(cq.missingNodes, cq.Cluster.NameOf(id))
 		} else {
 			all = append(all, responses[i])
 			responding = append(responding, id)
 		}
 	}
 
-	p.others = responding
-	slices.Sort(p.missing)
+	cq.others = responding
+	slices.Sort(cq.missingNodes)
 	return all
 }
 
 // askRemote returns the response of another node, or nil.
-func (p *clusterQuery) askRemote(ctx context.Context, id string, req nodeRequest) *nodeResponse {
+func (cq *clusterQuery) askRemote(ctx context.Context, id string, req nodeRequest) *nodeResponse {
 	data, err := json.Marshal(req)
 	if err == nil {
-		data, err = p.Cluster.Ask(ctx, id, data)
+		data, err = cq.Cluster.Ask(ctx, id, data)
 	}
 	if err != nil {
 		return nil
@@ -205,7 +205,7 @@ func (p *clusterQuery) askRemote(ctx context.Context, id string, req nodeRequest
 	// A node of an older release responds with coarse counts.
 	coarse := &responseOf[coarseCounts]{id: id}
 	if gob.NewDecoder(bytes.NewReader(data)).Decode(coarse) == nil {
-		return convert(coarse, (*coarseCounts).fine)
+		return convertCounts(coarse, (*coarseCounts).toFine)
 	}
 	return nil
 }
@@ -243,16 +243,16 @@ type Total struct {
 	Histogram []uint64 `json:"histogram"`
 }
 
-func unix(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
+func unixTime(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
 
 // Series returns the requests of a route, the attempts of a service, or else the requests of the namespaces.
 func (r *Reporter) Series(ctx context.Context, q Query) Series {
-	p := r.newQuery()
-	nodes := p.askNodes(ctx, topicTimeline, q)
+	cq := r.newClusterQuery()
+	nodes := cq.askNodes(ctx, topicTimeline, q)
 
 	// Nodes may respond with different steps. They are then asked again for the coarsest, as long as that grows.
 	byStep := func(a, b *nodeResponse) int { return cmp.Compare(a.Timeline.Step, b.Timeline.Step) }
-	for step := int64(0); ; nodes = p.askNodes(ctx, topicTimeline, q) {
+	for step := int64(0); ; nodes = cq.askNodes(ctx, topicTimeline, q) {
 		coarsest := slices.MaxFunc(nodes, byStep).Timeline.Step
 		if coarsest == slices.MinFunc(nodes, byStep).Timeline.Step || coarsest <= step {
 			break
@@ -264,9 +264,9 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 	timeline := nodes[0].Timeline
 	out := Series{
 		Range: Range{
-			From:    unix(timeline.Start),
-			To:      unix(timeline.Start + timeline.Step*int64(len(timeline.Points))),
-			Missing: p.missing,
+			From:    unixTime(timeline.Start),
+			To:      unixTime(timeline.Start + timeline.Step*int64(len(timeline.Points))),
+			Missing: cq.missingNodes,
 		},
 		Step:     time.Duration(timeline.Step) * time.Second,
 		Points:   make([]Point, len(timeline.Points)),
@@ -283,10 +283,10 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 			}
 		}
 		total.add(&c)
-		out.Points[i] = Point{Time: unix(timeline.Start + timeline.Step*int64(i)), Summary: c.summary()}
+		out.Points[i] = Point{Time: unixTime(timeline.Start + timeline.Step*int64(i)), Summary: c.summary()}
 	}
 
-	coarse := total.coarse()
+	coarse := total.toCoarse()
 	out.Total = Total{Summary: total.summary(), Histogram: coarse[firstBucket:]}
 	return out
 }
@@ -309,13 +309,13 @@ type Row struct {
 // Ranking returns the routes or services with the most failures or requests. It considers those that are among the
 // first MaxRows of any node.
 func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
-	p := r.newQuery()
+	cq := r.newClusterQuery()
 	t := topicRanking
 	if q.ByAddress {
 		t = topicInstances
 	}
 
-	nodes := p.askNodes(ctx, t, q)
+	nodes := cq.askNodes(ctx, t, q)
 	rows := mergeRows(nodes, &q)
 
 	// A node that has truncated its ranking may have left out its part of a row, so all are asked for these rows.
@@ -323,17 +323,17 @@ func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
 		for _, row := range rows {
 			q.Only = append(q.Only, row.Key)
 		}
-		nodes = p.askNodes(ctx, t, q)
+		nodes = cq.askNodes(ctx, t, q)
 		rows = mergeRows(nodes, &q)
 	}
 
-	from, to := q.seconds()
+	from, to := q.unixRange()
 	for _, n := range nodes {
 		from = min(from, n.Ranking.From)
 		to = max(to, n.Ranking.To)
 	}
 
-	out := Ranking{Range: Range{From: unix(from), To: unix(to), Missing: p.missing}, Rows: make([]Row, len(rows))}
+	out := Ranking{Range: Range{From: unixTime(from), To: unixTime(to), Missing: cq.missingNodes}, Rows: make([]Row, len(rows))}
 	for i, row := range rows {
 		out.Rows[i] = Row{
 			Namespace: row.Key.Namespace,
@@ -379,10 +379,10 @@ type Failures struct {
 // Failures returns the failed requests that the nodes have kept. Without q.To there is no upper bound, so that a
 // node whose clock is ahead shows its newest.
 func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
-	p := r.newQuery()
+	cq := r.newClusterQuery()
 	var events []tail.Event
 	var omitted int
-	for _, n := range p.askNodes(ctx, topicFailures, q) {
+	for _, n := range cq.askNodes(ctx, topicFailures, q) {
 		for _, e := range n.Failures {
 			if e.NodeName == "" { // otherwise, it is from a node that has left
 				e.Node = n.id
@@ -396,7 +396,7 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 	events, more := truncate(events, q.Limit)
 	r.NodeNamer()(events)
 	return Failures{
-		Range:  Range{From: q.From.UTC(), To: cmp.Or(q.To, time.Now()).UTC(), Missing: p.missing},
+		Range:  Range{From: q.From.UTC(), To: cmp.Or(q.To, time.Now()).UTC(), Missing: cq.missingNodes},
 		Events: events,
 		More:   omitted + more,
 	}

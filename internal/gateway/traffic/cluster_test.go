@@ -106,9 +106,9 @@ func TestRankingIsExact(t *testing.T) {
 func TestFailuresOfNodes(t *testing.T) {
 	nodes := newCluster("a", "b")
 	for i, id := range []string{"a", "b", "b", "a", "b", "a"} {
-		nodes[id].Recorder.Failed(&tail.Event{Time: unix(epoch), Took: time.Duration(i) * time.Second, Status: 500 + i})
+		nodes[id].Recorder.Failed(&tail.Event{Time: unixTime(epoch), Took: time.Duration(i) * time.Second, Status: 500 + i})
 	}
-	got := nodes["a"].Failures(t.Context(), Query{From: unix(epoch + 1), To: unix(epoch + 5), Limit: 2})
+	got := nodes["a"].Failures(t.Context(), Query{From: unixTime(epoch + 1), To: unixTime(epoch + 5), Limit: 2})
 	if e := got.Events; len(e) != 2 || e[0].Status != 504 || e[0].Node != "b" || e[1].Status != 503 ||
 		e[1].Node != "a" || got.More != 2 {
 		t.Errorf("%+v", got)
@@ -117,10 +117,10 @@ func TestFailuresOfNodes(t *testing.T) {
 
 func TestUpstreamsOfNodes(t *testing.T) {
 	nodes := newCluster("a", "b")
-	nodes["a"].unhealthy = []Upstream{{Address: "x", Since: unix(2), Healthy: 1, Total: 2}}
-	nodes["b"].unhealthy = []Upstream{{Address: "y", Total: 2}, {Address: "x", Since: unix(1), Total: 2}}
+	nodes["a"].unhealthy = []Upstream{{Address: "x", Since: unixTime(2), Healthy: 1, Total: 2}}
+	nodes["b"].unhealthy = []Upstream{{Address: "y", Total: 2}, {Address: "x", Since: unixTime(1), Total: 2}}
 	want := []Upstream{
-		{Address: "x", Since: unix(1), Total: 2, Nodes: []string{"A", "B"}},
+		{Address: "x", Since: unixTime(1), Total: 2, Nodes: []string{"A", "B"}},
 		{Address: "y", Total: 2, Nodes: []string{"B"}},
 	}
 	if diff := cmp.Diff(want, nodes["a"].Upstreams(t.Context(), Query{}).Upstreams); diff != "" {

@@ -10,8 +10,8 @@ import (
 // and the nodes that write such files exchange them.
 type coarseCounts [firstBucket + len(Bounds) + 1]uint64
 
-// coarse merges the fine latency buckets into those of [Bounds].
-func (c *Counts) coarse() (out coarseCounts) {
+// toCoarse merges the fine latency buckets into those of [Bounds].
+func (c *Counts) toCoarse() (out coarseCounts) {
 	copy(out[:], c[:firstBucket])
 	for bucket, n := range c[firstBucket:] {
 		i, _ := slices.BinarySearch(Bounds[:], upperBound(bucket))
@@ -20,8 +20,8 @@ func (c *Counts) coarse() (out coarseCounts) {
 	return out
 }
 
-// fine spreads the requests of each bucket evenly over its range. [Counts.coarse] reverses that exactly.
-func (c *coarseCounts) fine() (out Counts) {
+// toFine spreads the requests of each bucket evenly over its range. [Counts.coarse] reverses that exactly.
+func (c *coarseCounts) toFine() (out Counts) {
 	copy(out[:], c[:firstBucket])
 	var lower time.Duration
 	for i, upper := range Bounds {
@@ -42,9 +42,9 @@ func (c *coarseCounts) fine() (out Counts) {
 	return out
 }
 
-// upgrade converts the data of a frame from format 1, and reports whether it is valid. In that format, a record has
-// the distance to the previous ID, a bit mask of the columns that are not zero, and their values.
-func (w *recordWriter) upgrade(f *frame) bool {
+// upgradeFrame converts the data of a frame from format 1, and reports whether it is valid. In that format, a record
+// has the distance to the previous ID, a bit mask of the columns that are not zero, and their values.
+func (w *recordWriter) upgradeFrame(f *frame) bool {
 	r := recordReader{rest: f.Data}
 	for len(r.rest) > 0 {
 		var c coarseCounts
@@ -58,15 +58,15 @@ func (w *recordWriter) upgrade(f *frame) bool {
 			c[bits.TrailingZeros64(mask)] = r.readUvarint()
 		}
 
-		fine := c.fine()
+		fine := c.toFine()
 		w.write(r.id, &fine)
 	}
 	f.Data = w.finish()
 	return !r.damaged
 }
 
-// convert returns a response with another type of counts.
-func convert[A, B any](in *responseOf[A], counts func(*A) B) *responseOf[B] {
+// convertCounts returns a response with another type of counts.
+func convertCounts[A, B any](in *responseOf[A], counts func(*A) B) *responseOf[B] {
 	out := &responseOf[B]{
 		Timeline:     timelineOf[B]{Start: in.Timeline.Start, Step: in.Timeline.Step},
 		Ranking:      rankingOf[B]{From: in.Ranking.From, To: in.Ranking.To, Truncated: in.Ranking.Truncated},

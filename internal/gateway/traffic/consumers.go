@@ -90,7 +90,7 @@ func (r *Recorder) CountConsumer(route Key, m *ConsumerMeter, consumer, service 
 	}
 
 	l := m.current.Load()
-	start := floor(time.Now().Unix(), minute)
+	start := roundDown(time.Now().Unix(), minute)
 	if l == nil || l.start != start {
 		next := &consumerList{route: route, start: start}
 		if m.current.CompareAndSwap(l, next) {
@@ -140,10 +140,10 @@ func (c *Consumers) setRows(counts map[Key]uint64) {
 func (cl *consumerLog) busiest(q *Query) Consumers {
 	cl.mu.Lock()
 	lists := slices.Clone(cl.lists)
-	out := Consumers{CompleteFrom: unix(cl.completeFrom)}
+	out := Consumers{CompleteFrom: unixTime(cl.completeFrom)}
 	cl.mu.Unlock()
 
-	from, to := q.seconds()
+	from, to := q.unixRange()
 	counts := map[Key]uint64{}
 	for _, l := range lists {
 		inRange := l.start >= from && l.start < to
@@ -172,13 +172,13 @@ func (cl *consumerLog) busiest(q *Query) Consumers {
 // Consumers returns the consumers that have sent the most requests, in a range that is extended to whole minutes. Nodes
 // of releases that do not count consumers are reported as missing.
 func (r *Reporter) Consumers(ctx context.Context, q Query) (out Consumers) {
-	from, to := q.seconds()
-	q.From = unix(floor(from, minute))
-	q.To = unix(ceil(to, minute))
+	from, to := q.unixRange()
+	q.From = unixTime(roundDown(from, minute))
+	q.To = unixTime(roundUp(to, minute))
 
-	p := r.newQuery()
+	cq := r.newClusterQuery()
 	counts := map[Key]uint64{}
-	for _, n := range p.askNodes(ctx, topicConsumers, q) {
+	for _, n := range cq.askNodes(ctx, topicConsumers, q) {
 		for _, row := range n.Consumers.Rows {
 			counts[Key{Namespace: row.Namespace, Name: row.Name}] += row.Requests
 		}
@@ -188,7 +188,7 @@ func (r *Reporter) Consumers(ctx context.Context, q Query) (out Consumers) {
 		}
 	}
 
-	out.Range = Range{From: q.From, To: q.To, Missing: p.missing}
+	out.Range = Range{From: q.From, To: q.To, Missing: cq.missingNodes}
 	out.setRows(counts)
 	return out
 }

@@ -42,7 +42,7 @@ func simulateDay(b *testing.B, routes int) {
 			r.enqueue(sources[i].key, &sources[i].meter)
 		}
 
-		r.Tick(unix(now))
+		r.Tick(unixTime(now))
 		if now >= due {
 			_ = r.encode(io.Discard) // it cannot fail
 			due = now + int64(savePause(int64(r.details.size+r.totals.size)).Seconds())
@@ -61,11 +61,11 @@ func simulateDay(b *testing.B, routes int) {
 	for name, seconds := range map[string]int64{"15m": 15 * minute, "1h": hour, "24h": day} {
 		q := last(seconds, now)
 		q.Route = sources[0].key.Name
-		b.ReportMetric(float64(r.timeline(q, unix(now)).Step), "s/step-"+name)
+		b.ReportMetric(float64(r.timeline(q, unixTime(now)).Step), "s/step-"+name)
 	}
 
 	began := processorTime()
-	r.ranking(&Query{Kind: Route, To: unix(now)}, unix(now))
+	r.ranking(&Query{Kind: Route, To: unixTime(now)}, unixTime(now))
 	b.ReportMetric(float64((processorTime() - began).Milliseconds()), "ms/ranking")
 }
 

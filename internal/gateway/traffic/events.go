@@ -29,9 +29,9 @@ type Runs struct {
 	Missing []string `json:"missing"`
 }
 
-// hides reports whether an event is outside the query's scope. Everybody may see a start or reload, because it can
+// hidesEvent reports whether an event is outside the query's scope. Everybody may see a start or reload, because it can
 // break any route. A node's other events may name the resources of any namespace.
-func (q *Query) hides(e event.Event) bool {
+func (q *Query) hidesEvent(e event.Event) bool {
 	if e.Namespace == "" {
 		return !q.NodeEvents && e.Type != event.Changed
 	}
@@ -56,9 +56,9 @@ func newestRuns(runs []event.Run, limit int) (newest []event.Run, more int) {
 func (r *Recorder) fillEvents(q *Query, res *nodeResponse) {
 	res.Events, res.More = newestEvents(slices.DeleteFunc(r.Events.Events(), func(e event.Event) bool {
 		inRange := !e.Time.Before(q.From) && (q.To.IsZero() || e.Time.Before(q.To))
-		return !inRange || q.hides(e)
+		return !inRange || q.hidesEvent(e)
 	}), q.Limit)
-	res.Failing = limitFailing(slices.DeleteFunc(r.Events.Failing(), q.hides))
+	res.Failing = limitFailing(slices.DeleteFunc(r.Events.Failing(), q.hidesEvent))
 	res.Runs = slices.DeleteFunc(r.Events.Runs(1), q.hidesRun)
 }
 
@@ -74,8 +74,8 @@ func limitFailing(failing []event.Event) []event.Event {
 
 // Events returns the events of all nodes.
 func (r *Reporter) Events(ctx context.Context, q Query) Events {
-	p := r.newQuery()
-	all := p.collect(ctx, topicEvents, q)
+	cq := r.newClusterQuery()
+	all := cq.collectEventsAndRuns(ctx, topicEvents, q)
 
 	// A job is failing if its newest run on any node has failed.
 	runs, _ := newestRuns(all.Runs, len(all.Runs))
@@ -90,21 +90,21 @@ func (r *Reporter) Events(ctx context.Context, q Query) Events {
 	}
 
 	events, more := newestEvents(all.Events, q.Limit)
-	return Events{Events: events, More: all.More + more, Failing: limitFailing(all.Failing), Missing: p.missing}
+	return Events{Events: events, More: all.More + more, Failing: limitFailing(all.Failing), Missing: cq.missingNodes}
 }
 
 // Runs returns the runs of all nodes.
 func (r *Reporter) Runs(ctx context.Context, q Query) Runs {
-	p := r.newQuery()
-	all := p.collect(ctx, topicRuns, q)
+	cq := r.newClusterQuery()
+	all := cq.collectEventsAndRuns(ctx, topicRuns, q)
 	runs, more := newestRuns(all.Runs, q.Limit)
-	return Runs{Runs: runs, More: all.More + more, Missing: p.missing}
+	return Runs{Runs: runs, More: all.More + more, Missing: cq.missingNodes}
 }
 
-// collect concatenates the events and runs of the nodes, and adds the name of its node to each.
-func (p *clusterQuery) collect(ctx context.Context, t topic, q Query) (all nodeResponse) {
-	for _, n := range p.askNodes(ctx, t, q) {
-		name := p.Cluster.NameOf(n.id)
+// collectEventsAndRuns concatenates the events and runs of the nodes, and adds the name of its node to each.
+func (cq *clusterQuery) collectEventsAndRuns(ctx context.Context, t topic, q Query) (all nodeResponse) {
+	for _, n := range cq.askNodes(ctx, t, q) {
+		name := cq.Cluster.NameOf(n.id)
 		for _, e := range n.Events {
 			e.Node = name
 			all.Events = append(all.Events, e)
@@ -128,8 +128,8 @@ func (r *Reporter) NodeNamer() func([]tail.Event) {
 	names := map[string]string{}
 	return func(events []tail.Event) {
 		// An event that already has a name is from a node that has left.
-		takenOver := slices.ContainsFunc(events, func(e tail.Event) bool { return e.NodeName != "" })
-		if !takenOver && len(r.Cluster.Others()) == 0 {
+		hasDepartedNode := slices.ContainsFunc(events, func(e tail.Event) bool { return e.NodeName != "" })
+		if !hasDepartedNode && len(r.Cluster.Others()) == 0 {
 			return
 		}
 

@@ -186,7 +186,7 @@ func (c *failureClass) evict() *failureEntry {
 		}
 	}
 
-	e := g.take()
+	e := g.removeOne()
 	g.size--
 	if g.size == floodSize {
 		c.floods = slices.DeleteFunc(c.floods, func(flood *failureGroup) bool { return flood == g })
@@ -206,9 +206,9 @@ func (c *failureClass) evict() *failureEntry {
 	return e
 }
 
-// take removes and returns the group's oldest entry. A flood instead gives up the sample with the smallest gap to its
-// predecessor, relative to its age. That keeps the first failure after a pause, and spreads the others over time.
-func (g *failureGroup) take() *failureEntry {
+// removeOne removes and returns the group's oldest entry. A flood instead gives up the sample with the smallest gap to
+// its predecessor, relative to its age. That keeps the first failure after a pause, and spreads the others over time.
+func (g *failureGroup) removeOne() *failureEntry {
 	isFlood := g.size > floodSize
 	for len(g.samples) == 0 || (isFlood && len(g.samples) <= floodSamples) {
 		g.samples = append(g.samples, g.oldest)

@@ -35,12 +35,12 @@ func TestFloodsKeepOtherFailures(t *testing.T) {
 		want := len(log.list(all))
 		for i := range 5000 {
 			e := flood(i)
-			e.Time = unix(epoch + int64(i))
+			e.Time = unixTime(epoch + int64(i))
 			log.add(&e)
 		}
 
 		events, kept := log.list(all), log.list(func(e *tail.Event) bool { return e.Module == "kept" })
-		if len(events) != MaxFailures || len(kept) != want || events[len(events)-1].Time != unix(epoch+4999) {
+		if len(events) != MaxFailures || len(kept) != want || events[len(events)-1].Time != unixTime(epoch+4999) {
 			t.Errorf("%s: %d failures, with %d of the %d earlier ones", name, len(events), len(kept), want)
 		}
 	}
@@ -53,7 +53,7 @@ func TestFailureLogInvariants(t *testing.T) {
 	counts := map[string]int{}
 	for i := range 20_000 {
 		e := tail.Event{
-			Time:   unix(int64(i)),
+			Time:   unixTime(int64(i)),
 			Status: []int{404, 500, 200}[random.IntN(1+i/3000%3)],
 			Route:  fmt.Sprint(random.IntN(1 << (i / 1000 % 12))),
 		}
@@ -89,11 +89,11 @@ func TestFloodKeepsItsStart(t *testing.T) {
 	for _, earlier := range []int64{0, 100} {
 		var log failureLog
 		for i := range earlier {
-			log.add(&tail.Event{Status: 500, Time: unix(epoch - (earlier-i)*800)})
+			log.add(&tail.Event{Status: 500, Time: unixTime(epoch - (earlier-i)*800)})
 		}
 
 		for i := range int64(7200) {
-			log.add(&tail.Event{Status: 500, Time: unix(epoch + i/2)})
+			log.add(&tail.Event{Status: 500, Time: unixTime(epoch + i/2)})
 		}
 		events := log.list(func(e *tail.Event) bool { return e.Time.Unix() >= epoch })
 		if first := events[0].Time.Unix() - epoch; first != 0 {

@@ -102,7 +102,7 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 
 		for n := range header.Frames[i] {
 			var f frame
-			if dec.Decode(&f) != nil || (coarse && !h.out.upgrade(&f)) || !h.canAppend(f) {
+			if dec.Decode(&f) != nil || (coarse && !h.out.upgradeFrame(&f)) || !h.canAppend(f) {
 				return errDamaged
 			}
 			h.replace(n, n, f)

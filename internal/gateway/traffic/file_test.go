@@ -24,7 +24,7 @@ func sampleFile(tb testing.TB) []byte {
 	r := NewRecorder()
 	route("r").count(r, 500, 3, 7)
 	r.Failed(&tail.Event{Status: 500, Path: "/p"})
-	r.Tick(unix(epoch))
+	r.Tick(unixTime(epoch))
 	var file bytes.Buffer
 	if err := r.encode(&file); err != nil {
 		tb.Fatal(err)
@@ -37,7 +37,7 @@ func TestDamagedFilesAreRejected(t *testing.T) {
 	load := func(data []byte) (requests uint64, failures int, err error) {
 		r := NewRecorder()
 		err = r.decode(bytes.NewReader(data), int64(len(data)))
-		return r.timeline(last(minute, epoch), unix(epoch)).requests(), len(r.failures.list(all)), err
+		return r.timeline(last(minute, epoch), unixTime(epoch)).requests(), len(r.failures.list(all)), err
 	}
 	if requests, failures, err := load(file); requests != 7 || failures != 1 || err != nil {
 		t.Fatal(requests, failures, err)
@@ -66,9 +66,9 @@ func FuzzFile(f *testing.F) {
 		}
 		route("r").count(r, 200, 0, 1)
 		for _, now := range []int64{epoch, epoch + hour, epoch + 2*hour} {
-			r.Tick(unix(now))
-			r.timeline(last(day, now), unix(now))
-			r.ranking(&Query{Kind: Route, To: unix(now)}, unix(now))
+			r.Tick(unixTime(now))
+			r.timeline(last(day, now), unixTime(now))
+			r.ranking(&Query{Kind: Route, To: unixTime(now)}, unixTime(now))
 		}
 	})
 }

@@ -116,7 +116,7 @@ func (h *history) replace(first, end int, with ...frame) {
 
 // commit adds the records that were written to h.out at a time.
 func (h *history) commit(at int64) {
-	h.insert(frame{Start: floor(at, tick), Width: tick, Data: h.out.finish()})
+	h.insert(frame{Start: roundDown(at, tick), Width: tick, Data: h.out.finish()})
 }
 
 // insert merges a frame with those that it overlaps. Of two such frames, the wider one contains the other.
@@ -138,7 +138,7 @@ func (h *history) insert(f frame) {
 func (h *history) compact(now int64) {
 	for i, c := range coarsenings {
 		for at := 0; at < len(h.frames) && (i == 0 || h.size > h.budget); at++ {
-			merged := frame{Start: floor(h.frames[at].Start, c.width), Width: c.width}
+			merged := frame{Start: roundDown(h.frames[at].Start, c.width), Width: c.width}
 			if h.frames[at].Width < c.width && distance(merged, now) >= c.age {
 				_, end := h.span(merged.Start, merged.end())
 				merged.Data = h.out.merge(h.frames[at:end])
@@ -180,7 +180,7 @@ func (h *history) expire(now int64) {
 	}
 }
 
-// floor rounds t down to a multiple of step, even if t is negative.
-func floor(t, step int64) int64 { return t - (t%step+step)%step }
+// roundDown rounds t down to a multiple of step, even if t is negative.
+func roundDown(t, step int64) int64 { return t - (t%step+step)%step }
 
-func ceil(t, step int64) int64 { return floor(t+step-1, step) }
+func roundUp(t, step int64) int64 { return roundDown(t+step-1, step) }

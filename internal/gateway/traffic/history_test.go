@@ -28,7 +28,9 @@ func (c *counter) count(r *Recorder, status, bucket int, n uint64) {
 func route(name string) *counter { return &counter{key: Key{Route, "default", name, ""}} }
 
 // last returns the query for the seconds before now.
-func last(seconds, now int64) *Query { return &Query{From: unix(now - seconds), To: unix(now + 1)} }
+func last(seconds, now int64) *Query {
+	return &Query{From: unixTime(now - seconds), To: unixTime(now + 1)}
+}
 
 func (t timelineOf[C]) requests() (n uint64) {
 	for i := range t.Points {
@@ -54,7 +56,7 @@ func TestPointsAreExact(t *testing.T) {
 		var requests []request
 		for begin := now; now < begin+20*hour; {
 			now += []int64{1, tick, tick, minute, 17 * minute, -3 * minute}[random.IntN(6)]
-			r.Tick(unix(now))
+			r.Tick(unixTime(now))
 			for range random.IntN(4) {
 				c, status, bucket, n := routes[random.IntN(
 					len(routes),
@@ -65,7 +67,7 @@ func TestPointsAreExact(t *testing.T) {
 				requests = append(requests, request{now, c.key.Name, one})
 			}
 
-			r.Tick(unix(now))
+			r.Tick(unixTime(now))
 			if r.details.size > r.details.budget {
 				t.Fatalf("seed %d: %d bytes", seed, r.details.size)
 			}
@@ -75,7 +77,7 @@ func TestPointsAreExact(t *testing.T) {
 			for _, seconds := range []int64{minute, hour, 7 * hour, day} {
 				q := last(seconds, now)
 				q.Route = name
-				got := r.timeline(q, unix(now))
+				got := r.timeline(q, unixTime(now))
 				want := make([]Counts, len(got.Points))
 
 				for _, req := range requests {
@@ -101,13 +103,13 @@ func TestStepsAndExpiry(t *testing.T) {
 	gone.count(r, 500, 0, 1)
 	for ; now < epoch+day+hour; now += minute {
 		busy.count(r, 200, 0, 1)
-		r.Tick(unix(now))
+		r.Tick(unixTime(now))
 	}
 
 	for seconds, want := range map[int64]int64{15 * minute: tick, hour: tick, 6 * hour: minute, day: 5 * minute} {
 		q := last(seconds, now)
 		q.Route = "busy"
-		if got := r.timeline(q, unix(now)); got.Step != want || got.requests() != uint64(seconds/minute) {
+		if got := r.timeline(q, unixTime(now)); got.Step != want || got.requests() != uint64(seconds/minute) {
 			t.Errorf("last %d s: step %d with %d requests, want step %d", seconds, got.Step, got.requests(), want)
 		}
 	}
@@ -116,7 +118,7 @@ func TestStepsAndExpiry(t *testing.T) {
 		t.Error("expired data is still there")
 	}
 	route("new").count(r, 200, 0, 1) // it gets the free ID
-	if rows := r.ranking(&Query{Kind: Route, To: unix(now + 1)}, unix(now)).Rows; len(rows) != 2 ||
+	if rows := r.ranking(&Query{Kind: Route, To: unixTime(now + 1)}, unixTime(now)).Rows; len(rows) != 2 ||
 		rows[1].Key.Name != "new" || rows[1].Counts.requests() != 1 {
 		t.Errorf("%v", rows)
 	}
@@ -127,14 +129,14 @@ func TestWrongClockKeepsData(t *testing.T) {
 		r, c := NewRecorder(), route("r")
 		for _, now := range []int64{epoch, wrong, wrong + tick, epoch + minute} {
 			c.count(r, 200, 0, 1)
-			r.Tick(unix(now))
+			r.Tick(unixTime(now))
 		}
 
-		if got := r.timeline(last(hour, epoch+minute), unix(epoch+minute)).requests(); got != 2 {
+		if got := r.timeline(last(hour, epoch+minute), unixTime(epoch+minute)).requests(); got != 2 {
 			t.Errorf("after the time %d: %d requests, want 2", wrong, got)
 		}
 		for i := range int64(hour/tick + 2) {
-			r.Tick(unix(epoch + minute + i*tick))
+			r.Tick(unixTime(epoch + minute + i*tick))
 		}
 
 		if frames := r.details.frames; frames[0].Start < epoch || frames[len(frames)-1].Start > epoch+minute {
@@ -148,7 +150,7 @@ func TestTooManyNames(t *testing.T) {
 	for i := range maxSeries + 5 {
 		route(fmt.Sprint(i)).count(r, 200, 0, 1)
 	}
-	top := r.ranking(&Query{Kind: Route, To: unix(epoch + 1)}, unix(epoch))
+	top := r.ranking(&Query{Kind: Route, To: unixTime(epoch + 1)}, unixTime(epoch))
 	if first := top.Rows[0]; first.Key.Name != overflowName || first.Counts.requests() != 5 ||
 		len(top.Rows) != MaxRows || !top.Truncated {
 		t.Errorf("%d rows, first %v", len(top.Rows), first)
@@ -163,14 +165,14 @@ func TestSamplingLosesNothing(t *testing.T) {
 			for i := range 2000 {
 				r.Count(Key{Kind: Route}, c, 200, 0)
 				if i%20 == 0 {
-					r.Tick(unix(epoch))
+					r.Tick(unixTime(epoch))
 				}
 			}
 		})
 	}
 
 	wg.Wait()
-	if got := r.timeline(last(hour, epoch), unix(epoch)).requests(); got != 8000 {
+	if got := r.timeline(last(hour, epoch), unixTime(epoch)).requests(); got != 8000 {
 		t.Errorf("%d requests, want 8000", got)
 	}
 }

@@ -120,7 +120,7 @@ func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
 		return KeyUses{}, err
 	}
 
-	p := r.newQuery()
+	p := r.newClusterQuery()
 	for batch := range slices.Chunk(keys, keysPerMessage) {
 		ids := make([]uint64, len(batch))
 		for i := range batch {
@@ -129,11 +129,11 @@ func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
 
 		for _, n := range p.askNodes(ctx, topicKeys, Query{KeyIDs: ids}) {
 			for i, at := range n.KeysUsed {
-				if i < len(batch) && at != 0 && unix(at).After(batch[i].LastUsed) {
-					batch[i].LastUsed = unix(at)
+				if i < len(batch) && at != 0 && unixTime(at).After(batch[i].LastUsed) {
+					batch[i].LastUsed = unixTime(at)
 				}
 			}
 		}
 	}
-	return KeyUses{Keys: append([]KeyUse{}, keys...), Missing: p.missing}, nil
+	return KeyUses{Keys: append([]KeyUse{}, keys...), Missing: p.missingNodes}, nil
 }

@@ -42,8 +42,8 @@ func TestCoarseCountsSurviveConversion(t *testing.T) {
 		for i := range c {
 			c[i] = random.Uint64N(1 << random.IntN(40))
 		}
-		if fine := c.fine(); fine.coarse() != c {
-			t.Fatalf("%v became %v", c, fine.coarse())
+		if fine := c.toFine(); fine.toCoarse() != c {
+			t.Fatalf("%v became %v", c, fine.toCoarse())
 		}
 	}
 }

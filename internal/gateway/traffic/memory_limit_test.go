@@ -72,7 +72,7 @@ func TestMemoryLimit(t *testing.T) {
 	var most uint64
 	for ; now < epoch+day; now += hour {
 		load()
-		r.Tick(unix(now))
+		r.Tick(unixTime(now))
 		live, _ := heap()
 		unused := uint64(totalsBudget + detailsBudget - r.totals.size - r.details.size)
 		most, peak[r.totals], peak[r.details] = max(most, live-before+unused), max(peak[r.totals], r.totals.size), max(
@@ -92,13 +92,13 @@ func TestMemoryLimit(t *testing.T) {
 	}
 	reporter := newCluster("a")["a"].Reporter
 	reporter.Recorder = r
-	q := Query{Kind: Route, Route: sources[0].key.Name, From: unix(epoch), To: unix(now), Limit: MaxRows}
+	q := Query{Kind: Route, Route: sources[0].key.Name, From: unixTime(epoch), To: unixTime(now), Limit: MaxRows}
 
 	for name, use := range map[string]func(){
 		"save":     func() { _ = r.encode(io.Discard) },
-		"sample":   func() { load(); r.Tick(unix(now)) },
-		"series":   func() { r.timeline(&q, unix(now)) },
-		"ranking":  func() { r.ranking(&q, unix(now)) },
+		"sample":   func() { load(); r.Tick(unixTime(now)) },
+		"series":   func() { r.timeline(&q, unixTime(now)) },
+		"ranking":  func() { r.ranking(&q, unixTime(now)) },
 		"failures": func() { reporter.Failures(t.Context(), Query{Limit: MaxRows}) },
 	} {
 		_, start := heap()

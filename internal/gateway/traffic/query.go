@@ -62,8 +62,8 @@ func (q *Query) Sees(namespace string) bool {
 	return len(q.Namespaces) == 0 || slices.Contains(q.Namespaces, namespace)
 }
 
-// seconds returns the range in Unix seconds. The end is rounded up.
-func (q *Query) seconds() (from, to int64) {
+// unixRange returns the range in Unix seconds. The end is rounded up.
+func (q *Query) unixRange() (from, to int64) {
 	return q.From.Unix(), q.To.Add(time.Second - 1).Unix()
 }
 
@@ -123,7 +123,7 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	}
 
 	// The step is the first frame width that is large enough for the query, for maxPoints and for the stored frames.
-	from, to := q.seconds()
+	from, to := q.unixRange()
 	minStep := max(int64((q.Step+time.Second-1)/time.Second), (to-from-1)/maxPoints)
 	first, end := h.span(from, to)
 	for _, f := range h.frames[first:end] {
@@ -132,8 +132,8 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 
 	i, _ := slices.BinarySearch(widths[:len(widths)-1], minStep)
 	step := widths[i]
-	from = floor(from, step)
-	to = ceil(to, step)
+	from = roundDown(from, step)
+	to = roundUp(to, step)
 	out := timeline{Start: from, Step: step, Points: make([]Counts, max(to-from, 0)/step)}
 
 	selected := func(k Key) bool {
@@ -201,7 +201,7 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 
 	h := r.details
 	var out ranking
-	out.From, out.To = q.seconds()
+	out.From, out.To = q.unixRange()
 	first, end := h.span(out.From, out.To)
 	frames := h.frames[first:end]
 	if len(frames) > 0 {

@@ -161,7 +161,7 @@ func (r *Recorder) Start(path string, logger func() *zap.Logger) func(context.Co
 		for ctx.Err() == nil {
 			// Samples are taken at multiples of tick.
 			select {
-			case <-time.After(time.Until(time.Unix(floor(time.Now().Unix(), tick)+tick, 0))):
+			case <-time.After(time.Until(time.Unix(roundDown(time.Now().Unix(), tick)+tick, 0))):
 			case <-ctx.Done():
 			}
 			r.Tick(time.Now())
