@@ -30,7 +30,7 @@ func (b *Budget) Exhausted() bool { return *b < 0 }
 // maxStates bounds the memory of one search.
 const maxStates = 20_000
 
-// Find returns a string that is in both a and b, and that no other pattern takes first. rival is called with each
+// Find returns a string that is in both a and b, and that no other pattern takes first. findRival is called with each
 // candidate, and returns the set that takes precedence there, or nil to accept the candidate. The search is then
 // repeated without the members of that set.
 func Find(a, b *Set, budget *Budget, findRival func(candidate string) *Set) (example string, ok bool) {
@@ -51,7 +51,7 @@ func Find(a, b *Set, budget *Budget, findRival func(candidate string) *Set) (exa
 		if other == nil {
 			return example, true
 		}
-		if other.text == a.text || other.text == b.text {
+		if other.text == a.text || other.text == b.text { // the rival takes all of a or b
 			return "", false
 		}
 		if slices.ContainsFunc(sets, func(s *Set) bool { return s.text == other.text }) {
@@ -74,12 +74,13 @@ type state struct {
 	threads  [][]uint32 // for each set, its active instructions
 }
 
-// search returns a shortest string that is in the first two sets and in none of the others.
+// search returns a shortest string that is in the first two sets and in none of the others. It runs the automata of all
+// sets side by side. If it cannot finish, it exhausts the budget.
 func search(sets []*Set, budget *Budget) (string, bool) {
 	start := &state{threads: make([][]uint32, len(sets))}
 	for i, s := range sets {
 		if s.compile() != nil {
-			*budget = -1
+			*budget = -1 // exhausted: the result is incomplete
 			return "", false
 		}
 		start.threads[i] = s.addThread(nil, uint32(s.prog.Start), beginning, budget)
@@ -105,7 +106,7 @@ func search(sets []*Set, budget *Budget) (string, bool) {
 		}
 
 		if len(seen) > maxStates {
-			*budget = -1
+			*budget = -1 // exhausted: the result is incomplete
 		}
 	}
 	return "", false
@@ -149,7 +150,7 @@ func (st *state) step(sets []*Set, r rune, budget *Budget) *state {
 		var threads []uint32
 		for _, pc := range st.threads[i] {
 			if inst := &s.prog.Inst[pc]; inst.MatchRune(r) {
-				threads = s.addThread(threads, inst.Out, 0, budget)
+				threads = s.addThread(threads, inst.Out, 0, budget) // 0: neither the beginning nor the end
 			}
 		}
 		if threads == nil && i < 2 {

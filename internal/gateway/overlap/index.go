@@ -18,8 +18,8 @@ const (
 	firstLiteral
 )
 
-// RouteKey returns the key of a route pattern on a host, or with suffix, on all hosts that end like that. It reuses the
-// memory of buf.
+// RouteKey returns the key of a route pattern on a host, or with suffix, on all hosts that end like that. The host is
+// reversed, so that its suffixes become prefixes. It reuses the memory of buf.
 func RouteKey(buf Key, host string, suffix bool, p resource.Pattern) Key {
 	key := append(buf[:0], host...)
 	slices.Reverse(key)
@@ -89,13 +89,14 @@ func (x *Index[T]) Add(key Key, value T) {
 	x.values = append(x.values, value)
 }
 
-// Overlapping appends the values whose keys may match a string that key matches.
+// Overlapping appends the values whose keys may match a string that key matches. It walks the trie, where a wildcard on
+// either side consumes what it covers on the other.
 func (x *Index[T]) Overlapping(found []T, key Key, budget *Budget) []T {
 	if !budget.Spend(1) {
 		return found
 	}
 
-	if len(key) == 0 || (len(key) == 1 && key[0] < firstLiteral) {
+	if len(key) == 0 || (len(key) == 1 && key[0] < firstLiteral) { // only a wildcard is left, which may match nothing
 		found = x.appendValues(found, budget)
 	}
 
@@ -104,13 +105,13 @@ func (x *Index[T]) Overlapping(found []T, key Key, budget *Budget) []T {
 		case label == anyRest:
 			found = child.appendValues(found, budget)
 		case len(key) == 0:
-		case key[0] == anyRest, key[0] == anySegment && label != '/':
+		case key[0] == anyRest, key[0] == anySegment && label != '/': // the key's wildcard covers this byte
 			found = child.Overlapping(found, key, budget)
-		case key[0] == anySegment:
+		case key[0] == anySegment: // the key's wildcard ends at this slash
 			if len(key) > 1 {
 				found = child.Overlapping(found, key[2:], budget) // skips the wildcard and the slash
 			}
-		case label == anySegment:
+		case label == anySegment: // the stored wildcard covers the key's segment
 			found = child.Overlapping(found, key.afterSegment(), budget)
 		case label == key[0]:
 			found = child.Overlapping(found, key[1:], budget)

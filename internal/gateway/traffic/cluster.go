@@ -59,7 +59,7 @@ const (
 type nodeRequest struct {
 	Topic topic
 	Query Query
-	Fine  bool // false if the sender expects [coarseCounts]
+	Fine  bool // whether the sender accepts fine latency buckets; older nodes expect [coarseCounts]
 }
 
 // responseOf is a node's response, in which only the fields for the topic are set. C is the type of its counts. It is
@@ -81,7 +81,7 @@ type responseOf[C any] struct {
 	id string // of the node
 }
 
-// Respond serves the request of another node.
+// Respond serves the request of another node, and returns the response as a gob.
 func (r *Reporter) Respond(request []byte) ([]byte, error) {
 	var req nodeRequest
 	if err := json.Unmarshal(request, &req); err != nil {
@@ -94,7 +94,7 @@ func (r *Reporter) Respond(request []byte) ([]byte, error) {
 	}
 
 	var message any = res
-	if !req.Fine {
+	if !req.Fine { // an older node, which knows only coarse latency buckets
 		message = convertCounts(res, (*Counts).toCoarse)
 	}
 
@@ -245,7 +245,8 @@ type Total struct {
 
 func unixTime(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
 
-// Series returns the requests of a route, the attempts of a service, or else the requests of the namespaces.
+// Series returns a time series, summed over all nodes, of the requests of a route, the attempts of a service, or else
+// the requests of the namespaces.
 func (r *Reporter) Series(ctx context.Context, q Query) Series {
 	cq := r.newClusterQuery()
 	nodes := cq.askNodes(ctx, topicTimeline, q)
@@ -287,7 +288,7 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 	}
 
 	coarse := total.toCoarse()
-	out.Total = Total{Summary: total.summary(), Histogram: coarse[firstBucket:]}
+	out.Total = Total{Summary: total.summary(), Histogram: coarse[firstBucket:]} // the columns before firstBucket count statuses
 	return out
 }
 
@@ -394,6 +395,7 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 
 	slices.SortStableFunc(events, func(a, b tail.Event) int { return byEnd(b, a) })
 	events, more := truncate(events, q.Limit)
+	// The returned function fills in the names of the nodes.
 	r.NodeNamer()(events)
 	return Failures{
 		Range:  Range{From: q.From.UTC(), To: cmp.Or(q.To, time.Now()).UTC(), Missing: cq.missingNodes},

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// coarseCounts are [Counts] with the buckets of [Bounds], and one without an upper bound. Files of format 1 have them,
-// and the nodes that write such files exchange them.
+// coarseCounts are [Counts] with fewer latency buckets: those of [Bounds], and one without an upper bound. The files of
+// older releases (format 1) have them, and the nodes of those releases exchange them.
 type coarseCounts [firstBucket + len(Bounds) + 1]uint64
 
 // toCoarse merges the fine latency buckets into those of [Bounds].
@@ -20,7 +20,7 @@ func (c *Counts) toCoarse() (out coarseCounts) {
 	return out
 }
 
-// toFine spreads the requests of each bucket evenly over its range. [Counts.coarse] reverses that exactly.
+// toFine spreads the requests of each coarse bucket evenly over its fine ones. [Counts.toCoarse] reverses that exactly.
 func (c *coarseCounts) toFine() (out Counts) {
 	copy(out[:], c[:firstBucket])
 	var lower time.Duration

@@ -37,6 +37,7 @@ type consumerCounter struct {
 	requests          uint64
 }
 
+// add counts one request of a consumer, or decrements all counters if none is free.
 func (l *consumerList) add(consumer, service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -4,12 +4,16 @@
 // Requests only increment the counters of a [Meter]. A [Recorder] samples the meters that have changed into frames,
 // and merges old frames to stay within a fixed amount of memory.
 //
-// # Source files
+// # Where to find what
 //
-//   - Counting: counts, latency, meter and recorder
-//   - Storing counts: frame, history, file, coarse (the older format) and handover (when a node leaves)
-//   - Other records: consumers, keys, used, failures, redact, events and inflight
-//   - Queries: query (on one node), cluster (on all nodes) and alerts
+//   - Counting requests and their latency: counts.go, latency.go, meter.go and recorder.go
+//   - Keeping 24 hours in bounded memory: frame.go and history.go
+//   - Keeping statistics across a restart: file.go, and coarse.go for the older format. When a node leaves: handover.go
+//   - The busiest consumers: consumers.go. When keys, secrets and collections were last used: keys.go and used.go
+//   - The last failed requests: failures.go. Hiding secrets in them: redact.go
+//   - Events and the runs of scheduled modules: events.go. Requests in flight: inflight.go
+//   - Queries: query.go (on one node) and cluster.go (on all nodes)
+//   - Unhealthy upstreams, expiring certificates and nearly used quotas: alerts.go
 package traffic
 
 import (

@@ -100,7 +100,7 @@ func detachStrings(e *tail.Event) {
 	e.Steps = nil
 }
 
-// add stores a copy of an event, and evicts another if the log is full.
+// add stores a copy of an event, and evicts another if the log is full. See [failureLog] for which one.
 func (l *failureLog) add(event *tail.Event) {
 	stored := *event
 	detachStrings(&stored)
@@ -126,7 +126,7 @@ func (l *failureLog) add(event *tail.Event) {
 		l.groups[key] = g
 	}
 
-	e := l.spare
+	e := l.spare // reusing an entry saves an allocation
 	l.spare = nil
 	if e == nil {
 		e = new(failureEntry)
@@ -177,7 +177,7 @@ func (c *failureClass) push(e *failureEntry) {
 	}
 }
 
-// evict removes an entry of a class that has several.
+// evict removes and returns an entry of the largest flood, or else the oldest. The class must have several entries.
 func (c *failureClass) evict() *failureEntry {
 	g := c.oldest.group
 	for _, flood := range c.floods {
@@ -210,6 +210,7 @@ func (c *failureClass) evict() *failureEntry {
 // its predecessor, relative to its age. That keeps the first failure after a pause, and spreads the others over time.
 func (g *failureGroup) removeOne() *failureEntry {
 	isFlood := g.size > floodSize
+	// Entries move from the queue to the samples, from which one is chosen.
 	for len(g.samples) == 0 || (isFlood && len(g.samples) <= floodSamples) {
 		g.samples = append(g.samples, g.oldest)
 		g.oldest = g.oldest.next
