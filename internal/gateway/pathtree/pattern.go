@@ -16,11 +16,11 @@ import (
 
 // Pattern is a compiled route pattern. It is immutable.
 type Pattern struct {
-	prefix   string // literal text before the first parameter
-	params   []param
-	wildcard bool
-	rank     string         // see Compare
-	splitter *regexp.Regexp // nil if scan finds every match
+	prefix         string // literal text before the first parameter
+	params         []param
+	wildcard       bool
+	specificityKey string         // see Compare
+	splitter       *regexp.Regexp // nil if scan finds every match
 }
 
 // param is a parameter and the literal text that follows it.
@@ -47,7 +47,7 @@ func Compile(pattern string) *Pattern {
 		p.params = append(p.params, next)
 	}
 
-	p.rank = p.newRank()
+	p.specificityKey = p.newSpecificityKey()
 	p.splitter = p.newSplitter()
 	return p
 }
@@ -187,45 +187,46 @@ func (p param) accepts(value string) bool {
 
 // The elements of a rank, in order of precedence.
 const (
-	rankLiteral byte = iota
-	rankEnd
-	rankSlash
-	rankRegexp
-	rankParam
-	rankWildcard
+	elementLiteral byte = iota
+	elementEnd
+	elementSlash
+	elementRegexp
+	elementParam
+	elementWildcard
 )
 
 // Compare orders patterns that match the same path: the result is negative if a is more specific. From left to
 // right, literal text precedes regular expressions, other parameters, and the wildcard. Letter case and a
 // trailing slash make no difference.
-func Compare(a, b *Pattern) int { return strings.Compare(a.rank, b.rank) }
+func Compare(a, b *Pattern) int { return strings.Compare(a.specificityKey, b.specificityKey) }
 
-// newRank encodes the pattern as a string with one byte for each element, so that [Compare] can compare strings.
-func (p *Pattern) newRank() string {
-	rank := appendLiteralRank(nil, p.prefix)
+// newSpecificityKey encodes the pattern as a string with one byte for each element, so that [Compare] can compare
+// strings.
+func (p *Pattern) newSpecificityKey() string {
+	key := appendLiteralElements(nil, p.prefix)
 	for _, param := range p.params {
-		kind := rankParam
+		kind := elementParam
 		if param.expr != nil {
-			kind = rankRegexp
+			kind = elementRegexp
 		}
-		rank = appendLiteralRank(append(rank, kind), param.suffix)
+		key = appendLiteralElements(append(key, kind), param.suffix)
 	}
 
 	if p.wildcard {
-		return string(append(rank, rankWildcard))
+		return string(append(key, elementWildcard))
 	}
-	return strings.TrimSuffix(string(rank), string(rankSlash)) + string(rankEnd)
+	return strings.TrimSuffix(string(key), string(elementSlash)) + string(elementEnd)
 }
 
-func appendLiteralRank(rank []byte, literal string) []byte {
+func appendLiteralElements(key []byte, literal string) []byte {
 	for _, r := range literal {
 		if r == '/' {
-			rank = append(rank, rankSlash)
+			key = append(key, elementSlash)
 		} else {
-			rank = append(rank, rankLiteral)
+			key = append(key, elementLiteral)
 		}
 	}
-	return rank
+	return key
 }
 
 // Expr returns an unanchored regular expression for the whole paths that match, for comparing patterns with each
@@ -239,7 +240,7 @@ func (p *Pattern) Expr() string {
 	for i, param := range p.params {
 		switch {
 		case param.expr != nil:
-			tree := padUnanchored(padUnanchored(parse(param.expr), syntax.OpBeginText), syntax.OpEndText)
+			tree := padUnanchored(padUnanchored(syntaxTreeOf(param.expr), syntax.OpBeginText), syntax.OpEndText)
 			makeEmbeddable(tree)
 			if p.endsSegment(i) {
 				excludeSlash(tree)

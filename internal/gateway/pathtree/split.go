@@ -21,7 +21,7 @@ func (p *Pattern) newSplitter() *regexp.Regexp {
 		value := `[^/]*?`
 		switch {
 		case param.expr != nil:
-			tree := parse(param.expr)
+			tree := syntaxTreeOf(param.expr)
 			makeEmbeddable(tree)
 			if p.endsSegment(i) {
 				excludeSlash(tree)
@@ -80,13 +80,13 @@ func (p *Pattern) spansSegments(i int) bool {
 		return false
 	}
 
-	tree := parse(p.params[i].expr)
+	tree := syntaxTreeOf(p.params[i].expr)
 	anchored := tree.Op == syntax.OpConcat && tree.Sub[0].Op == syntax.OpBeginText &&
 		tree.Sub[len(tree.Sub)-1].Op == syntax.OpEndText
 	return !anchored || excludeSlash(tree)
 }
 
-func parse(expr *regexp.Regexp) *syntax.Regexp {
+func syntaxTreeOf(expr *regexp.Regexp) *syntax.Regexp {
 	tree, _ := syntax.Parse(expr.String(), syntax.Perl) // it has compiled, so it parses
 	return tree
 }

@@ -11,25 +11,25 @@ import (
 // Tree is a radix tree that narrows many patterns down to the few that can match a path. It is immutable: an
 // update copies the nodes on one branch. The nil tree is empty.
 type Tree[T any] struct {
-	label    string // folded text that leads here from the parent
-	initials string // first byte of each child's label
-	children []*Tree[T]
-	param    *Tree[T] // continues at the end of the current segment
-	exact    []T      // for paths that end here
-	open     []T      // for any remainder
+	label     string // folded text that leads here from the parent
+	initials  string // first byte of each child's label
+	children  []*Tree[T]
+	param     *Tree[T] // continues at the end of the current segment
+	exact     []T      // for paths that end here
+	openEnded []T      // for any remainder
 }
 
 // key is the place of a pattern in a tree. Parameters count only as the rest of a segment.
 type key struct {
-	literals []string // folded; the remainder of a segment lies between two of them
-	open     bool     // whether anything may follow
+	literals  []string // folded; the remainder of a segment lies between two of them
+	openEnded bool     // whether anything may follow
 }
 
 func (p *Pattern) key() key {
-	k := key{literals: []string{fold(p.prefix)}, open: p.wildcard}
+	k := key{literals: []string{fold(p.prefix)}, openEnded: p.wildcard}
 	for i, param := range p.params {
 		if p.spansSegments(i) {
-			k.open = true
+			k.openEnded = true
 			break
 		}
 		if slash := strings.IndexByte(param.suffix, '/'); slash >= 0 {
@@ -57,14 +57,14 @@ func (t *Tree[T]) update(k key, edit func([]T) []T) *Tree[T] {
 	case k.literals[0] != "":
 		next.updateChild(k, edit)
 	case len(k.literals) > 1:
-		next.param = next.param.update(key{k.literals[1:], k.open}, edit)
-	case k.open:
-		next.open = edit(slices.Clone(next.open))
+		next.param = next.param.update(key{k.literals[1:], k.openEnded}, edit)
+	case k.openEnded:
+		next.openEnded = edit(slices.Clone(next.openEnded))
 	default:
 		next.exact = edit(slices.Clone(next.exact))
 	}
 
-	if next.param == nil && len(next.children)+len(next.exact)+len(next.open) == 0 {
+	if next.param == nil && len(next.children)+len(next.exact)+len(next.openEnded) == 0 {
 		return nil
 	}
 	return next
@@ -125,7 +125,7 @@ func (t *Tree[T]) Visit(folded []byte, visit func(T)) {
 		t.param.Visit(folded[end:], visit)
 	}
 
-	for _, value := range t.open {
+	for _, value := range t.openEnded {
 		visit(value)
 	}
 }
@@ -170,7 +170,7 @@ func (t *Tree[T]) visitPrefix(prefix string, visit func(T)) {
 			visit(value)
 		}
 	}
-	for _, value := range t.open {
+	for _, value := range t.openEnded {
 		visit(value)
 	}
 

@@ -98,8 +98,8 @@ func (b *Bundle) limits(opts *Options) js.Limits {
 	return opts.MaxLimits.Apply(opts.Limits, b.moduleLimits)
 }
 
-// load returns the program for the current settings, and compiles it if there is none.
-func (b *Bundle) load(ctx context.Context) (*program, error) {
+// ensureCompiled returns the program for the current settings, and compiles it if there is none.
+func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 	opts := b.runtime.options.Load()
 	limits := b.limits(opts)
 	env := opts.Env
@@ -138,7 +138,7 @@ func (b *Bundle) load(ctx context.Context) (*program, error) {
 		usesWaitUntil: mentionsWaitUntil(b.Modules),
 		pools: newPools(func() *js.Pool {
 			pool := b.runtime.Engine.NewPool(prog, limits, b.runtime.logger(b.name()))
-			pool.Lost = b.reportLost
+			pool.Lost = b.reportUnawaitedWork
 			return pool
 		}),
 	}
@@ -183,7 +183,7 @@ func (b *Bundle) Precompile(ctx context.Context) {
 	}
 
 	tried, _ := b.Loaded()
-	if _, err := b.load(ctx); err != nil && !tried {
+	if _, err := b.ensureCompiled(ctx); err != nil && !tried {
 		_ = b.runtime.reportLoadFailure(ctx, b.name(), err) // there is no request to fail
 	}
 }
@@ -223,7 +223,7 @@ func Source(m *resource.Module) js.Source {
 
 // Hooks names the hooks of the bundle, which it compiles if necessary.
 func (b *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
-	compiled, err := b.load(ctx)
+	compiled, err := b.ensureCompiled(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +238,7 @@ func (b *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
 
 // Has reports whether the bundle, which it compiles if necessary, has a hook of [hook.Hooks].
 func (b *Bundle) Has(ctx context.Context, index int) bool {
-	compiled, err := b.load(ctx)
+	compiled, err := b.ensureCompiled(ctx)
 	return err == nil && compiled.prog.Has(index)
 }
 
@@ -272,7 +272,7 @@ func (b Bundles) Keep(used map[*Bundle]bool) {
 
 // Imports reports whether the entry module compiles, and imports the named one, directly or indirectly.
 func (b *Bundle) Imports(ctx context.Context, module string) bool {
-	compiled, err := b.load(ctx)
+	compiled, err := b.ensureCompiled(ctx)
 	return err == nil && compiled.prog.Imports(module)
 }
 

@@ -89,8 +89,8 @@ func (rn *Runner) reportBackground(err error) {
 	)
 }
 
-// reportLost records an event for [js.Pool.Lost], because the call itself counts as a success.
-func (b *Bundle) reportLost(cause *js.Error) {
+// reportUnawaitedWork records an event for [js.Pool.Lost], because the call itself counts as a success.
+func (b *Bundle) reportUnawaitedWork(cause *js.Error) {
 	subject := event.Subject{Namespace: b.name().Namespace, Task: "module", Name: b.name().Module}
 	if cause == nil {
 		b.runtime.Events.Warn(subject, "work that it did not await was canceled", "")
@@ -111,8 +111,8 @@ func (rn *Runner) logRescuedRequest(err error) {
 	rn.runtime.logFailure(zapcore.WarnLevel, msgRequestRescued, rn.names, "", err)
 }
 
-// logBroken logs that the rest of a response could not be produced or sent.
-func (rn *Runner) logBroken(err error) {
+// logAbortedResponse logs that the rest of a response could not be produced or sent.
+func (rn *Runner) logAbortedResponse(err error) {
 	level := zapcore.WarnLevel
 	if js.KindOf(err) != 0 {
 		level = zapcore.ErrorLevel

@@ -13,8 +13,8 @@ import (
 // travels in [hook.Decisions], and whatever produces the response leaves out its own values: the proxy does that
 // itself, and [KeepHeaders] does it for caches and for Caddy's handlers.
 
-// noteHeaders adds the headers that the hooks have set to the decisions, and undoes their changes of the framing.
-func (rn *Runner) noteHeaders() {
+// recordHookHeaders adds the headers that the hooks have set to the decisions, and undoes their changes of the framing.
+func (rn *Runner) recordHookHeaders() {
 	header := rn.w.Header()
 	names := rn.state.Decisions().Headers
 	for name, values := range header {

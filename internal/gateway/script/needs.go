@@ -12,7 +12,7 @@ type Needs struct {
 
 // Add includes the needs of a bundle. One that does not compile has none.
 func (n *Needs) Add(ctx context.Context, b *Bundle) {
-	if compiled, err := b.load(ctx); err == nil {
+	if compiled, err := b.ensureCompiled(ctx); err == nil {
 		n.Readable = n.Readable || compiled.readsResponseBody()
 		n.Body = n.Body || compiled.bodies.Mentioned || len(compiled.bodies.Declared) > 0
 	}

@@ -60,8 +60,8 @@ func unmarshalKeepingNumbers(data []byte, to *any) error {
 
 // addDefaults sets the missing properties of an object to their defaults, recursively.
 func addDefaults(schema, data any) {
-	model, _ := schema.(map[string]any)
-	properties, _ := model["properties"].(map[string]any)
+	schemaObject, _ := schema.(map[string]any)
+	properties, _ := schemaObject["properties"].(map[string]any)
 	object, _ := data.(map[string]any)
 	if object == nil {
 		return

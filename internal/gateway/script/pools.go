@@ -13,17 +13,17 @@ import (
 // candidate's changes never share a VM with requests that do not.
 type pools struct {
 	create func() *js.Pool
-	stable atomic.Pointer[js.Pool]
+	live   atomic.Pointer[js.Pool]
 
 	mu             sync.Mutex
 	candidateBegan time.Time // identifies the candidate that groups belong to
-	groups         map[overlay.ViewMode]*js.Pool
+	byViewMode     map[overlay.ViewMode]*js.Pool
 	closed         bool
 }
 
 func newPools(create func() *js.Pool) *pools {
-	p := &pools{create: create, groups: map[overlay.ViewMode]*js.Pool{}}
-	p.stable.Store(create())
+	p := &pools{create: create, byViewMode: map[overlay.ViewMode]*js.Pool{}}
+	p.live.Store(create())
 	return p
 }
 
@@ -31,27 +31,27 @@ func newPools(create func() *js.Pool) *pools {
 // baseline also gets new VMs: only a module that reads the data again reveals that it depends on it.
 func (p *pools) poolFor(view *overlay.View) *js.Pool {
 	if view == nil {
-		return p.stable.Load()
+		return p.live.Load()
 	}
 	began, mode := view.Group()
 	if mode == overlay.Baseline && !view.ChangesData() {
-		return p.stable.Load()
+		return p.live.Load()
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.candidateBegan.Equal(began) {
-		p.closeGroups()
+		p.closeCandidatePools()
 		p.candidateBegan = began
 		if view.ChangesData() && mode != overlay.InReplay {
-			p.stable.Swap(p.newPool()).Close() // or the old values would return after a promotion
+			p.live.Swap(p.newPool()).Close() // or the old values would return after a promotion
 		}
 	}
 
-	if p.groups[mode] == nil {
-		p.groups[mode] = p.newPool()
+	if p.byViewMode[mode] == nil {
+		p.byViewMode[mode] = p.newPool()
 	}
-	return p.groups[mode]
+	return p.byViewMode[mode]
 }
 
 // newPool returns a pool that keeps no idle VMs if p is closed. p.mu must be held.
@@ -63,11 +63,11 @@ func (p *pools) newPool() *js.Pool {
 	return pool
 }
 
-func (p *pools) closeGroups() {
-	for _, pool := range p.groups {
+func (p *pools) closeCandidatePools() {
+	for _, pool := range p.byViewMode {
 		pool.Close()
 	}
-	clear(p.groups)
+	clear(p.byViewMode)
 }
 
 // close releases the idle VMs. Requests in flight can still borrow VMs.
@@ -75,6 +75,6 @@ func (p *pools) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
-	p.stable.Load().Close()
-	p.closeGroups()
+	p.live.Load().Close()
+	p.closeCandidatePools()
 }

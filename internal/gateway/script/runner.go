@@ -205,7 +205,7 @@ func (rn *Runner) finish() {
 	rn.releaseVM()
 	if err := rn.scope.SendRest(); err != nil {
 		if rn.req.Context().Err() == nil {
-			rn.logBroken(err)
+			rn.logAbortedResponse(err)
 			rn.noteFailure(err)
 		}
 		panic(http.ErrAbortHandler)

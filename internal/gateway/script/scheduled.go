@@ -27,7 +27,7 @@ func (b *Bundle) RunScheduled(
 		}
 	}()
 
-	compiled, err := b.load(ctx)
+	compiled, err := b.ensureCompiled(ctx)
 	if err != nil {
 		return fmt.Errorf("compile: %w", err)
 	}

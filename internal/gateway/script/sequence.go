@@ -117,7 +117,7 @@ func (rn *Runner) recordDecisions(host string) {
 	if rn.last != nil && rn.scope.PathChanged() { // after a step, the gateway compares the path with the client's
 		rn.state.Decide().OwnPath = true
 	}
-	rn.noteHeaders()
+	rn.recordHookHeaders()
 }
 
 // callNext calls next, and passes its response to responseModifier, or its error to errorHandler.

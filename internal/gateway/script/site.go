@@ -80,7 +80,7 @@ func (s *Site) Replace(ctx context.Context, modules []*resource.Module) error {
 
 // check compiles the modules of a site, and returns an error if they cannot run there.
 func (b *Bundle) check(ctx context.Context) error {
-	compiled, err := b.load(ctx)
+	compiled, err := b.ensureCompiled(ctx)
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (s *Site) Close() {
 func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, record *Record, next Next) error {
 	bundle := s.code.Load()
 	record.Names = bundle.name()
-	compiled, err := bundle.load(r.Context())
+	compiled, err := bundle.ensureCompiled(r.Context())
 	if err != nil {
 		return bundle.runtime.reportLoadFailure(r.Context(), record.Names, err)
 	}

@@ -43,7 +43,7 @@ func (s *Step) Serve(w http.ResponseWriter, r *http.Request, info hook.Info, den
 
 // start prepares the hooks of the step for a request. An error is a *StatusError.
 func (s *Step) start(w http.ResponseWriter, r *http.Request, info hook.Info) (*Runner, error) {
-	compiled, err := s.Bundle.load(r.Context())
+	compiled, err := s.Bundle.ensureCompiled(r.Context())
 	if err == nil {
 		info.Options, err = s.optionsFor(compiled)
 	}
