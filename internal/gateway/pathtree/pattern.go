@@ -1,4 +1,6 @@
-// Package pathtree matches URL paths against route patterns. It knows neither methods nor routes.
+// Package pathtree matches URL paths against route patterns. It knows neither methods nor routes. pattern.go compiles,
+// matches and orders single patterns, with split.go for parameters that share a segment. tree.go finds the patterns
+// that may match a path.
 //
 // The syntax is that of chi. Unlike there, a parameter may contain the text that follows it, and a lookup
 // can visit every pattern that matches, also ignoring letter case. Paths are in the normal form of package
@@ -185,7 +187,7 @@ func (p param) accepts(value string) bool {
 	return !strings.Contains(value, "/")
 }
 
-// The elements of a rank, in order of precedence.
+// The elements of a specificity key, in order of precedence.
 const (
 	elementLiteral byte = iota
 	elementEnd
@@ -246,6 +248,7 @@ func (p *Pattern) Expr() string {
 				excludeSlash(tree)
 			}
 			b.WriteString("(?:" + tree.String() + ")")
+			// A plain parameter must not be empty if no literal text follows it, or if it is a whole segment.
 		case param.suffix == "", p.endsSegment(i) && strings.HasSuffix(b.String(), "/"):
 			b.WriteString(`[^/]+`)
 		default:
@@ -271,11 +274,12 @@ func padUnanchored(tree *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
 	}
 
 	switch tree.Op {
-	case anchor:
+	case anchor: // it has the anchor already
 	case syntax.OpAlternate:
 		for i, sub := range tree.Sub {
 			tree.Sub[i] = padUnanchored(sub, anchor)
 		}
+		// The anchor would be in the first or the last element.
 	case syntax.OpConcat, syntax.OpCapture:
 		tree.Sub[edge] = padUnanchored(tree.Sub[edge], anchor)
 	default:

@@ -19,7 +19,7 @@ type Tree[T any] struct {
 	openEnded []T      // for any remainder
 }
 
-// key is the place of a pattern in a tree. Parameters count only as the rest of a segment.
+// key is the place of a pattern in a tree. It consists of literal text; a parameter stands for the rest of its segment.
 type key struct {
 	literals  []string // folded; the remainder of a segment lies between two of them
 	openEnded bool     // whether anything may follow

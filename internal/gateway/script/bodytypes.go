@@ -26,7 +26,7 @@ var fetchReads = regexp.MustCompile(`(\w+)(?:\(\))?[?!]?\s*\.(?:json|text|arrayB
 func readsLikeFetch(source []byte) bool {
 	names := []string{"upstream"}
 	for _, match := range upstreamNames.FindAllSubmatch(source, -1) {
-		names = append(names, string(match[1])+string(match[2]))
+		names = append(names, string(match[1])+string(match[2])) // only one of the two groups is set
 	}
 	return slices.ContainsFunc(fetchReads.FindAllSubmatch(source, -1), func(match [][]byte) bool {
 		return slices.Contains(names, string(match[1]))
@@ -47,9 +47,9 @@ func mentionsBodies(modules []*resource.Module) bool {
 	})
 }
 
-// bodyTypes returns the response bodies that a program reads. A module without the export `bodies` is one of two kinds:
-// it uses bodies and tests for status 200, or it does not and expects to see 206 and 304. Only its source tells the two
-// apart. The result decides what the hook sees, but not what is sent to the upstream.
+// bodyTypes returns the response bodies that a program reads: those in its export `bodies`. Without that export, its
+// source is searched for signs that it uses bodies. A module that does will test for status 200, while one that does
+// not expects to see 206 and 304 too. The result decides what the hook sees, but not what is sent to the upstream.
 func bodyTypes(prog *js.Program, modules []*resource.Module) hook.BodyTypes {
 	if types, err := hook.ParseBodyTypes(prog.Data("bodies")); err == nil {
 		return types

@@ -123,7 +123,7 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 		return nil, err
 	}
 
-	if before == nil { // a module that an earlier release has stored was never checked for these
+	if before == nil { // the first load; a module that an earlier release has stored was never checked for these
 		for _, warning := range prog.Warnings() {
 			b.runtime.logger(b.name()).Warn(warning.Message, zap.String("rule", string(warning.Rule)))
 		}

@@ -65,6 +65,8 @@ func (rn *Runner) logFailures(level zapcore.Level, message string) (hadFailures 
 		if f.err == rn.scope.Broken() { //nolint:errorlint // finish logs this very error
 			continue
 		}
+		// errorHandler has itself failed after it had responded, which is more serious than the failure that it has
+		// handled.
 		if message == msgHookRescued && f.hook == hook.ErrorHandler {
 			level = zapcore.ErrorLevel
 			message = msgFailedAfterResponse
@@ -89,7 +91,8 @@ func (rn *Runner) reportBackground(err error) {
 	)
 }
 
-// reportUnawaitedWork records an event for [js.Pool.Lost], because the call itself counts as a success.
+// reportUnawaitedWork is the [js.Pool.Lost] of the bundle. It records an event if work that a hook has not awaited has
+// failed, or was canceled (cause is nil), because the call itself counts as a success.
 func (b *Bundle) reportUnawaitedWork(cause *js.Error) {
 	subject := event.Subject{Namespace: b.name().Namespace, Task: "module", Name: b.name().Module}
 	if cause == nil {

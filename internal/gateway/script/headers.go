@@ -13,7 +13,8 @@ import (
 // travels in [hook.Decisions], and whatever produces the response leaves out its own values: the proxy does that
 // itself, and [KeepHeaders] does it for caches and for Caddy's handlers.
 
-// recordHookHeaders adds the headers that the hooks have set to the decisions, and undoes their changes of the framing.
+// recordHookHeaders adds the response headers that the hooks have set to the decisions, so that they replace the
+// upstream's. It undoes the hooks' changes of framing headers, such as Content-Length.
 func (rn *Runner) recordHookHeaders() {
 	header := rn.w.Header()
 	names := rn.state.Decisions().Headers

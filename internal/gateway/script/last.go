@@ -39,7 +39,8 @@ func (s *Step) ServeLast(
 	return runner.trackPersonal(record).serve(nil)
 }
 
-// callDestination is like callNext for the last module: it sends the request to its [Destination].
+// callDestination is like callNext for the last module: it sends the request to its [Destination]. If responseModifier
+// fails, the error is that of the hook, and not the proxy's.
 func (rn *Runner) callDestination(target hook.Target) error {
 	if target.Service != "" && target.Service != rn.record.Service {
 		rn.record.MarkPersonal() // a cache before the module does not know the service
@@ -114,8 +115,9 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 	return nil
 }
 
-// RunsInFront reports whether prog is a Worker that can run in front of its route's service. A Worker that also has
-// hooks for the proxy cannot, because on routes with a service it uses those hooks instead.
+// RunsInFront reports whether prog is a Worker (a module with export default { fetch }) that can run in front of its
+// route's service. A Worker that also has hooks for the proxy cannot, because on routes with a service it uses those
+// hooks instead.
 func RunsInFront(prog *js.Program) bool {
 	hasProxyHooks := prog.Has(hook.FetchUpstream) || prog.Has(hook.RequestModifier) || prog.Has(hook.ResponseModifier)
 	return prog.Member(hook.RequestHandler) && !hasProxyHooks

@@ -13,10 +13,10 @@ import (
 // candidate's changes never share a VM with requests that do not.
 type pools struct {
 	create func() *js.Pool
-	live   atomic.Pointer[js.Pool]
+	live   atomic.Pointer[js.Pool] // for requests that no candidate affects
 
 	mu             sync.Mutex
-	candidateBegan time.Time // identifies the candidate that groups belong to
+	candidateBegan time.Time // identifies the candidate that byViewMode belongs to
 	byViewMode     map[overlay.ViewMode]*js.Pool
 	closed         bool
 }
@@ -27,8 +27,9 @@ func newPools(create func() *js.Pool) *pools {
 	return p
 }
 
-// poolFor returns the pool for a request with the given view, which may be nil. If the candidate changes data, the
-// baseline also gets new VMs: only a module that reads the data again reveals that it depends on it.
+// poolFor returns the pool for a request with the given view of a candidate's changes, which may be nil. If the
+// candidate changes data, the requests that do not see it (the baseline) also get new VMs: a module must read the data
+// again to reveal that it depends on it.
 func (p *pools) poolFor(view *overlay.View) *js.Pool {
 	if view == nil {
 		return p.live.Load()
@@ -40,6 +41,7 @@ func (p *pools) poolFor(view *overlay.View) *js.Pool {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// This is the first request of a new candidate.
 	if !p.candidateBegan.Equal(began) {
 		p.closeCandidatePools()
 		p.candidateBegan = began
