@@ -107,7 +107,7 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	n.Certs.Start(runCtx)
 
 	close(n.Ready)
-	n.Storage.markOpen()
+	n.Storage.serveOtherProcesses()
 	n.logger().Info(
 		"serving stored resources", zap.String("data", n.key.String()), zap.Uint64("index", n.Gateway.Table().Index),
 	)

@@ -93,25 +93,25 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 				)
 				return
 			}
-			handledID = n.purgeSince(recent, handledID)
+			handledID = n.applyPurgesSince(recent, handledID)
 		}
 	}, err
 }
 
-// purgeSince applies the cache purges that this node has not seen, and returns the ID of the newest purge. recent is
-// the stored list of recent purges, and handledID is the ID that was handled most recently. If unseen purges may have
-// been dropped from the list, it clears the whole cache instead.
-func (n *Node) purgeSince(recent []purge, handledID string) string {
+// applyPurgesSince applies the cache purges that this node has not seen, and returns the ID of the newest purge. recent
+// is the stored list of recent purges, and handledID is the ID that was handled most recently. If unseen purges may
+// have been dropped from the list, it clears the whole cache instead.
+func (n *Node) applyPurgesSince(recent []purge, handledID string) string {
 	if len(recent) == 0 {
 		return handledID
 	}
 
 	applyPurge := n.settings.Load().Purge
-	begin := slices.IndexFunc(recent, func(p purge) bool { return p.ID == handledID }) + 1
-	if begin == 0 && (handledID != "" || len(recent) == maxPurges) {
+	firstUnseen := slices.IndexFunc(recent, func(p purge) bool { return p.ID == handledID }) + 1
+	if firstUnseen == 0 && (handledID != "" || len(recent) == maxPurges) {
 		applyPurge(nil)
 	} else {
-		for _, p := range recent[begin:] {
+		for _, p := range recent[firstUnseen:] {
 			if p.By != n.processID {
 				applyPurge(p.What)
 			}

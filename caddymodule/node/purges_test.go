@@ -38,7 +38,7 @@ func TestPurgeSince(t *testing.T) {
 				}
 				did = append(did, string(what))
 			}})
-			if done := n.purgeSince(tt.last, tt.done); done != tt.doneAfter || !slices.Equal(did, tt.want) {
+			if done := n.applyPurgesSince(tt.last, tt.done); done != tt.doneAfter || !slices.Equal(did, tt.want) {
 				t.Errorf("did %q, then %q; want %q, %q", did, done, tt.want, tt.doneAfter)
 			}
 		})

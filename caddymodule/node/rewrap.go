@@ -32,8 +32,8 @@ func (n *Node) approveRewrap(ctx context.Context, r keyring.Rewrap) error {
 	var wg sync.WaitGroup
 	for i, id := range peers {
 		wg.Go(func() {
-			var locked bool
-			if n.Store.Ask(ctx, id, rewrapSubject, r, &locked) == nil && locked {
+			var wouldBeLockedOut bool
+			if n.Store.Ask(ctx, id, rewrapSubject, r, &wouldBeLockedOut) == nil && wouldBeLockedOut {
 				errs[i] = fmt.Errorf("%w: %s lacks it", keyring.ErrPostponed, n.Store.NameOf(id))
 			}
 		})

@@ -25,8 +25,8 @@ const (
 	doneRunPrefix, failedRunPrefix = "done/", "failed/"
 	// recordRetryDelay is the delay before retrying to store the result of a run.
 	recordRetryDelay = 5 * time.Second
-	// maxAhead is how far a run's time may be ahead of the cluster's. Beyond that, it comes from a wrong clock.
-	maxAhead = time.Minute
+	// maxClockSkew is how far a run's time may be ahead of the cluster's. Beyond that, it comes from a wrong clock.
+	maxClockSkew = time.Minute
 )
 
 // jobOf returns the cluster job for a scheduled module.
@@ -51,7 +51,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 			}
 			return jobs, changed
 		},
-		Claimed: n.mustSkip,
+		Claimed: n.mustSkipRun,
 		TryLock: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
 			lock, err := n.Store.TryLock(ctx, job)
 			if lock == nil {
@@ -60,7 +60,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 			n.runWithLock(ctx, lock, run)
 			return false, nil
 		},
-		Once: n.claim,
+		Once: n.claimSlot,
 		Run: func(ctx context.Context, job schedule.Job, due time.Time) error {
 			namespace, name, _ := strings.Cut(strings.TrimPrefix(job.Name, jobPrefix), "/")
 			return n.runJob(ctx, resource.Key{Kind: "module", Namespace: namespace, Name: name}, due)
@@ -70,7 +70,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 			if err != nil {
 				prefix = failedRunPrefix // the cause is in the log
 			}
-			n.recordRun(ctx, prefix+job.Name, schedule.Slot(due))
+			n.storeRunResult(ctx, prefix+job.Name, schedule.Slot(due))
 		},
 		Failed: func(job schedule.Job, err error) {
 			n.logger().Warn("failed to start a scheduled run", zap.String("job", job.Name), zap.Error(err))
@@ -78,13 +78,15 @@ func (n *Node) scheduler() *schedule.Keeper {
 	}
 }
 
-// latestSlot returns the last slot that a node with a correct clock could claim now. A slot is the due time of a run,
-// as a text that sorts by time.
-func (n *Node) latestSlot() string { return schedule.Slot(n.Store.JobTime().Add(maxAhead)) }
+// latestClaimableSlot returns the last slot that a node with a correct clock could claim now. A slot is the due time of
+// a run, as a text that sorts by time.
+func (n *Node) latestClaimableSlot() string {
+	return schedule.Slot(n.Store.JobTime().Add(maxClockSkew))
+}
 
-// mustSkip reports whether this node must leave out a run of a job.
-func (n *Node) mustSkip(job, slot string) bool {
-	latest := n.latestSlot()
+// mustSkipRun reports whether this node must leave out a run of a job.
+func (n *Node) mustSkipRun(job, slot string) bool {
+	latest := n.latestClaimableSlot()
 	if slot > latest { // this node's clock is ahead, so the others will run the job in time
 		return true
 	}
@@ -94,9 +96,9 @@ func (n *Node) mustSkip(job, slot string) bool {
 	return err == nil && last >= slot && last <= latest
 }
 
-// claim stores a slot as the last of a job, and reports whether this call is the first for it.
-func (n *Node) claim(ctx context.Context, job, slot string) (bool, error) {
-	return n.Store.OnceUpTo(ctx, job, slot, n.latestSlot())
+// claimSlot stores a slot as the last of a job, and reports whether this call is the first for it.
+func (n *Node) claimSlot(ctx context.Context, job, slot string) (bool, error) {
+	return n.Store.OnceUpTo(ctx, job, slot, n.latestClaimableSlot())
 }
 
 // RunScheduled waits until no node is running the scheduled module, and then runs it on this node.
@@ -189,21 +191,21 @@ func (n *Node) followSchedules(ctx context.Context) {
 			n.logger().Warn("failed to read the last run of a scheduled module", zap.String("job", job), zap.Error(err))
 		} else if run.nodeID == n.Store.ID() && !run.done && !run.failed {
 			n.logger().Warn("a scheduled run did not finish before Caddy exited", zap.String("job", job))
-			recording.Go(func() { n.recordRun(ctx, failedRunPrefix+job, run.slot) })
+			recording.Go(func() { n.storeRunResult(ctx, failedRunPrefix+job, run.slot) })
 		}
 	}
 
 	n.scheduler().Follow(ctx)
 }
 
-// recordRun stores the result of a scheduled run for [Node.Schedules] to report. name is the job name prefixed with
-// doneRunPrefix or failedRunPrefix, and slot is the run's due time. It retries on errors, such as a missing leader.
-// After ctx is canceled, it makes one final attempt.
-func (n *Node) recordRun(ctx context.Context, name, slot string) {
+// storeRunResult stores the result of a scheduled run for [Node.Schedules] to report. name is the job name prefixed
+// with doneRunPrefix or failedRunPrefix, and slot is the run's due time. It retries on errors, such as a missing
+// leader. After ctx is canceled, it makes one final attempt.
+func (n *Node) storeRunResult(ctx context.Context, name, slot string) {
 	for {
 		isLastAttempt := ctx.Err() != nil
 		attemptCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)
-		_, err := n.claim(attemptCtx, name, slot)
+		_, err := n.claimSlot(attemptCtx, name, slot)
 		cancel()
 
 		if err == nil {

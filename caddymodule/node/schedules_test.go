@@ -68,7 +68,7 @@ func TestFailedRuns(t *testing.T) {
 
 	// A run in progress when the process is killed has failed; one that has ended has not, even if the node learns that
 	// too late.
-	n.recordRun(t.Context(), failedRunPrefix+jobs[0].Name, schedule.Slot(due(2002)))
+	n.storeRunResult(t.Context(), failedRunPrefix+jobs[0].Name, schedule.Slot(due(2002)))
 	for _, killed := range []bool{false, true} {
 		if killed {
 			claim(2003)

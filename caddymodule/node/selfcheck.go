@@ -96,9 +96,9 @@ type PeerCheck struct {
 	WithoutJoin bool `json:"without_join,omitempty"`
 }
 
-// pool returns the name of the group of nodes that can take over each other's traffic. Edge nodes form a separate pool,
-// because the other nodes may be in another region or get no client traffic at all.
-func (n *Node) pool() string {
+// trafficPool returns the name of the group of nodes that can take over each other's traffic. Edge nodes form a
+// separate pool, because the other nodes may be in another region or get no client traffic at all.
+func (n *Node) trafficPool() string {
 	if n.Store.Status().Edge {
 		return "edges"
 	}
@@ -117,7 +117,7 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	serving := caughtUp && !caddy.Exiting()
 
 	faults := n.SelfCheck()
-	check := PeerCheck{Failed: faults.Checks(), Applied: applied, Serving: serving, Pool: n.pool()}
+	check := PeerCheck{Failed: faults.Checks(), Applied: applied, Serving: serving, Pool: n.trafficPool()}
 	check.WithoutJoin = n.Store.Status().WithoutJoin
 	check.Faults = len(slices.DeleteFunc(faults, func(f adminapi.Fault) bool {
 		return f.Check == adminapi.CheckLeader || f.Check == adminapi.CheckJoin
@@ -168,13 +168,13 @@ type Comparison struct {
 	Unknown bool
 }
 
-// compare compares this node's faults with the self-checks of its peers. since is the Raft log index at which this
-// node last saw its number of faults change. Peers that have not applied that index are ignored, because they may
+// compareFaults compares this node's faults with the self-checks of its peers. since is the Raft log index at which
+// this node last saw its number of faults change. Peers that have not applied that index are ignored, because they may
 // not have received the faulty resource yet.
-func compare(faults adminapi.Faults, since uint64, pool string, peers map[string]PeerCheck) Comparison {
+func compareFaults(faults adminapi.Faults, since uint64, pool string, peers map[string]PeerCheck) Comparison {
 	c := Comparison{Faults: faults, Unknown: true}
 	serving := 1 // this node, and its pool's peers that are counted below
-	better := 0
+	withFewerFaults := 0
 	for _, peer := range peers {
 		if !peer.Serving || peer.Applied < since {
 			continue
@@ -186,12 +186,12 @@ func compare(faults adminapi.Faults, since uint64, pool string, peers map[string
 		if peer.Pool == pool {
 			serving++
 			if fewer {
-				better++
+				withFewerFaults++
 			}
 		}
 	}
 
-	c.Replaceable = 2*better >= serving
+	c.Replaceable = 2*withFewerFaults >= serving
 	return c
 }
 
@@ -220,7 +220,7 @@ func (n *Node) Compare() Comparison {
 	if len(faults) == 0 || len(n.Store.Others()) == 0 {
 		return Comparison{Faults: faults}
 	}
-	return compare(faults, since, n.pool(), n.recentPeerChecks())
+	return compareFaults(faults, since, n.trafficPool(), n.recentPeerChecks())
 }
 
 func (n *Node) recentPeerChecks() map[string]PeerCheck {
@@ -231,7 +231,7 @@ func (n *Node) recentPeerChecks() map[string]PeerCheck {
 // faults. Call it only while this node is stalled or known to be behind, because healthy nodes also lag briefly.
 func (n *Node) Outdated() bool {
 	peers := n.recentPeerChecks()
-	self := PeerCheck{Faults: len(n.resourceFaults()), Applied: n.Store.DB().Applied(), Pool: n.pool()}
+	self := PeerCheck{Faults: len(n.resourceFaults()), Applied: n.Store.DB().Applied(), Pool: n.trafficPool()}
 	return isOutdated(self, peers)
 }
 

@@ -31,7 +31,7 @@ func TestFaultsLeaveEnoughNodes(t *testing.T) {
 						peers[strconv.Itoa(i)] = PeerCheck{Faults: count, Serving: true, Applied: 7, Pool: "edges"}
 					}
 				}
-				if compare(make(adminapi.Faults, count), 7, "edges", peers).Replaceable {
+				if compareFaults(make(adminapi.Faults, count), 7, "edges", peers).Replaceable {
 					out++
 				}
 			}

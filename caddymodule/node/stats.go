@@ -153,8 +153,8 @@ const (
 
 // quotaScan is the cached list of nearly exhausted quotas in one namespace.
 type quotaScan struct {
-	near    traffic.Quotas
-	expires time.Time
+	nearlyExhausted traffic.Quotas
+	expires         time.Time
 }
 
 // NearQuota implements [traffic.Node].
@@ -176,9 +176,9 @@ func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (all
 			a.scans[namespace] = scan
 		}
 
-		all.Quotas = append(all.Quotas, scan.near.Quotas...)
-		all.More += scan.near.More
-		all.Incomplete = all.Incomplete || scan.near.Incomplete
+		all.Quotas = append(all.Quotas, scan.nearlyExhausted.Quotas...)
+		all.More += scan.nearlyExhausted.More
+		all.Incomplete = all.Incomplete || scan.nearlyExhausted.Incomplete
 	}
 	return all, nil
 }
@@ -192,7 +192,7 @@ func (a *alerts) scanQuotas(
 		for record, err := range r.Page(ctx, "consumer", namespace, "", 0) {
 			checks += len(quotas)
 			if err != nil || checks > maxQuotaChecks {
-				scan.near.Incomplete = true
+				scan.nearlyExhausted.Incomplete = true
 				return err
 			}
 
@@ -202,18 +202,18 @@ func (a *alerts) scanQuotas(
 			}
 			consumer := &resource.Consumer{Namespace: namespace, Name: record.Key.Name, Plan: stored.Plan}
 			for _, q := range quotas.Near(consumer) {
-				scan.near.Quotas = append(scan.near.Quotas, traffic.Quota{
+				scan.nearlyExhausted.Quotas = append(scan.nearlyExhausted.Quotas, traffic.Quota{
 					Namespace: namespace, Consumer: record.Key.Name, Plan: stored.Plan, Quota: q,
 				})
 			}
-			if len(scan.near.Quotas) > 10*traffic.MaxRows { // bounds the memory of a scan
-				scan.near.Truncate(traffic.MaxRows)
+			if len(scan.nearlyExhausted.Quotas) > 10*traffic.MaxRows { // bounds the memory of a scan
+				scan.nearlyExhausted.Truncate(traffic.MaxRows)
 			}
 		}
 		return nil
 	})
 
-	scan.near.Truncate(traffic.MaxRows)
+	scan.nearlyExhausted.Truncate(traffic.MaxRows)
 	if checks > minCachedChecks {
 		scan.expires = time.Now().Add(min(time.Duration(checks)*cacheTimePerCheck, maxCacheTime))
 	}

@@ -101,9 +101,9 @@ func checkStoreExists(key Key) error {
 	return nil
 }
 
-// markOpen lets other processes, such as `caddy storage export`, use the certificate storage while this process has the
-// store open.
-func (s *Storage) markOpen() {
+// serveOtherProcesses lets other processes, such as `caddy storage export`, use the certificate storage while this
+// process has the store open.
+func (s *Storage) serveOtherProcesses() {
 	if s.node.key.Memory {
 		return
 	}

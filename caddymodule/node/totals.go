@@ -24,8 +24,8 @@ const (
 	totalsSubject = "totals"
 	// gatherTimeout is how long another node may take to send its totals.
 	gatherTimeout = 10 * time.Second
-	// carryInterval is how often the counts of nodes of an older release are copied to the totals.
-	carryInterval = 5 * time.Second
+	// legacyImportInterval is how often the counts of nodes of an older release are copied to the totals.
+	legacyImportInterval = 5 * time.Second
 	// settleTimeout is how long an exit waits for requests to be billed. llm may wait 2 seconds for a provider's
 	// counts.
 	settleTimeout = 3 * time.Second
@@ -52,18 +52,18 @@ func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts
 
 	ids := n.Store.Others()
 	request := totalsRequest{Namespace: namespace, To: n.Store.ID(), Span: span}
-	failures := make([]error, len(ids))
+	errs := make([]error, len(ids))
 	var wg sync.WaitGroup
 	for i, id := range ids {
-		wg.Go(func() { failures[i] = n.Store.Ask(ctx, id, totalsSubject, request, nil) })
+		wg.Go(func() { errs[i] = n.Store.Ask(ctx, id, totalsSubject, request, nil) })
 	}
 	n.importLegacyCounts()
 	wg.Wait()
 
 	for i, id := range ids {
 		// Only a refused connection shows that a node has stopped. A silent one may be running behind a partition.
-		stopped := errors.Is(failures[i], syscall.ECONNREFUSED) && n.Limiter.HasHandedOver(id)
-		if failures[i] != nil && !stopped {
+		stopped := errors.Is(errs[i], syscall.ECONNREFUSED) && n.Limiter.HasHandedOver(id)
+		if errs[i] != nil && !stopped {
 			missing = append(missing, n.Store.NameOf(id))
 		}
 	}
@@ -115,7 +115,7 @@ func (n *Node) contextUntilTotalsFinal(ctx context.Context) context.Context {
 func (n *Node) followLegacyCounts(ctx context.Context) {
 	for {
 		select {
-		case <-time.After(carryInterval):
+		case <-time.After(legacyImportInterval):
 			n.importLegacyCounts()
 		case <-ctx.Done():
 			return
