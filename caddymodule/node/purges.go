@@ -108,8 +108,9 @@ func (n *Node) applyPurgesSince(recent []purge, handledID string) string {
 
 	applyPurge := n.settings.Load().Purge
 	firstUnseen := slices.IndexFunc(recent, func(p purge) bool { return p.ID == handledID }) + 1
-	if firstUnseen == 0 && (handledID != "" || len(recent) == maxPurges) {
-		applyPurge(nil)
+	mayHaveMissedSome := firstUnseen == 0 && (handledID != "" || len(recent) == maxPurges)
+	if mayHaveMissedSome {
+		applyPurge(nil) // nil clears the whole cache
 	} else {
 		for _, p := range recent[firstUnseen:] {
 			if p.By != n.processID {

@@ -132,7 +132,8 @@ func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) e
 	done, _, _ := n.Store.LastRun(doneRunPrefix + jobName(module))
 	failed, _, _ := n.Store.LastRun(failedRunPrefix + jobName(module))
 	previous, _ := time.Parse(time.RFC3339, max(done, failed))
-	n.Events().Ran(run, previous, failed > done)
+	previousFailed := failed > done // slots sort by time
+	n.Events().Ran(run, previous, previousFailed)
 	return err
 }
 
