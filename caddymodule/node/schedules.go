@@ -42,6 +42,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 	return &schedule.Keeper{
 		Jobs: func() ([]schedule.Job, <-chan struct{}) {
 			modules, changed := n.Gateway.Scheduled()
+			// Forget the recorded runs of modules that are no longer scheduled.
 			n.Events().KeepRuns(func(namespace, name string) bool {
 				return n.Gateway.CheckScheduled(resource.Key{Kind: "module", Namespace: namespace, Name: name}) == nil
 			})
@@ -55,7 +56,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 		TryLock: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
 			lock, err := n.Store.TryLock(ctx, job)
 			if lock == nil {
-				return err == nil, err
+				return err == nil, err // reports whether the lock is busy
 			}
 			n.runWithLock(ctx, lock, run)
 			return false, nil
@@ -91,6 +92,7 @@ func (n *Node) mustSkipRun(job, slot string) bool {
 		return true
 	}
 
+	// Skip a slot that is claimed already, unless the last claim lies in the future and so comes from a wrong clock.
 	// If the last run cannot be read, the scheduler tries to claim the slot, and reports the error of that.
 	last, _, err := n.Store.LastRun(job)
 	return err == nil && last >= slot && last <= latest
@@ -230,6 +232,7 @@ type lastRun struct {
 	done, failed bool   // both false while the run is in progress
 }
 
+// lastRun reads from the store when and where a job last ran, and with what result.
 func (n *Node) lastRun(job string) (run lastRun, err error) {
 	if run.slot, run.nodeID, err = n.Store.LastRun(job); err != nil || run.slot == "" {
 		return run, err

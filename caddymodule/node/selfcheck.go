@@ -139,10 +139,11 @@ func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 		wg.Go(func() {
 			var check PeerCheck
 			if err := n.Store.Ask(ctx, id, selfCheckSubject, nil, &check); err != nil {
+				// NotFound means that the peer's release has no self-check. Any other error leaves the peer out.
 				if resource.CodeOf(err) != resource.NotFound {
 					return
 				}
-				check = PeerCheck{Applied: math.MaxUint64, Serving: true} // the peer's release has no self-check
+				check = PeerCheck{Applied: math.MaxUint64, Serving: true} // so it counts as up to date and healthy
 			}
 
 			mu.Lock()
@@ -170,7 +171,7 @@ type Comparison struct {
 
 // compareFaults compares this node's faults with the self-checks of its peers. since is the Raft log index at which
 // this node last saw its number of faults change. Peers that have not applied that index are ignored, because they may
-// not have received the faulty resource yet.
+// not have received the faulty resource yet. pool is this node's [Node.trafficPool].
 func compareFaults(faults adminapi.Faults, since uint64, pool string, peers map[string]PeerCheck) Comparison {
 	c := Comparison{Faults: faults, Unknown: true}
 	serving := 1 // this node, and its pool's peers that are counted below

@@ -50,6 +50,7 @@ func (n *Node) openedAndCaughtUp(ctx context.Context) (*change.Writer, error) {
 	// of every service.
 	cancel()
 	_, err = n.Store.CaughtUp(canceledCtx)
+	// A node that is alone in its own cluster has nobody to catch up with.
 	if err != nil && (len(n.Store.Others()) > 0 || n.Store.DB().ClusterID() == "") {
 		return nil, resource.Errorf(resource.NoLeader, "%v", err)
 	}

@@ -25,7 +25,8 @@ import (
 // Events returns the node's reloads, and the failures of its dependencies and background tasks.
 func (n *Node) Events() *event.Log { return &n.Gateway.Traffic.Events }
 
-// startStats loads the request statistics, and samples and saves them until ctx ends.
+// startStats loads the request statistics, and samples and saves them until ctx ends. A node that then leaves its
+// cluster hands them to another node.
 func (n *Node) startStats(ctx context.Context) {
 	path := ""
 	if !n.key.Memory {
@@ -102,7 +103,7 @@ func (a *alerts) ExpiringCertificates(selected func(string) bool) iter.Seq[traff
 	return a.node.Certs.Expiring(selected)
 }
 
-// Keys implements [traffic.Node].
+// Keys implements [traffic.Node]. It lists the stored API keys that match the query.
 func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.KeyUse, err error) {
 	namespace := "" // all
 	if len(q.Namespaces) == 1 {
@@ -157,7 +158,8 @@ type quotaScan struct {
 	expires         time.Time
 }
 
-// NearQuota implements [traffic.Node].
+// NearQuota implements [traffic.Node]. It returns the nearly exhausted quotas of the selected namespaces, from cached
+// scans where possible.
 func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (all traffic.Quotas, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -189,7 +191,7 @@ func (a *alerts) scanQuotas(
 ) (scan quotaScan, err error) {
 	checks := 0
 	err = a.node.Store.DB().View(func(r *state.Reader) error {
-		for record, err := range r.Page(ctx, "consumer", namespace, "", 0) {
+		for record, err := range r.Page(ctx, "consumer", namespace, "", 0) { // all of them: no prefix and no offset
 			checks += len(quotas)
 			if err != nil || checks > maxQuotaChecks {
 				scan.nearlyExhausted.Incomplete = true

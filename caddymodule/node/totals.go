@@ -104,7 +104,7 @@ func (n *Node) contextUntilTotalsFinal(ctx context.Context) context.Context {
 		if caddy.Exiting() {
 			waitCtx, cancel := context.WithTimeout(settledCtx, settleTimeout)
 			defer cancel()
-			n.Limiter.Settle(waitCtx)
+			n.Limiter.Settle(waitCtx) // waits for the open requests to be billed
 		}
 	})
 	return settledCtx
@@ -140,10 +140,10 @@ func (n *Node) importLegacyCounts() {
 	})
 }
 
-// readPlans finds the plan of each consumer that exists, or whose deletion is in the history.
+// readPlans adds to plans the plan of each consumer that exists, or whose deletion is in the history.
 func readPlans(r *state.Reader, table *gateway.Table, plans map[resource.Key]string) error {
 	for namespace := range table.Namespaces {
-		for record, err := range r.After(context.Background(), "consumer", namespace, "", "") {
+		for record, err := range r.After(context.Background(), "consumer", namespace, "", "") { // all of them
 			if err != nil {
 				return err
 			}
@@ -151,6 +151,7 @@ func readPlans(r *state.Reader, table *gateway.Table, plans map[resource.Key]str
 		}
 	}
 
+	// The history is read newest first, so a deleted consumer gets the plan that it had last.
 	for t, err := range r.History(0) {
 		if err != nil {
 			return err
