@@ -49,7 +49,6 @@ func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings,
 				next.Key(), key.Name))
 		}
 	}
-	// Few limits how many of the warnings are listed.
 	return warnings.Few(), nil
 }
 

@@ -80,7 +80,7 @@ const joinGracePeriod = time.Hour
 //
 // Files that declare a project also delete the members of the project that they do not list. But a resource that the
 // files lack may have been removed from them, or added in a later version. So the project as a whole has a listing too,
-// and the same four cases give the files an [age]:
+// and the same four cases give the files a [projectAge]:
 //
 //   - Outdated files, those of a node that lags, apply and delete nothing.
 //   - Edited or rolled back files also apply each resource whose edition is not the latest, and delete unlisted
@@ -135,7 +135,7 @@ type resourceDecision struct {
 	Listed
 	*projectStatus
 
-	// The results of [digests]. They are empty until they are known.
+	// The results of [editionDigests]. They are empty until they are known.
 	digest       string
 	secretDigest string
 
@@ -493,7 +493,8 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 			changes = append(changes, c)
 		case it.matchesStored && it.Recheck:
 			obj := resource.InProject(it.Object, it.owner)
-			changes = append(changes, Change{Object: obj, If: state.IfVersion(it.version)}) // written unchanged, only to be validated again
+			// The resource is written unchanged, only so that it is validated again.
+			changes = append(changes, Change{Object: obj, If: state.IfVersion(it.version)})
 		}
 	}
 	return append(changes, l.removals...), skipped, nil

@@ -48,7 +48,8 @@ func wasSetUpWithoutDefaults(db *state.DB, node string) (without bool, err error
 		stored, _, err := r.Get(defaultNamespace)
 		owner := resource.ProjectOf(stored.Data)
 		inUse := r.Count("route", resource.DefaultNamespace, "") > 0 || stored.UpdatedAt.After(stored.CreatedAt)
-		shared := nodeHasLoaded(owner) && nodeHasLoaded(resource.PackagedProject) // both have listed the namespace until now
+		// Until now, both the owner and the package's project have listed the namespace.
+		shared := nodeHasLoaded(owner) && nodeHasLoaded(resource.PackagedProject)
 		without = inUse && owner != resource.PackagedProject && !shared
 		return err
 	})

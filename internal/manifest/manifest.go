@@ -19,15 +19,20 @@
 // # Source files
 //
 //   - manifest, loader: the path from [Reader.Read] to a decoded resource; start here
-//   - files, skipped: which files are read, and warnings about those that are not
+//   - files, skipped: which files of a directory are read, and warnings about those that are not
 //   - parse, yamlerrors: parsing YAML and JSON, and explaining syntax errors
 //   - convert, scalar, json, yaml: converting between YAML nodes and JSON
-//   - placeholder, variables, steps, templates: expanding {env.NAME} and {file.PATH}
-//   - project, edition, namespace: the top-level keys, and the default namespace
-//   - bundle: adding the imports of modules
-//   - errors, locate, place, fieldline: finding the file and line of an error or warning
+//   - placeholder, variables, expandjson: expanding {env.NAME} and {file.PATH}, and which fields accept them
+//   - templates: keeping the values of variables out of plans
+//   - project: the line project, and refusing credentials in a project's files
+//   - edition: the defaults that the line edition selects; package required applies them to unlisted namespaces
+//   - namespace: the flag -n, and refusing it if routes would lose their namespace's guards
+//   - bundle: adding the files and packages that a module imports
+//   - errors, locate, fieldpath, fieldline: finding the file and line of an error or warning
 //   - digest: detecting that the files have changed
-//   - write: writing resource files
+//   - write: writing resource files, as export does
+//
+// Package change decides which of the resources are stored or deleted.
 package manifest
 
 import (

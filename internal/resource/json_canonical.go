@@ -161,7 +161,8 @@ func (c *canonicalizer) copyUnicodeEscape() {
 
 	if utf16.IsSurrogate(r) {
 		if bytes.HasPrefix(c.in, []byte(`\u`)) {
-			if pair := utf16.DecodeRune(r, parseHex4(c.in[2:6])); pair != utf8.RuneError { // the next escape is \u and four digits
+			// The next escape, \u and four digits, may be the second half of the pair.
+			if pair := utf16.DecodeRune(r, parseHex4(c.in[2:6])); pair != utf8.RuneError {
 				c.in = c.in[6:]
 				c.out = utf8.AppendRune(c.out, pair)
 				return

@@ -33,8 +33,8 @@ const levelNeverGuards = 18
 var RepeatCount = regexp.MustCompile(`\{\d+(,\d*)?\}`)
 
 // LevelOf returns the feature level that every node needs before an encoded resource of this kind can be
-// stored: the highest of the kind, of the fields that are set, and of the policies in `use`. An older node
-// would ignore the fields that it does not know.
+// stored: the highest of the kind, of the fields that are set, and of the policies in `use`. Feature levels
+// number the features of DGate's releases. An older node would ignore the fields that it does not know.
 func (k *Kind) LevelOf(data []byte) int {
 	level := max(k.Level, 1)
 	if ProjectOf(data) != "" {
@@ -45,6 +45,7 @@ func (k *Kind) LevelOf(data []byte) int {
 	}
 
 	// Fast path: fields with a level are omitted when unset, so most resources need no decoding.
+	// A scheme for health checks and a Unix socket are new values of a service's old fields, so look for them too.
 	mayHaveScheme := k.Name == "service" &&
 		(bytes.Contains(data, []byte(`"scheme"`)) || bytes.Contains(data, []byte(`"unix:`)))
 	mayHaveNewField := func(f Field) bool { return f.Level > 0 && bytes.Contains(data, []byte(`"`+f.Name+`"`)) }
@@ -81,6 +82,7 @@ func (k *Kind) LevelOf(data []byte) int {
 		level = max(level, levelDeny)
 	}
 
+	// Each feature of a step has its level. A member such as guard needs it even if it is set to false.
 	if holder, ok := obj.(PolicyHolder); ok {
 		for _, step := range ListedSteps(holder) {
 			if step.NeverGuards {

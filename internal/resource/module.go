@@ -86,6 +86,7 @@ func (m *Module) Validate() error {
 	errs = append(errs, normalizeEnum("moduleType", &m.Type, "must be typescript or javascript", TypeScript, JavaScript))
 	errs = append(errs, CheckEdition(m.Edition))
 
+	// The schedule is stored in a form that older releases parse too.
 	m.Schedule = schedule.Portable(strings.TrimSpace(m.Schedule))
 	if m.Schedule != "" {
 		if _, err := schedule.Parse(m.Schedule); err != nil {
@@ -97,7 +98,7 @@ func (m *Module) Validate() error {
 			))
 		}
 	}
-	return errors.Join(append(errs, m.checkLimits()...)...)
+	return errors.Join(append(errs, m.normalizeLimits()...)...)
 }
 
 func (m *Module) checkImports() (errs []error) {

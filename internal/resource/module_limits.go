@@ -24,8 +24,8 @@ func LimitsOf(m *Module) (l ModuleLimits) {
 // maxLimitsSize bounds the JSON of the field `limits`, in bytes.
 const maxLimitsSize = 1 << 10
 
-// checkLimits validates and normalizes the field limits. An empty object is the same as none.
-func (m *Module) checkLimits() []error {
+// normalizeLimits validates and normalizes the field limits. An empty object is the same as none.
+func (m *Module) normalizeLimits() []error {
 	if errs := normalizeOptionalJSON("limits", &m.Limits, maxLimitsSize); errs != nil || m.Limits == nil {
 		return errs
 	}

@@ -46,6 +46,7 @@ func (n *Namespace) Validate() error {
 	if n.Errors != "" && n.Errors != ErrorsJSON {
 		errs = append(errs, Invalid("errors", n.Errors, "must be json; omit the field to leave errors to Caddy"))
 	}
+	// nil says that the steps are not those of a route.
 	return errors.Join(append(errs, normalizeSteps(&n.Use, nil)...)...)
 }
 

@@ -76,7 +76,7 @@ func (r *Route) Validate() error {
 	r.Tags = withoutDuplicates(r.Tags)
 	errs := checkNameNamespaceAndTags(r.Name, r.Namespace, r.Tags)
 	errs = slices.Concat(errs, r.checkPaths(), r.normalizeSplit())
-	errs = slices.Concat(errs, r.checkMethods(), r.checkHosts(), r.checkWhen(), r.checkRewrite())
+	errs = slices.Concat(errs, r.checkMethods(), r.normalizeHosts(), r.checkWhen(), r.checkRewrite())
 	if r.Service != "" {
 		errs = append(errs, checkName("service", r.Service))
 	}
@@ -108,6 +108,7 @@ func (r *Route) checkForwardPrefix() []error {
 	return errs
 }
 
+// checkPaths validates the route's patterns, and rejects two that differ only in the names of their parameters.
 func (r *Route) checkPaths() []error {
 	switch {
 	case len(r.Paths) == 0:
@@ -133,6 +134,8 @@ func (r *Route) checkPaths() []error {
 	return errs
 }
 
+// checkWhen checks the size of the route's condition, and that all paths have the parameters that it reads. It does not
+// parse the expression.
 func (r *Route) checkWhen() (errs []error) {
 	switch {
 	case len(r.When) > MaxWhen:
@@ -188,6 +191,7 @@ func (r *Route) Claims() []Claim {
 
 	for _, suffix := range r.claimSuffixes() {
 		for i, path := range r.Paths {
+			// The shape is the pattern without the names of its parameters.
 			shape := ParsePattern(path).shape
 			for _, m := range methods {
 				claims = append(claims, Claim{

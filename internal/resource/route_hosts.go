@@ -5,7 +5,8 @@ import "strings"
 // MaxHostPaths limits the product of a route's hosts and patterns, because each pair is indexed.
 const MaxHostPaths = 2048
 
-func (r *Route) checkHosts() (errs []error) {
+// normalizeHosts removes repeated hosts, and validates the others.
+func (r *Route) normalizeHosts() (errs []error) {
 	r.Hosts = withoutDuplicates(r.Hosts)
 	if len(r.Hosts) == 0 {
 		r.Hosts = nil
@@ -14,7 +15,7 @@ func (r *Route) checkHosts() (errs []error) {
 		return errorAt("hosts", "must not make more than %d combinations with paths; split the route", MaxHostPaths)
 	}
 
-	seen := map[string]string{}
+	seen := map[string]string{} // each host as it is written, by its canonical form
 	for i, host := range r.Hosts {
 		p, problem := parseRouteHost(host)
 		if other, ok := seen[p.Text]; ok && problem == "" {

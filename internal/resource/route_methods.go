@@ -12,12 +12,14 @@ import (
 // MaxMethods is how many methods one route may name.
 const MaxMethods = 64
 
-// maxMethod bounds a method, in bytes.
-const maxMethod = 64
+// maxMethodLength bounds a method, in bytes.
+const maxMethodLength = 64
 
 // Methods are the usual HTTP methods. Routes may name others, too.
 var Methods = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "CONNECT", "OPTIONS", "TRACE"}
 
+// checkMethods validates the route's methods. The Sentence of an error replaces its usual message, for clients that
+// expect this exact text.
 func (r *Route) checkMethods() []error {
 	if len(r.Methods) == 0 {
 		return []error{
@@ -57,7 +59,9 @@ func (r *Route) checkMethods() []error {
 }
 
 // isValidMethod reports whether s can be an HTTP method, which is a token as RFC 9110 defines it.
-func isValidMethod(s string) bool { return len(s) <= maxMethod && httpguts.ValidHeaderFieldName(s) }
+func isValidMethod(s string) bool {
+	return len(s) <= maxMethodLength && httpguts.ValidHeaderFieldName(s)
+}
 
 // AnyMethod reports whether the route matches every method.
 func (r *Route) AnyMethod() bool {
@@ -87,7 +91,8 @@ func (r *Route) toStored() any {
 		}
 	}
 
-	// true needs no marker, and so keeps the bytes that earlier releases stored.
+	// Only an explicit preserveHost: false needs [HostMarker], to differ from no value. So true keeps the bytes that
+	// earlier releases stored.
 	marked := markedRoute{Route: r, Set: r.PreserveHost == Off}
 	if len(usual) == len(r.Methods) {
 		return marked
@@ -97,6 +102,7 @@ func (r *Route) toStored() any {
 
 // fromStored implements [storageConverter].
 func (r *Route) fromStored(data []byte) error {
+	// Without the marker, a stored false means that the field is not set.
 	if r.PreserveHost == Off && !gjson.GetBytes(data, HostMarker).Bool() {
 		r.PreserveHost = Unset
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// maxPattern bounds a route pattern, in bytes.
-const maxPattern = 1024
+// maxPatternLength bounds a route pattern, in bytes.
+const maxPatternLength = 1024
 
 // patternProblem returns what is wrong with a route pattern, or "". Patterns have the syntax of chi, so it lets chi
 // parse the pattern, which reports an error by panicking.
@@ -19,8 +19,8 @@ func patternProblem(pattern string) (problem string) {
 	switch {
 	case pattern == "":
 		return "must not be empty"
-	case len(pattern) > maxPattern:
-		return fmt.Sprintf("must not be longer than %d bytes", maxPattern)
+	case len(pattern) > maxPatternLength:
+		return fmt.Sprintf("must not be longer than %d bytes", maxPatternLength)
 	case strings.ContainsFunc(pattern, func(r rune) bool { return r < ' ' || r == 0x7f }):
 		return "must not have control characters"
 	case strings.ToValidUTF8(pattern, "") != pattern:
@@ -57,6 +57,7 @@ func ParsePattern(pattern string) Pattern {
 		text := urlpath.Normalize(pattern)
 		return Pattern{Text: text, Fixed: true, Respelled: text != pattern, shape: fixedShapeEscaper.Replace(text)}
 	}
+	// Without escapes, there is nothing to normalize.
 	if strings.IndexByte(pattern, '%') < 0 {
 		return Pattern{Text: pattern, shape: patternShape(pattern)}
 	}
@@ -108,8 +109,8 @@ func VariableLen(part string) int {
 // paths.
 func patternShape(pattern string) string {
 	var b strings.Builder
-	depth := 0
-	inName := false
+	depth := 0      // the open braces; the regular expression of a parameter may have some too
+	inName := false // between the outermost brace and its colon or closing brace
 	for i := range len(pattern) {
 		c := pattern[i]
 		switch {

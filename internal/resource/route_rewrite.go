@@ -22,12 +22,13 @@ func ParseRewrite(template string) (rw Rewrite, err error) {
 	switch {
 	case !strings.HasPrefix(template, "/"):
 		return rw, errors.New("must begin with a slash")
-	case len(template) > maxPattern:
-		return rw, fmt.Errorf("must not be longer than %d bytes", maxPattern)
+	case len(template) > maxPatternLength:
+		return rw, fmt.Errorf("must not be longer than %d bytes", maxPatternLength)
 	case urlpath.HasDots(template):
 		return rw, errors.New("must not have dot segments")
 	}
 
+	// Each round reads a literal and, if a brace follows, the parameter after it.
 	for rest, more := template, true; more; {
 		var literal, name string
 		literal, rest, more = strings.Cut(rest, "{")
@@ -74,6 +75,7 @@ func escapeLiteral(literal string) (string, error) {
 	return b.String(), nil
 }
 
+// checkRewrite validates the field rewrite, and checks that every path of the route has the parameters that it uses.
 func (r *Route) checkRewrite() (errs []error) {
 	if r.Rewrite == "" {
 		return nil

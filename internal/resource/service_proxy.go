@@ -143,8 +143,6 @@ func usesTLS(raw string) bool {
 // read files of the node, connect to other places than urls, or run other handlers. span(d) stands for a duration of at
 // least d.
 //
-// In it, span(d) is a duration of at least d, and span(math.MinInt64) one that may be negative.
-//
 //nolint:gochecknoglobals // a table
 var proxyShape = objectShape(map[string]shape{
 	"load_balancing": objectShape(map[string]shape{

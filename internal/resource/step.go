@@ -107,7 +107,8 @@ type SecretUse struct {
 
 // SecretUses lists the secrets that a resource and its policies need, including the alternatives in an option `any`.
 func SecretUses(holder PolicyHolder) []SecretUse {
-	namespace := cmp.Or(holder.Key().Namespace, holder.Key().Name) // a namespace has only a name
+	// The key of a namespace has only a name.
+	namespace := cmp.Or(holder.Key().Namespace, holder.Key().Name)
 	var uses []SecretUse
 
 	// isAlternative is set for a step in the option `any`, which cannot have alternatives of its own.

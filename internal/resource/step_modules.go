@@ -27,7 +27,7 @@ func (s Step) Modules() (modules []StepModule) {
 	switch {
 	case s.Module != "":
 		return []StepModule{{Name: s.Module, Options: s.Options}}
-	case s.Policy == policyinfo.Authenticate && !policyinfo.Replaced(s.Policy): // unless a plugin has replaced that policy
+	case s.Policy == policyinfo.Authenticate && !policyinfo.Replaced(s.Policy):
 		return s.authenticateModule("") // no path, because it is the step itself
 	case s.Policy == "auth":
 		var options struct{ Any json.RawMessage }

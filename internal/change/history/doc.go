@@ -2,4 +2,8 @@
 //
 // Package state decides what the history contains, and for how long. This package writes nothing. It only builds the
 // changes that undo others, and package change validates and commits them like any others.
+//
+// Undoing a transaction, and the choice about its credentials, is in revert.go, and returning one resource to an
+// earlier version is in rollback.go. The warnings before a backup is restored, such as about revoked keys that would
+// come back, are in restorewarnings.go and instances.go.
 package history

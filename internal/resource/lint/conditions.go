@@ -67,11 +67,10 @@ func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (f Find
 			policyinfo.Written(name))
 	}
 	for _, name := range c.Params {
-		f.addIf(!onRoute, missingParameter, "", // [Route] checks the parameters in the steps of a route
+		f.addIf(!onRoute, missingParameter, "", // routes.go checks the steps of a route
 			"has a condition on {path.%s}, which is empty on routes without the parameter {%[1]s}", name)
 	}
 
-	// Does reports whether the condition reads that part of a request, here the user.
 	f.addIf(onRoute && !mayBeAuthenticated && c.Does(policyinfo.User), conditionTooEarly, "",
 		"has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
 

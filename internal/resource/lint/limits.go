@@ -82,7 +82,7 @@ func (l RateLimit) Findings() (f Findings) {
 		f.addIf(
 			!l.Place.Site && l.Place.Routed == nil,
 			missingParameter,
-			"by", // [Route] checks the parameters in the steps of a route
+			"by", // routes.go checks the steps of a route
 			"ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes%s",
 			name, sharingAdvice,
 		)

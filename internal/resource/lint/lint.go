@@ -5,6 +5,8 @@
 // link this package. Analyses that need the routing table, the store, the compiler or a foreign file are in those
 // packages, and report with the rules that are defined here.
 //
+// Which warnings fail --strict, and how --ignore accepts them, is in strict.go.
+//
 // To add a rule, call define in the file of its family and run go generate. It then fails only --strict=all.
 package lint
 

@@ -109,7 +109,8 @@ func (fs *Findings) checkFailover(route *resource.Route, step resource.Step, ser
 
 	withoutRetryOn := map[string]bool{}
 	for _, entries := range options.Models {
-		for _, entry := range entries[:max(len(entries)-1, 0)] { // all but the last entry, which has nothing to fail over to
+		// The last entry has nothing to fail over to.
+		for _, entry := range entries[:max(len(entries)-1, 0)] {
 			if s := service(cmp.Or(entry.Service, route.Service)); s != nil && len(s.RetryOn) == 0 {
 				withoutRetryOn[s.Name] = true
 			}

@@ -80,7 +80,7 @@ func Directives(text string, unset []string, onRoute bool) (f Findings) {
 
 	reads := policyinfo.ReadsOf(text)
 	for _, name := range reads.Params {
-		f.addIf(!onRoute, missingParameter, "", // see Route for the steps of a route
+		f.addIf(!onRoute, missingParameter, "", // routes.go checks the steps of a route
 			"uses {path.%s}, which is empty on routes without the parameter {%[1]s}", name)
 	}
 	for _, name := range unset {

@@ -159,9 +159,10 @@ func pathProblem(pattern string) string {
 	}
 
 	for segment := range strings.SplitSeq(withoutParams, "/") {
+		// Each syntax has its own group for the name, and the other groups are empty.
 		if m := foreignParameter.FindStringSubmatch(segment); m != nil {
 			return fmt.Sprintf(
-				"matches only the literal %s; a parameter is written {%s}", segment, strings.Join(m[1:], ""), // only one of the groups has matched
+				"matches only the literal %s; a parameter is written {%s}", segment, strings.Join(m[1:], ""),
 			)
 		}
 	}

@@ -101,7 +101,8 @@ func Steps(steps []*Step, onRoute bool) (f Findings) {
 		f = append(f, step.attributeFindings(step.Policy, step.Advice)...)
 		f = append(f, step.attributeFindings("when", stepConditionFindings(step, onRoute, mayBeAuthenticated))...)
 
-		mayIdentify := step.Traits.Identifies || step.Traits.Guard == policyinfo.UnknownGuard // UnknownGuard: code that may authenticate
+		// A step such as a module is an UnknownGuard, and may authenticate too.
+		mayIdentify := step.Traits.Identifies || step.Traits.Guard == policyinfo.UnknownGuard
 		mayBeAuthenticated = mayBeAuthenticated || mayIdentify
 	}
 

@@ -45,7 +45,7 @@ func File() ([]byte, error) {
 
 // metadataProperties returns the properties that the server adds to a resource in responses.
 func (s *Set) metadataProperties(kind *resource.Kind) Schema {
-	// The arguments of Output are only examples of the types.
+	// The values are only examples, whose types the schemas describe.
 	properties := Schema{
 		"project": s.Output(""), "version": s.Output(0),
 		"createdAt": s.Output(time.Time{}), "updatedAt": s.Output(time.Time{}),

@@ -109,7 +109,8 @@ func (s *Set) schemaOfStruct(t reflect.Type) Schema {
 		parent := f.Index[:len(f.Index)-1]
 		isParent := func(index []int) bool { return slices.Equal(index, parent) }
 		switch {
-		case name == "-", !slices.ContainsFunc(flattened, isParent): // not encoded, or inside a struct that stays nested
+		case name == "-", !slices.ContainsFunc(flattened, isParent):
+			// The field is not encoded, or is inside a struct that stays nested.
 		case f.Anonymous && name == "":
 			flattened = append(flattened, f.Index)
 		case f.IsExported():

@@ -44,7 +44,8 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 			out = bytes.TrimSuffix(out, []byte(",")) // the last item may have expanded to nothing
 		case isList && !isKey && l.allowsVariable(name):
 			// Within a list, the variable's items are spliced in. Elsewhere, they form a list of their own.
-			token, err = l.listVariableItems(f, name, token[0] == '{' || f.Type == "ints") // without quotes, the items get the types that they look like
+			// If the variable has no quotes, its items get the types that they look like.
+			token, err = l.listVariableItems(f, name, token[0] == '{' || f.Type == "ints")
 			if !bytes.HasSuffix(brackets, []byte("[")) {
 				token = fmt.Appendf(nil, "[%s]", token)
 			} else if len(token) == 0 && value[consumed] == ',' {
