@@ -40,8 +40,8 @@ func accessRows() string {
 	needs := adminext.Needs()
 	var rows strings.Builder
 	for _, role := range append([]string{""}, resource.Roles...) {
-		for _, everywhere := range []bool{false, true} {
-			need := adminext.Need{Role: role, Everywhere: everywhere}
+		for _, allNamespaces := range []bool{false, true} {
+			need := adminext.Need{Role: role, Everywhere: allNamespaces}
 			if requests := requestsThatNeed(need, needs); requests != "" {
 				fmt.Fprintf(&rows, "| %s | %s |\n", describeToken(need), requests)
 			}
@@ -76,7 +76,7 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 		}
 	}
 
-	var order []string
+	var requests []string
 	names := map[string][]string{} // last path segments, by methods and parent path
 	for _, path := range slices.Sorted(maps.Keys(methods)) {
 		parent := strings.TrimPrefix(path, "/dgate")
@@ -92,18 +92,18 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 
 		request := strings.Join(methods[path], ", ") + " " + cmp.Or(parent, "/")
 		if names[request] == nil {
-			order = append(order, request)
+			requests = append(requests, request)
 		}
 		names[request] = append(names[request], name)
 	}
 
-	for i, request := range order {
-		order[i] = "`" + request + "`"
+	for i, request := range requests {
+		requests[i] = "`" + request + "`"
 		if names[request][0] != "" {
-			order[i] = "`" + request + "…` (" + strings.Join(names[request], ", ") + ")"
+			requests[i] = "`" + request + "…` (" + strings.Join(names[request], ", ") + ")"
 		}
 	}
-	return strings.Join(order, "; ")
+	return strings.Join(requests, "; ")
 }
 
 // kindOfPath returns the API path of the resource kind that path belongs to, or "" if there is none.

@@ -67,7 +67,7 @@ func addConfigNames(set nameSet) error {
 	for id, name := range s.modules {
 		set.add("json", id)
 		s.addJSONNames(set, id, name)
-		if grammar := s.grammar(name, "UnmarshalCaddyfile"); grammar != "" {
+		if grammar := s.caddyfileGrammar(name, "UnmarshalCaddyfile"); grammar != "" {
 			set.add("caddyfile", id)
 			s.addCaddyfileNames(set, id, grammar)
 		}
@@ -76,7 +76,7 @@ func addConfigNames(set nameSet) error {
 }
 
 // addJSONNames adds the fields of the named struct, and recursively those of its nested structs.
-func (s *structs) addJSONNames(set nameSet, path, name string) {
+func (s *structDocs) addJSONNames(set nameSet, path, name string) {
 	for _, f := range s.fields(name) {
 		set.add("json", path+"."+f.name, f.typ)
 		// Also list the narrower type, with which the option may have been released.
@@ -91,23 +91,23 @@ func (s *structs) addJSONNames(set nameSet, path, name string) {
 var grammarReference = regexp.MustCompile(`\[(\w+)\.(\w+)\]$`)
 
 // addCaddyfileNames adds the options of a grammar, each with the blocks that enclose it.
-func (s *structs) addCaddyfileNames(set nameSet, path, grammar string) {
+func (s *structDocs) addCaddyfileNames(set nameSet, path, grammar string) {
 	var blocks []string
 	for line := range strings.Lines(grammar) {
 		line = strings.TrimSpace(line)
 		first, _, _ := strings.Cut(line, " ")
-		within := strings.Join(blocks[min(1, len(blocks)):], " ") // the first is the directive
+		enclosing := strings.Join(blocks[min(1, len(blocks)):], " ") // the first is the directive
 		switch {
 		case line == "}":
 			blocks = blocks[:max(len(blocks)-1, 0)]
 			continue
 		case grammarReference.MatchString(line):
-			part := path + " " + within
+			includedPath := path + " " + enclosing
 			found := grammarReference.FindStringSubmatch(line)
-			s.addCaddyfileNames(set, part, s.grammar(found[1], found[2]))
+			s.addCaddyfileNames(set, includedPath, s.caddyfileGrammar(found[1], found[2]))
 			continue
 		case len(blocks) > 0 && strings.Trim(first, "abcdefghijklmnopqrstuvwxyz_") == "":
-			set.add("caddyfile", path, within, first)
+			set.add("caddyfile", path, enclosing, first)
 		}
 
 		if strings.HasSuffix(line, "{") {
@@ -158,7 +158,7 @@ var (
 
 // addScriptNames adds the names that modules can use, as found in the TypeScript declarations.
 func addScriptNames(set nameSet) error {
-	text, err := declarations()
+	text, err := typeDeclarations()
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func configPage() ([]byte, error) {
 		return nil, err
 	}
 
-	c := &configWriter{structs: s, titles: map[string]string{}}
+	c := &configWriter{structDocs: s, titles: map[string]string{}}
 	c.WriteString(configHead)
 	for _, id := range slices.Sorted(maps.Keys(s.modules)) {
 		if name := s.modules[id]; len(s.fields(name)) > 0 {
@@ -48,7 +48,7 @@ func configPage() ([]byte, error) {
 // configWriter builds the configuration reference.
 type configWriter struct {
 	bytes.Buffer
-	*structs
+	*structDocs
 	nested []string          // structs that are used by fields, in the order of their first use
 	titles map[string]string // section titles of the nested structs
 }

@@ -32,7 +32,7 @@ func main() {
 
 // generators maps each generated file to the function that returns its content.
 var generators = map[string]func() ([]byte, error){
-	"types/dgate.d.ts":                           declarations,
+	"types/dgate.d.ts":                           typeDeclarations,
 	"tools/types/surface.ts":                     surfaceModule,
 	"docs/reference/resources.md":                resourcesPage,
 	"docs/reference/config.md":                   configPage,

@@ -28,7 +28,7 @@ func resourcesPage() ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteString(resourcesHead)
 	for _, kind := range resource.All {
-		fmt.Fprintf(&b, "| [%s](#%s) | %s | %s |\n", kind.Name, kind.Name, tableCell(kind.Help), scopes[kind.Scope])
+		fmt.Fprintf(&b, "| [%s](#%s) | %s | %s |\n", kind.Name, kind.Name, tableCell(kind.Help), scopeDescriptions[kind.Scope])
 	}
 
 	for _, kind := range resource.All {
@@ -47,7 +47,7 @@ func resourcesPage() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-var scopes = map[resource.Scope]string{
+var scopeDescriptions = map[resource.Scope]string{
 	resource.Global: "the store", resource.InNamespace: "its namespace", resource.InCollection: "its collection",
 }
 

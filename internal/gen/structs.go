@@ -14,9 +14,9 @@ import (
 	"strings"
 )
 
-// structs holds the types of some packages, with their comments. They are keyed by qualified name, as in
+// structDocs holds the types of some packages, with their comments. They are keyed by qualified name, as in
 // "handlers.Limits".
-type structs struct {
+type structDocs struct {
 	types   map[string]*doc.Type
 	funcs   map[string]string // comments of functions, and of methods as "handlers.Limits.Set"
 	modules map[string]string // struct names, by Caddy module ID
@@ -31,8 +31,8 @@ type field struct {
 }
 
 // loadStructs reads the packages that match some patterns.
-func loadStructs(dirs ...string) (*structs, error) {
-	s := &structs{types: map[string]*doc.Type{}, funcs: map[string]string{}, modules: map[string]string{}}
+func loadStructs(dirs ...string) (*structDocs, error) {
+	s := &structDocs{types: map[string]*doc.Type{}, funcs: map[string]string{}, modules: map[string]string{}}
 	for _, pattern := range dirs {
 		files, _ := filepath.Glob(filepath.Join(pattern, "*.go"))
 		if files == nil {
@@ -42,7 +42,7 @@ func loadStructs(dirs ...string) (*structs, error) {
 		for _, file := range slices.CompactFunc(files, func(a, b string) bool {
 			return filepath.Dir(a) == filepath.Dir(b)
 		}) {
-			if err := s.load(filepath.Dir(file)); err != nil {
+			if err := s.loadPackage(filepath.Dir(file)); err != nil {
 				return nil, err
 			}
 		}
@@ -50,20 +50,20 @@ func loadStructs(dirs ...string) (*structs, error) {
 	return s, nil
 }
 
-// load parses the package in dir, without its tests.
-func (s *structs) load(dir string) error {
+// loadPackage parses the package in dir, without its tests.
+func (s *structDocs) loadPackage(dir string) error {
 	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		return err
 	}
 
-	set := token.NewFileSet()
+	fileSet := token.NewFileSet()
 	var files []*ast.File
 	for _, name := range names {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
-		file, err := parser.ParseFile(set, name, nil, parser.ParseComments)
+		file, err := parser.ParseFile(fileSet, name, nil, parser.ParseComments)
 		if err != nil {
 			return err
 		}
@@ -81,7 +81,7 @@ func (s *structs) load(dir string) error {
 		}
 	}
 
-	docs, err := doc.NewFromFiles(set, files, pkg, doc.AllDecls)
+	docs, err := doc.NewFromFiles(fileSet, files, pkg, doc.AllDecls)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (s *structs) load(dir string) error {
 }
 
 // recordModule records the module ID that decl returns, if decl is a CaddyModule method.
-func (s *structs) recordModule(pkg string, decl ast.Decl) {
+func (s *structDocs) recordModule(pkg string, decl ast.Decl) {
 	method, ok := decl.(*ast.FuncDecl)
 	if !ok || method.Name.Name != "CaddyModule" || method.Recv == nil {
 		return
@@ -111,7 +111,7 @@ func (s *structs) recordModule(pkg string, decl ast.Decl) {
 }
 
 // recordFuncDoc records the doc comment of decl, if it is a function or method.
-func (s *structs) recordFuncDoc(pkg string, decl ast.Decl) {
+func (s *structDocs) recordFuncDoc(pkg string, decl ast.Decl) {
 	f, ok := decl.(*ast.FuncDecl)
 	if !ok {
 		return
@@ -124,9 +124,9 @@ func (s *structs) recordFuncDoc(pkg string, decl ast.Decl) {
 	s.funcs[name+"."+f.Name.Name] = f.Doc.Text()
 }
 
-// grammar returns the Caddyfile syntax in a function's comment, which is its indented lines. owner is the function's
-// package, or the struct of a method.
-func (s *structs) grammar(owner, function string) string {
+// caddyfileGrammar returns the Caddyfile syntax in a function's comment, which is its indented lines. owner is the
+// function's package, or the struct of a method.
+func (s *structDocs) caddyfileGrammar(owner, function string) string {
 	var b strings.Builder
 	for line := range strings.Lines(s.funcs[owner+"."+function]) {
 		if strings.HasPrefix(line, "\t") {
@@ -153,7 +153,7 @@ func typeName(pkg string, expr ast.Expr) string {
 }
 
 // fields lists the JSON fields of the named struct, including those of embedded structs.
-func (s *structs) fields(name string) []field {
+func (s *structDocs) fields(name string) []field {
 	t, ok := s.types[name]
 	if !ok {
 		return nil

@@ -226,7 +226,7 @@ func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 		return api.OnResolveResult{Path: spec, Namespace: nsHostCJS, SideEffects: api.SideEffectsFalse}, nil
 	}
 
-	if name, ok := b.lookup(args.Path, args.Importer); ok {
+	if name, ok := b.findUserModule(args.Path, args.Importer); ok {
 		return api.OnResolveResult{Path: name, Namespace: nsUser}, nil
 	}
 
@@ -254,9 +254,9 @@ func (b *bundler) hasSource(name string) bool {
 	return ok
 }
 
-// lookup returns the name of the module that an import specifier refers to. The specifier may be a module name,
+// findUserModule returns the name of the module that an import specifier refers to. The specifier may be a module name,
 // optionally with a ./ prefix or a file extension. It may also be a path relative to the importer's directory.
-func (b *bundler) lookup(spec, importer string) (string, bool) {
+func (b *bundler) findUserModule(spec, importer string) (string, bool) {
 	names := []string{spec}
 	if rest, ok := strings.CutPrefix(spec, "./"); ok {
 		names = append(names, rest)
@@ -267,7 +267,7 @@ func (b *bundler) lookup(spec, importer string) (string, bool) {
 
 	// A user module may be its own JSX runtime.
 	if runtime, ok := strings.CutSuffix(spec, jsxRuntime); ok && !b.hasSource(spec) {
-		return b.lookup(runtime, importer)
+		return b.findUserModule(runtime, importer)
 	}
 
 	for _, name := range names {

@@ -32,11 +32,11 @@ const shortLiteral = 64
 // guardConcatenation wraps + and += expressions in a call of the length check named by concatParam, and replaces
 // untagged template literals with calls of templateParam. It reports whether it changed any expression.
 func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guarded bool) {
-	exempt := map[ast.Expression]bool{}
+	needsNoCheck := map[ast.Expression]bool{}
 	exemptSums := func(operands ...ast.Expression) {
 		for _, e := range operands {
 			if sum, ok := e.(*ast.BinaryExpression); ok && sum.Operator == jstoken.PLUS {
-				exempt[e] = true
+				needsNoCheck[e] = true
 			}
 		}
 	}
@@ -58,8 +58,8 @@ func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guard
 			if t, ok := e.(*ast.TemplateLiteral); ok && t.Tag == nil && len(t.Expressions) > 0 {
 				*node = templateCall(t)
 				guarded = true
-			} else if isSum(e) && !exempt[e] && longOperands(e) > 1 {
-				exempt[e] = true
+			} else if isSum(e) && !needsNoCheck[e] && countLongOperands(e) > 1 {
+				needsNoCheck[e] = true
 				guarded = true
 				*node = callParam(concatParam, e.Idx0(), e)
 			}
@@ -117,8 +117,8 @@ func isSum(e ast.Expression) bool {
 	return false
 }
 
-// longOperands counts the operands of a sum that may be long strings.
-func longOperands(e ast.Expression) int {
+// countLongOperands counts the operands of a sum that may be long strings.
+func countLongOperands(e ast.Expression) int {
 	switch e := e.(type) {
 	case *ast.NumberLiteral, *ast.UnaryExpression:
 		return 0
@@ -128,11 +128,11 @@ func longOperands(e ast.Expression) int {
 		}
 	case *ast.AssignExpression:
 		if e.Operator == jstoken.PLUS {
-			return 1 + longOperands(e.Right)
+			return 1 + countLongOperands(e.Right)
 		}
 	case *ast.BinaryExpression:
 		if e.Operator == jstoken.PLUS {
-			return longOperands(e.Left) + longOperands(e.Right)
+			return countLongOperands(e.Left) + countLongOperands(e.Right)
 		}
 		if !isLogical(e.Operator) {
 			return 0
