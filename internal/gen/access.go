@@ -76,6 +76,7 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 		}
 	}
 
+	// Group the paths by methods and parent, so that they print as "GET /api/v1/… (route, service)".
 	var requests []string
 	names := map[string][]string{} // last path segments, by methods and parent path
 	for _, path := range slices.Sorted(maps.Keys(methods)) {
@@ -99,7 +100,7 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 
 	for i, request := range requests {
 		requests[i] = "`" + request + "`"
-		if names[request][0] != "" {
+		if names[request][0] != "" { // a group of paths
 			requests[i] = "`" + request + "…` (" + strings.Join(names[request], ", ") + ")"
 		}
 	}

@@ -106,6 +106,7 @@ func (s *structDocs) addCaddyfileNames(set nameSet, path, grammar string) {
 			found := grammarReference.FindStringSubmatch(line)
 			s.addCaddyfileNames(set, includedPath, s.caddyfileGrammar(found[1], found[2]))
 			continue
+			// An option: a lowercase word inside a block, as opposed to a placeholder or a comment.
 		case len(blocks) > 0 && strings.Trim(first, "abcdefghijklmnopqrstuvwxyz_") == "":
 			set.add("caddyfile", path, enclosing, first)
 		}
@@ -171,7 +172,7 @@ func addScriptNames(set nameSet) error {
 		if found == nil {
 			found = scriptMember.FindStringSubmatch(code)
 		}
-		if depth := len(line) - len(code); found != nil && depth <= len(blocks) {
+		if depth := len(line) - len(code); found != nil && depth <= len(blocks) { // the indentation is the nesting depth
 			blocks = append(blocks[:depth], found[1]+found[2])
 			set.add("script", strings.Join(blocks, " "))
 			if base := scriptBase.FindStringSubmatch(code); base != nil {

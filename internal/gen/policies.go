@@ -49,6 +49,7 @@ func loadPolicies() ([]policyinfo.Policy, error) {
 			p.Options = append(p.Options, o)
 		}
 
+		// A policy without options that decodes itself is written as a plain string.
 		p.TakesString = len(p.Options) == 0 &&
 			reflect.PointerTo(info.Options).Implements(reflect.TypeFor[json.Unmarshaler]())
 		all = append(all, p)

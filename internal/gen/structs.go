@@ -171,7 +171,7 @@ func (s *structDocs) fields(name string) []field {
 	var list []field
 	for _, f := range body.Fields.List {
 		structName := typeName(pkg, f.Type)
-		if len(f.Names) == 0 {
+		if len(f.Names) == 0 { // embedded
 			list = append(list, s.fields(structName)...)
 			continue
 		}
@@ -186,12 +186,12 @@ func (s *structDocs) fields(name string) []field {
 		}
 
 		typ := jsonType(f.Type)
-		if s.types[structName] == nil || !strings.Contains(typ, "object") {
+		if s.types[structName] == nil || !strings.Contains(typ, "object") { // there is no section to link to
 			structName = ""
 		}
 		list = append(list, field{
 			name: key, doc: f.Doc.Text(), typ: typ, structName: structName,
-			siteOnly: reflect.StructTag(tag).Get("use") == "-",
+			siteOnly: reflect.StructTag(tag).Get("use") == "-", // the tag use:"-"
 		})
 	}
 	return list

@@ -64,8 +64,9 @@ func newBundler(sources []Source, o Options) *bundler {
 	return b
 }
 
-// bundle runs esbuild. It transpiles only the features that goja lacks. Targeting an older ECMAScript version would
-// also transpile classes and spread syntax, which then run four times slower.
+// bundle runs esbuild, and returns the bundled code with its source map. It transpiles only the features that goja
+// lacks. Targeting an older ECMAScript version would also transpile classes and spread syntax, which then run four
+// times slower.
 func (b *bundler) bundle() (*bundleOutput, error) {
 	result := api.Build(b.options())
 
@@ -81,6 +82,7 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 	if len(result.Errors) > 0 {
 		return nil, b.convertErrors(result.Errors)
 	}
+	// Some import() or require() targets are missing. Build again with modules that throw when they are loaded.
 	if !b.allowAbsent && len(b.unresolved) > 0 {
 		b.allowAbsent = true
 		return b.bundle()
@@ -190,6 +192,7 @@ func (b *bundler) declaredHooksCode(entry *loadedSource) string {
 	if s.Len() == 0 {
 		return ""
 	}
+	// If the module assigns to exports itself, pass that object too. entry.inline is its inline source map, if any.
 	extra := ""
 	if (entry.inline == nil || len(entry.inline.Sources) == 1) && assignsExports(entry.script) {
 		extra = "exports: typeof exports === \"undefined\" ? undefined : exports, "
@@ -207,7 +210,8 @@ func (b *bundler) setup(build api.PluginBuild) {
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsAbsent}, loadAbsent)
 }
 
-// resolve maps an import to a host module, a user module or a stub, or reports that it is missing.
+// resolve maps an import to a host module (one that the runtime provides), a user module or a stub, or reports that it
+// is missing. A user module shadows a host module of the same name, unless that name is reserved.
 func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 	if args.Namespace == "file" || args.Namespace == "" { // the import in the generated entryCode
 		return api.OnResolveResult{Path: b.entry.Name, Namespace: nsUser}, nil

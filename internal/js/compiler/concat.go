@@ -53,7 +53,7 @@ func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guard
 			if node.Operator == jstoken.PLUS {
 				exemptSums(node.Right)
 			}
-		case *ast.Expression:
+		case *ast.Expression: // a place that holds an expression, which can be replaced
 			e := *node
 			if t, ok := e.(*ast.TemplateLiteral); ok && t.Tag == nil && len(t.Expressions) > 0 {
 				*node = templateCall(t)
@@ -117,7 +117,8 @@ func isSum(e ast.Expression) bool {
 	return false
 }
 
-// countLongOperands counts the operands of a sum that may be long strings.
+// countLongOperands counts the operands of a sum that may be long strings. Numbers, short literals and the results of
+// other operators cannot be.
 func countLongOperands(e ast.Expression) int {
 	switch e := e.(type) {
 	case *ast.NumberLiteral, *ast.UnaryExpression:
