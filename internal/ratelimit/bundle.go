@@ -22,7 +22,8 @@ func (l *Limiter) newBundler(cluster Cluster, send func(message []byte) error) *
 // add appends a message to the pending bundle, and sends that if it is full. A message that some nodes could not read
 // in a bundle is sent by itself.
 func (b *bundler) add(message []byte) error {
-	canBundle := b.level >= levelSums || (b.level >= levelBundles && kind(message[0]) == kindTotalParts) // a message begins with its kind
+	// A message begins with its kind.
+	canBundle := b.level >= levelSums || (b.level >= levelBundles && kind(message[0]) == kindTotalParts)
 	if !canBundle {
 		return b.send(message)
 	}

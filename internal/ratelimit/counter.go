@@ -150,7 +150,8 @@ func (c *counter) isIdle(now int64) bool {
 func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, now int64) (d Decision) {
 	rule := &claim.Rule
 	cost := uint64(claim.Cost)
-	usesBucket := c.expires == 0 && (claim.Mode == Count || claim.Mode == Peek) // only sliding windows have a token bucket
+	// Only sliding windows have a token bucket.
+	usesBucket := c.expires == 0 && (claim.Mode == Count || claim.Mode == Peek)
 	c.advance(now)
 
 	if claim.Mode == Charge {

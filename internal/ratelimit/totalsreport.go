@@ -52,7 +52,8 @@ func (s Span) periodIn(c *Calendar, now time.Time) Period {
 	case s.Month.IsZero():
 		return c.Period(now, s.Previous)
 	case c.unit == "month":
-		return c.Period(time.Date(s.Month.Year(), s.Month.Month(), 15, 0, 0, 0, 0, c.zone), false) // the 15th is safely within the month
+		// The 15th is safely within the month.
+		return c.Period(time.Date(s.Month.Year(), s.Month.Month(), 15, 0, 0, 0, 0, c.zone), false)
 	}
 	return Period{}
 }
@@ -75,7 +76,8 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 			}
 			hasUsers = hasUsers || (key.User != "" && key.Window == "month")
 
-			last := slices.MaxFunc(t.reportedParts(), byTime) // the newest part has the plan, limit and time zone to report
+			// The newest part has the plan, limit and time zone to report.
+			last := slices.MaxFunc(t.reportedParts(), byTime)
 			if _, known := periods[last.calendar]; !known {
 				periods[last.calendar] = span.periodIn(last.calendar, now)
 			}

@@ -3,11 +3,18 @@
 //
 // The files are:
 //
-//   - auth.go and authenticate.go: the policies of these names
-//   - jwt.go, jwtkeys.go and resource.go: jwt, its keys, and its metadata for OAuth discovery
-//   - oidc*.go: oidc, with its login, session and provider
-//   - keyauth.go, keylocation.go and revocation.go: key-auth, where it finds keys, and how it ends open requests
-//   - claims.go, claimrules.go, credentials.go, issuers.go, encoding.go and lint.go: what several of them share
+//   - auth.go: accepting any of several methods, and anonymous access
+//   - authenticate.go: authentication by a module's hook
+//   - jwt.go, jwtkeys.go and oauthresource.go: jwt, its keys, and its metadata for OAuth discovery
+//   - oidc.go, oidclogin.go and oidcpending.go: oidc, with its login, callback and logout
+//   - oidcsession.go, oidccookies.go and oidcprovider.go: the session, its cookies, and its renewal and revocation
+//   - oidcassurance.go: requiring a recent or strong login
+//   - keyauth.go and keylocation.go: key-auth, and where it finds and removes keys
+//   - revocation.go: ending open streams and WebSockets when their API key is revoked
+//   - claimrules.go and claims.go: required claims, and headers that are set from claims
+//   - credentials.go, issuers.go, encoding.go and lint.go: what else several of them share
+//
+// Signatures are verified, and an issuer's keys fetched, in internal/auth/jwt.
 package auth
 
 import (

@@ -30,7 +30,8 @@ func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
 	}
 
 	for _, name := range k.KeyHeader {
-		if name == authorization && len(r.Header[name]) == 1 { // one bearer token, which may be a key or the application's own: decided below
+		// A single bearer token may be a key or the application's own, which is decided below.
+		if name == authorization && len(r.Header[name]) == 1 {
 			token = bearerToken(r.Header[name][0])
 			continue
 		}

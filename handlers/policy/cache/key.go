@@ -23,7 +23,7 @@ type slot struct {
 	route, step string
 	canary      string // the candidate that served the request, or ""
 	user        user
-	editsHash   uint64 // identifies the route's header and URL edits: see [request.Chain]
+	editsHash   uint64 // of the conditional steps that have edited the request
 	upstream    upstreamChoice
 	splitIndex  int // which part of the route's traffic split got the request
 }

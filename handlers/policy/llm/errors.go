@@ -34,7 +34,8 @@ func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, messa
 	}
 	kind = cmp.Or(errorKinds[status], kind)
 
-	if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait > maxRetryAfter { // so that the SDKs give up instead of waiting
+	// Make the SDKs give up instead of waiting that long.
+	if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait > maxRetryAfter {
 		w.Header().Set("X-Should-Retry", "false")
 		if status == http.StatusTooManyRequests {
 			kind.openAIType = "insufficient_quota"

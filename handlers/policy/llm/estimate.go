@@ -125,7 +125,8 @@ func outputSize(p []byte) (size int) {
 			}
 
 			switch {
-			case i >= len(p), skipDepth > 0 && depth > skipDepth: // the string is unterminated, or within a skipped member
+			case i >= len(p), skipDepth > 0 && depth > skipDepth:
+				// The string is unterminated, or within a skipped member.
 			case !bytes.HasPrefix(skipSpace(p[i+1:]), []byte(":")): // a value
 				size += stringSize(name, p[start:i])
 			default: // a member's name

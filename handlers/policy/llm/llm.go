@@ -9,7 +9,7 @@
 //   - exchange.go: failing over between entries, reserving budgets, and what is charged, also after a timeout or
 //     if the client leaves
 //   - health.go: skipping entries that do not respond
-//   - upstream.go, meter.go, sniff.go, events.go and object.go: scanning a response while it passes
+//   - providerresponse.go, meter.go, sniff.go, events.go and objectreader.go: scanning a response while it passes
 //   - readers.go, counts.go and estimate.go: the token counts of each API, and estimates where there are none
 //   - price.go, tiers.go and imagetool.go: the cost
 //   - stored.go: who may use what the provider has stored

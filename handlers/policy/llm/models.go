@@ -53,7 +53,8 @@ func (c *call) collectMentions(value gjson.Result, isModelMember bool, depth int
 		switch name := strings.ToLower(strings.ToUpper(key.Str)); {
 		case value.IsArray():
 			complete = c.collectMentions(member, isModelMember, depth+1)
-		case slices.Contains(clientDataMembers, name), inFunction && name == "parameters": // the client's own data: not searched
+		case slices.Contains(clientDataMembers, name), inFunction && name == "parameters":
+			// The client's own data is not searched.
 		case name == "messages", name == "input": // only the tools that their items add are searched
 			member.ForEach(func(_, item gjson.Result) bool {
 				item.ForEach(func(key, tools gjson.Result) bool {

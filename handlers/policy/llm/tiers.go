@@ -55,7 +55,8 @@ func requestedTier(body []byte) (tier, error) {
 	}
 
 	// Str is empty for a number, such as the speed of generated speech. A clone does not keep the prompt in memory.
-	return tier{service: strings.Clone(values[0].Str), speed: strings.Clone(values[1].Str)}, nil // in the order of the names above
+	// The values are in the order of the names above.
+	return tier{service: strings.Clone(values[0].Str), speed: strings.Clone(values[1].Str)}, nil
 }
 
 // read takes the tier from a response or an event, if that names one.

@@ -33,7 +33,8 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 	all := map[string]Quotas{}
 	known := map[identity]*sharedUse{}
 	for u := range limitsInChains(limiter, table) {
-		_, perConsumer := u.clientOfConsumer(&resource.Consumer{Name: "any"}) // any consumer shows whether the limit counts consumers
+		// Any consumer shows whether the limit counts consumers.
+		_, perConsumer := u.clientOfConsumer(&resource.Consumer{Name: "any"})
 		isShortWindow := u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota
 		if !perConsumer || isShortWindow {
 			continue

@@ -203,7 +203,8 @@ func billedQuotas(
 			q.limits = append(q.limits, u.RateLimit)
 		}
 		q.afterKeyAuth = q.afterKeyAuth || u.afterKeyAuth
-		if cmp.Or(cmp.Compare(u.Limit, q.Limit), cmp.Compare(u.Timezone, q.Timezone)) > 0 { // the time zone only breaks ties
+		// The time zone only breaks ties.
+		if cmp.Or(cmp.Compare(u.Limit, q.Limit), cmp.Compare(u.Timezone, q.Timezone)) > 0 {
 			q.RateLimit = u.RateLimit
 		}
 	}

@@ -133,7 +133,8 @@ func (l *RateLimit) clientOfConsumer(c *resource.Consumer) (client, bool) {
 func (u limitInChain) currentQuota(claim ratelimit.Claim) *ratelimit.Quota {
 	limit := claim.Rule.Limit()
 	if u.Period == "" {
-		claim.Rule = ratelimit.NewRule(limit, 0, time.Duration(u.Window)) // no burst, because it does not change what remains
+		// Leave out the burst, because it does not change what remains.
+		claim.Rule = ratelimit.NewRule(limit, 0, time.Duration(u.Window))
 	}
 
 	d := u.env.Limiter.Decide(&claim)

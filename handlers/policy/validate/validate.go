@@ -6,7 +6,7 @@
 //   - part.go and walk.go: the compiled schema of one part of a request
 //   - body.go, form.go and headers.go: reading those parts
 //   - decode.go, shape.go and styles.go: converting fields from strings to JSON
-//   - dialect.go and discriminator.go: translating OpenAPI's schemas to JSON Schema
+//   - openapi.go and discriminator.go: translating OpenAPI's schemas to JSON Schema
 package validate
 
 import (

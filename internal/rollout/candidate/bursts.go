@@ -65,7 +65,8 @@ func (f *burstFilter) add(p pair, second int) {
 	var costs [len(errorLevels)]float64
 	weighted := both.times(min(1, maxWeight/both.n))
 	for i, c := range levelCosts() {
-		costs[i] = (weighted.n-weighted.failed)*c[0] + weighted.failed*c[1] // c has the costs of a success and of a failure
+		// c has the costs of a success and of a failure.
+		costs[i] = (weighted.n-weighted.failed)*c[0] + weighted.failed*c[1]
 	}
 
 	elapsed := second - f.lastSecond

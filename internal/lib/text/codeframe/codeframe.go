@@ -44,7 +44,8 @@ func (s Style) Write(w io.Writer, text []byte, line, column int) {
 		return
 	}
 
-	caretColumn, _ := printableLine(lines[line-1][:min(max(column-1, 0), len(lines[line-1]))]) // the width of the text before the column
+	// The caret goes after the width of the text before the column.
+	caretColumn, _ := printableLine(lines[line-1][:min(max(column-1, 0), len(lines[line-1]))])
 	last := min(line+contextLines, len(lines))
 	if last > line && last == len(lines) && lines[last-1] == "" { // the text ends with a line break
 		last--

@@ -50,7 +50,8 @@ func (pr *providerResponse) detachContext(client context.Context) (ctx context.C
 
 // meterResponse starts to meter a response of the provider. If it is successful, pr takes the place of its body.
 func (pr *providerResponse) meterResponse(res *http.Response) {
-	pr.meter = newMeter(&httpwriter.Recorder{Discard: httpwriter.Discard(res.Header), Body: &pr.output}, pr.call, nil) // no other meter precedes this one
+	// This is the first meter of the response, so it needs no meteredElsewhere.
+	pr.meter = newMeter(&httpwriter.Recorder{Discard: httpwriter.Discard(res.Header), Body: &pr.output}, pr.call, nil)
 	pr.meter.BeforeHeader(res.StatusCode)
 	if pr.meter.reader == nil {
 		return
