@@ -117,7 +117,7 @@ func (r *Reporter) respondLocally(t topic, q *Query) *nodeResponse {
 	case topicRanking, topicInstances:
 		res.Ranking = r.Recorder.ranking(q, time.Now())
 	case topicFailures:
-		res.Failures = r.Recorder.failures.list(q.selects)
+		res.Failures = r.Recorder.failures.list(q.selectsFailure)
 		slices.Reverse(res.Failures)
 		res.Failures, res.More = truncate(res.Failures, q.Limit)
 	case topicEvents:

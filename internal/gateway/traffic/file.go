@@ -78,7 +78,7 @@ func (r *Recorder) encode(to io.Writer) error {
 // decode replaces the histories with those of a file, and adds its failures, events and keys. After an error nothing
 // has changed.
 func (r *Recorder) decode(file io.ReaderAt, size int64) error {
-	coarse, err := verify(file, size)
+	isOldFormat, err := verifyFile(file, size)
 	if err != nil {
 		return err
 	}
@@ -102,15 +102,15 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 
 		for n := range header.Frames[i] {
 			var f frame
-			if dec.Decode(&f) != nil || (coarse && !h.out.upgradeFrame(&f)) || !h.canAppend(f) {
+			if dec.Decode(&f) != nil || (isOldFormat && !h.writer.upgradeFrame(&f)) || !h.canAppend(f) {
 				return errDamaged
 			}
-			h.replace(n, n, f)
+			h.replaceFrames(n, n, f)
 		}
 	}
 
 	r.Events.Restore(header.Events, header.Runs)
-	r.addKeys(header.Keys)
+	r.mergeKeyUses(header.Keys)
 	for i := range header.Failures {
 		r.failures.add(&header.Failures[i])
 	}
@@ -123,8 +123,8 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 	return nil
 }
 
-// verify checks the first line and the checksum of a file. coarse is true for format 1.
-func verify(file io.ReaderAt, size int64) (coarse bool, _ error) {
+// verifyFile checks the first line and the checksum of a file. coarse is true for format 1.
+func verifyFile(file io.ReaderAt, size int64) (isOldFormat bool, _ error) {
 	if size < int64(len(magic))+crc32.Size || size > maxFileSize {
 		return false, errDamaged
 	}
@@ -139,11 +139,11 @@ func verify(file io.ReaderAt, size int64) (coarse bool, _ error) {
 		return false, err
 	}
 
-	coarse = string(head) == coarseMagic
-	if (!coarse && string(head) != magic) || !bytes.Equal(stored, sum.Sum(nil)) {
+	isOldFormat = string(head) == coarseMagic
+	if (!isOldFormat && string(head) != magic) || !bytes.Equal(stored, sum.Sum(nil)) {
 		return false, errDamaged
 	}
-	return coarse, nil
+	return isOldFormat, nil
 }
 
 // canAppend reports whether a frame is valid as the next one.

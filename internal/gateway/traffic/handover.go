@@ -28,13 +28,13 @@ func (r *Recorder) HandOver(id, name, path string, send func(message []byte) err
 		}
 		handed.Failed(&e)
 	}
-	handed.addKeys(r.keys.list())
+	handed.mergeKeyUses(r.keys.list())
 
 	var message bytes.Buffer
 	r.mu.Lock()
 	r.totals.budget = handoverTotalsBudget
 	r.details.budget = handoverDetailsBudget
-	r.sample(time.Now().Unix()) // applies the budgets
+	r.takeSample(time.Now().Unix()) // applies the budgets
 	err := handed.encode(&message)
 	r.mu.Unlock()
 
@@ -61,7 +61,7 @@ func (r *Recorder) TakeOver(message []byte) error {
 	for _, e := range handed.failures.all() {
 		r.Failed(&e)
 	}
-	r.addKeys(handed.keys.list())
+	r.mergeKeyUses(handed.keys.list())
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -82,8 +82,8 @@ func (h *history) absorb(other *history) {
 		}
 
 		for _, id := range slices.Sorted(maps.Keys(records)) {
-			h.out.write(id, records[id])
+			h.writer.write(id, records[id])
 		}
-		h.insert(frame{Start: f.Start, Width: f.Width, Data: h.out.finish()})
+		h.insert(frame{Start: f.Start, Width: f.Width, Data: h.writer.finish()})
 	}
 }

@@ -30,8 +30,8 @@ func TestHandOverChangesNoReport(t *testing.T) {
 			}
 
 			leaves.Failed(&tail.Event{Time: start, Status: 500})
-			stays.addKeys([]keyTime{{1, 20}, {2, 10}})
-			leaves.addKeys([]keyTime{{1, 10}, {2, 20}})
+			stays.mergeKeyUses([]keyTime{{1, 20}, {2, 10}})
+			leaves.mergeKeyUses([]keyTime{{1, 10}, {2, 20}})
 			q := Query{From: start, To: time.Now(), Limit: 10, Kind: Route}
 			rows, failures := nodes["a"].Ranking(t.Context(), q).Rows, nodes["a"].Failures(t.Context(), q).Events
 			if len(rows) != 2 || len(failures) != 1 {

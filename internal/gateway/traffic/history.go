@@ -63,7 +63,7 @@ type history struct {
 	free   []uint32
 	frames []frame // sorted, and without overlaps
 	size   int     // of frames
-	out    recordWriter
+	writer recordWriter
 }
 
 func newHistory(budget int) *history { return &history{budget: budget, ids: map[Key]uint32{}} }
@@ -96,15 +96,15 @@ func (h *history) idFor(key Key, at int64) uint32 {
 	return id
 }
 
-// span returns the indexes of the frames that overlap an interval.
-func (h *history) span(from, to int64) (first, end int) {
+// framesOverlapping returns the indexes of the frames that overlap an interval.
+func (h *history) framesOverlapping(from, to int64) (first, end int) {
 	first = sort.Search(len(h.frames), func(i int) bool { return h.frames[i].end() > from })
 	end = sort.Search(len(h.frames), func(i int) bool { return h.frames[i].Start >= to })
 	return first, max(first, end)
 }
 
-// replace replaces h.frames[first:end], and keeps h.size up to date.
-func (h *history) replace(first, end int, with ...frame) {
+// replaceFrames replaces h.frames[first:end], and keeps h.size up to date.
+func (h *history) replaceFrames(first, end int, with ...frame) {
 	for _, f := range h.frames[first:end] {
 		h.size -= f.size()
 	}
@@ -114,9 +114,9 @@ func (h *history) replace(first, end int, with ...frame) {
 	h.frames = slices.Replace(h.frames, first, end, with...)
 }
 
-// commit adds the records that were written to h.out at a time.
-func (h *history) commit(at int64) {
-	h.insert(frame{Start: roundDown(at, tick), Width: tick, Data: h.out.finish()})
+// commitFrame adds the records that were written to h.out at a time.
+func (h *history) commitFrame(at int64) {
+	h.insert(frame{Start: roundDown(at, tick), Width: tick, Data: h.writer.finish()})
 }
 
 // insert merges a frame with those that it overlaps. Of two such frames, the wider one contains the other.
@@ -125,13 +125,13 @@ func (h *history) insert(f frame) {
 		return
 	}
 
-	first, end := h.span(f.Start, f.end())
+	first, end := h.framesOverlapping(f.Start, f.end())
 	if first < end {
 		old := h.frames[first]
-		data := h.out.merge(append([]frame{f}, h.frames[first:end]...))
+		data := h.writer.merge(append([]frame{f}, h.frames[first:end]...))
 		f = frame{Start: min(old.Start, f.Start), Width: max(old.Width, f.Width), Data: data}
 	}
-	h.replace(first, end, f)
+	h.replaceFrames(first, end, f)
 }
 
 // compact coarsens frames until they fit the budget. If that is not enough, it drops those farthest from now.
@@ -140,18 +140,18 @@ func (h *history) compact(now int64) {
 		for at := 0; at < len(h.frames) && (i == 0 || h.size > h.budget); at++ {
 			merged := frame{Start: roundDown(h.frames[at].Start, c.width), Width: c.width}
 			if h.frames[at].Width < c.width && distance(merged, now) >= c.age {
-				_, end := h.span(merged.Start, merged.end())
-				merged.Data = h.out.merge(h.frames[at:end])
-				h.replace(at, end, merged)
+				_, end := h.framesOverlapping(merged.Start, merged.end())
+				merged.Data = h.writer.merge(h.frames[at:end])
+				h.replaceFrames(at, end, merged)
 			}
 		}
 	}
 
 	for h.size > h.budget {
 		if last := len(h.frames) - 1; distance(h.frames[last], now) > distance(h.frames[0], now) {
-			h.replace(last, last+1)
+			h.replaceFrames(last, last+1)
 		} else {
-			h.replace(0, 1)
+			h.replaceFrames(0, 1)
 		}
 	}
 }
@@ -162,13 +162,13 @@ func distance(f frame, now int64) int64 { return max(now-f.end(), f.Start-now-1)
 
 // expire drops the frames that are more than a day from now, and the series that only they had.
 func (h *history) expire(now int64) {
-	first, end := h.span(now-day, now+day)
+	first, end := h.framesOverlapping(now-day, now+day)
 	if first == 0 && end == len(h.frames) {
 		return
 	}
 
-	h.replace(end, len(h.frames))
-	h.replace(0, first)
+	h.replaceFrames(end, len(h.frames))
+	h.replaceFrames(0, first)
 	for id := range h.series {
 		s := &h.series[id]
 		s.Last = min(s.Last, now+day+widths[len(widths)-1])

@@ -61,8 +61,8 @@ func (r *Recorder) KeyUsed(id uint64, at int64) {
 	}
 }
 
-// addKeys records the uses that are later than the known ones.
-func (r *Recorder) addKeys(keys []keyTime) {
+// mergeKeyUses records the uses that are later than the known ones.
+func (r *Recorder) mergeKeyUses(keys []keyTime) {
 	for _, key := range keys {
 		if key.Used > r.keys.lastUses([]uint64{key.ID})[0] {
 			r.KeyUsed(key.ID, key.Used)
@@ -120,14 +120,14 @@ func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
 		return KeyUses{}, err
 	}
 
-	p := r.newClusterQuery()
+	cq := r.newClusterQuery()
 	for batch := range slices.Chunk(keys, keysPerMessage) {
 		ids := make([]uint64, len(batch))
 		for i := range batch {
 			ids[i] = batch[i].ID
 		}
 
-		for _, n := range p.askNodes(ctx, topicKeys, Query{KeyIDs: ids}) {
+		for _, n := range cq.askNodes(ctx, topicKeys, Query{KeyIDs: ids}) {
 			for i, at := range n.KeysUsed {
 				if i < len(batch) && at != 0 && unixTime(at).After(batch[i].LastUsed) {
 					batch[i].LastUsed = unixTime(at)
@@ -135,5 +135,5 @@ func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
 			}
 		}
 	}
-	return KeyUses{Keys: append([]KeyUse{}, keys...), Missing: p.missingNodes}, nil
+	return KeyUses{Keys: append([]KeyUse{}, keys...), Missing: cq.missingNodes}, nil
 }

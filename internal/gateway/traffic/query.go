@@ -107,7 +107,7 @@ type timelineOf[C any] struct {
 func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.sample(now.Unix())
+	r.takeSample(now.Unix())
 
 	h := r.totals
 	kind := Namespace
@@ -125,7 +125,7 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	// The step is the first frame width that is large enough for the query, for maxPoints and for the stored frames.
 	from, to := q.unixRange()
 	minStep := max(int64((q.Step+time.Second-1)/time.Second), (to-from-1)/maxPoints)
-	first, end := h.span(from, to)
+	first, end := h.framesOverlapping(from, to)
 	for _, f := range h.frames[first:end] {
 		minStep = max(minStep, f.Width)
 	}
@@ -139,7 +139,7 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	selected := func(k Key) bool {
 		return k.Kind == kind && matchesFilter(name, cmp.Or(k.Name, noRoute)) && q.Sees(k.Namespace)
 	}
-	first, end = h.span(from, to)
+	first, end = h.framesOverlapping(from, to)
 	h.scan(h.frames[first:end], selected, func(f *frame, record *recordReader) {
 		record.addTo(&out.Points[(f.Start-from)/step])
 	})
@@ -197,12 +197,12 @@ func (q *Query) isRanked(k Key) bool {
 func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.sample(now.Unix())
+	r.takeSample(now.Unix())
 
 	h := r.details
 	var out ranking
 	out.From, out.To = q.unixRange()
-	first, end := h.span(out.From, out.To)
+	first, end := h.framesOverlapping(out.From, out.To)
 	frames := h.frames[first:end]
 	if len(frames) > 0 {
 		out.From = min(out.From, frames[0].Start)
@@ -259,8 +259,9 @@ func (h *history) topKeys(frames []frame, q *Query) []Key {
 	return keys[:min(len(keys), MaxRows+1)]
 }
 
-// selects reports whether a failed request matches the query. Like the counts, it goes by the end of the request.
-func (q *Query) selects(e *tail.Event) bool {
+// selectsFailure reports whether a failed request matches the query. Like the counts, it goes by the end of the
+// request.
+func (q *Query) selectsFailure(e *tail.Event) bool {
 	inPeriod := !e.End().Before(q.From) && (q.To.IsZero() || e.End().Before(q.To))
 	inScope := q.Sees(e.Namespace) &&
 		matchesFilter(q.Route, cmp.Or(e.Route, noRoute)) &&

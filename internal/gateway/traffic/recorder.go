@@ -57,8 +57,8 @@ func NewRecorder() *Recorder {
 // Failed keeps a failed request.
 func (r *Recorder) Failed(e *tail.Event) { r.failures.add(e) }
 
-// sample moves what the meters have counted into the histories. The caller holds mu.
-func (r *Recorder) sample(now int64) {
+// takeSample moves what the meters have counted into the histories. The caller holds mu.
+func (r *Recorder) takeSample(now int64) {
 	// The timer fires just after the end of a frame, so the counts normally belong to the time of the last sample.
 	at := r.sampledAt
 	elapsed := now - r.sampledAt
@@ -95,12 +95,12 @@ func (r *Recorder) recordDetails(queue []changedMeter, at int64) map[string]*Cou
 
 	namespaces := map[string]*Counts{}
 	c := new(Counts)
-	for _, position := range order {
-		item := &queue[uint32(position)]
+	for _, sortKey := range order {
+		item := &queue[uint32(sortKey)]
 		item.meter.queued.Store(false) // first, so that a request that is counted meanwhile queues it again
 		*c = Counts{}
 		item.meter.drainTo(c)
-		r.details.out.write(uint32(position>>32), c)
+		r.details.writer.write(uint32(sortKey>>32), c)
 
 		if item.key.Kind == Route {
 			total := namespaces[item.key.Namespace]
@@ -112,7 +112,7 @@ func (r *Recorder) recordDetails(queue []changedMeter, at int64) map[string]*Cou
 		}
 	}
 
-	r.details.commit(at)
+	r.details.commitFrame(at)
 	return namespaces
 }
 
@@ -130,9 +130,9 @@ func (r *Recorder) recordTotals(namespaces map[string]*Counts, at int64) {
 	slices.SortFunc(records, func(a, b record) int { return cmp.Compare(a.id, b.id) })
 
 	for _, rec := range records {
-		r.totals.out.write(rec.id, rec.counts)
+		r.totals.writer.write(rec.id, rec.counts)
 	}
-	r.totals.commit(at)
+	r.totals.commitFrame(at)
 }
 
 // Tick takes a sample and drops expired data. After the clock has jumped it keeps all data for an hour, in case the
@@ -140,7 +140,7 @@ func (r *Recorder) recordTotals(namespaces map[string]*Counts, at int64) {
 func (r *Recorder) Tick(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.sample(now.Unix())
+	r.takeSample(now.Unix())
 
 	if r.noExpiryTicks > 0 {
 		r.noExpiryTicks--

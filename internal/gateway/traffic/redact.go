@@ -21,8 +21,8 @@ var (
 	urlQuery = regexp.MustCompile(`\?[^\s"]+`)
 	userInfo = regexp.MustCompile(`://[^\s/]*@`)
 
-	// field matches each field that a reason of the policy validate names.
-	field = regexp.MustCompile(
+	// fieldPattern matches each field that a reason of the policy validate names.
+	fieldPattern = regexp.MustCompile(
 		`\b(body|query|headers|cookies)((?:\.[\w$-]+|\[\d+\]|\["(?:[^"\\]|\\.)*"\])*)(\.[\w$-]+|\[\d+\]|\["(?:[^"\\]|\\.)*"\])( is required)?`,
 	)
 )
@@ -35,8 +35,8 @@ func Redact(reason, query string, header http.Header) string {
 		reason = reason[:strings.LastIndexByte(reason[:maxScanned], ' ')+1] + hidden
 	}
 
-	if isViolation(reason) {
-		reason = field.ReplaceAllStringFunc(reason, hideField)
+	if isValidationFailure(reason) {
+		reason = fieldPattern.ReplaceAllStringFunc(reason, hideField)
 	}
 
 	if strings.IndexByte(reason, '"') >= 0 || strings.IndexByte(reason, '\'') >= 0 {
@@ -77,8 +77,8 @@ func Redact(reason, query string, header http.Header) string {
 	return reason
 }
 
-// isViolation reports whether a reason starts like those of the policy validate.
-func isViolation(reason string) bool {
+// isValidationFailure reports whether a reason starts like those of the policy validate.
+func isValidationFailure(reason string) bool {
 	for _, part := range [...]string{"body", "query", "headers", "cookies"} {
 		if rest, ok := strings.CutPrefix(reason, part); ok {
 			return rest != "" && strings.IndexByte(" .[", rest[0]) >= 0
@@ -90,7 +90,7 @@ func isViolation(reason string) bool {
 // hideField removes the names that a client may have chosen from a match of field. The name of a missing field comes
 // from the schema.
 func hideField(match string) string {
-	groups := field.FindStringSubmatch(match)
+	groups := fieldPattern.FindStringSubmatch(match)
 	part := groups[1]
 	parents := groups[2]
 	name := groups[3]

@@ -6,7 +6,7 @@ import "time"
 func (r *Recorder) Series() (keys []Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.sample(time.Now().Unix())
+	r.takeSample(time.Now().Unix())
 	for _, s := range r.details.series {
 		if s.Last != 0 {
 			keys = append(keys, s.Key)

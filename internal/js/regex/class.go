@@ -63,43 +63,43 @@ func (s *charSet) add(other *charSet) {
 	s.sequences = append(s.sequences, other.sequences...)
 }
 
-// class translates the character class at the current position.
-func (t *translator) class() error {
+// translateClass translates the character class at the current position.
+func (t *translator) translateClass() error {
 	if !t.unicodeSets {
-		return t.plainClass()
+		return t.translatePlainClass()
 	}
 
-	s, err := t.setClass()
+	s, err := t.parseSetClass()
 	if err == nil {
 		t.out.WriteString(s.String())
 	}
 	return err
 }
 
-// plainClass translates a character class in a pattern that does not have the v flag.
-func (t *translator) plainClass() error {
+// translatePlainClass translates a character class in a pattern that does not have the v flag.
+func (t *translator) translatePlainClass() error {
 	if !t.unicode {
 		start := t.pos
-		for t.pos < len(t.src) && !t.peek("]") {
-			t.next()
+		for t.pos < len(t.src) && !t.lookingAt("]") {
+			t.readRaw()
 		}
 		t.pos = min(t.pos+1, len(t.src))
-		t.out.WriteString(t.surrogateClass(t.src[start:t.pos]))
+		t.out.WriteString(t.rewriteSurrogateClass(t.src[start:t.pos]))
 		return nil
 	}
 
 	t.copyBytes(1)
-	if t.peek("^") {
+	if t.lookingAt("^") {
 		t.copyBytes(1)
 	}
 
 	previous := ""
-	for t.pos < len(t.src) && !t.peek("]") {
-		c, err := t.character(true)
+	for t.pos < len(t.src) && !t.lookingAt("]") {
+		c, err := t.readCharacter(true)
 		if err != nil {
 			return err
 		}
-		looksLikeRange := c == "-" && previous != "" && !t.peek("]")
+		looksLikeRange := c == "-" && previous != "" && !t.lookingAt("]")
 		if looksLikeRange && (isClassEscape(previous) || isClassEscape(t.src[t.pos:])) { // as in [\w-a]
 			c = `\-`
 		}
@@ -113,10 +113,10 @@ func (t *translator) plainClass() error {
 
 var errUnterminated = errors.New("unterminated character class")
 
-// setClass parses a character class in a pattern that has the v flag.
-func (t *translator) setClass() (*charSet, error) {
+// parseSetClass parses a character class in a pattern that has the v flag.
+func (t *translator) parseSetClass() (*charSet, error) {
 	t.pos++
-	negated := t.peek("^")
+	negated := t.lookingAt("^")
 	if negated {
 		t.pos++
 	}
@@ -141,10 +141,10 @@ func (t *translator) parseOperands() (*charSet, error) {
 		switch {
 		case t.pos >= len(t.src):
 			return nil, errUnterminated
-		case t.peek("]"):
+		case t.lookingAt("]"):
 			t.pos++
 			return s, nil
-		case t.peek("--"), t.peek("&&"):
+		case t.lookingAt("--"), t.lookingAt("&&"):
 			operator := t.src[t.pos : t.pos+2]
 			followsUnion := seenOperator == "" && n > 1                      // as in [ab--c]
 			mixesOperators := seenOperator != "" && seenOperator != operator // as in [a--b&&c]
@@ -199,9 +199,9 @@ func (t *translator) parseOperand() (*charSet, error) {
 	switch {
 	case t.pos >= len(t.src):
 		return nil, errUnterminated
-	case t.peek("["):
-		return t.setClass()
-	case t.peek(`\q{`):
+	case t.lookingAt("["):
+		return t.parseSetClass()
+	case t.lookingAt(`\q{`):
 		return t.parseStrings()
 	}
 
@@ -209,12 +209,12 @@ func (t *translator) parseOperand() (*charSet, error) {
 	if err != nil {
 		return &charSet{members: []string{c}}, err
 	}
-	if startsRange := t.peek("-") && !t.peek("--") && !isClassEscape(c); !startsRange {
+	if startsRange := t.lookingAt("-") && !t.lookingAt("--") && !isClassEscape(c); !startsRange {
 		return &charSet{members: []string{c}}, nil
 	}
 
 	t.pos++
-	if t.pos >= len(t.src) || t.peek("]") {
+	if t.pos >= len(t.src) || t.lookingAt("]") {
 		return nil, errors.New(`with the flag v, - is written \- in a character class`)
 	}
 	last, err := t.parseMember()
@@ -224,7 +224,7 @@ func (t *translator) parseOperand() (*charSet, error) {
 // parseMember parses one character or escape in a character class under the v flag. It returns a form that is valid at
 // any position in a class.
 func (t *translator) parseMember() (string, error) {
-	c, err := t.character(true)
+	c, err := t.readCharacter(true)
 	if c == "^" || c == "-" {
 		c = `\` + c
 	}
@@ -251,7 +251,7 @@ func (t *translator) parseStrings() (*charSet, error) {
 		case len(word) == 1:
 			s.members = append(s.members, word[0])
 		default:
-			s.sequences = append(s.sequences, literal(word))
+			s.sequences = append(s.sequences, literalPattern(word))
 		}
 
 		if c == "}" {
@@ -261,8 +261,8 @@ func (t *translator) parseStrings() (*charSet, error) {
 	}
 }
 
-// literal returns a pattern that matches the characters of word in sequence.
-func literal(word []string) string {
+// literalPattern returns a pattern that matches the characters of word in sequence.
+func literalPattern(word []string) string {
 	var b strings.Builder
 	for _, c := range word {
 		if len(c) == 1 && strings.Contains(syntaxCharacters, c) {

@@ -53,8 +53,8 @@ func quantifierLength(s string) int {
 	return len(s) - len(rest) + 1
 }
 
-// next reads a character or an escape.
-func (t *translator) next() string {
+// readRaw reads a character or an escape.
+func (t *translator) readRaw() string {
 	rest := t.src[t.pos:]
 	_, n := utf8.DecodeRuneInString(rest)
 	if rest[0] == '\\' && len(rest) > 1 {
@@ -73,10 +73,10 @@ func (t *translator) next() string {
 	return rest[:n]
 }
 
-// character reads a character or an escape in a pattern with the flag u or v. It reports only errors for which it can
-// suggest a fix, and leaves other validation to goja.
-func (t *translator) character(inClass bool) (string, error) {
-	c := t.next()
+// readCharacter reads a character or an escape in a pattern with the flag u or v. It reports only errors for which it
+// can suggest a fix, and leaves other validation to goja.
+func (t *translator) readCharacter(inClass bool) (string, error) {
+	c := t.readRaw()
 	if !isClassEscape(c) || len(c) == 2 {
 		return strictEscape(c, inClass), nil
 	}

@@ -77,7 +77,7 @@ func linearSource(w Written) string {
 		case c == '(':
 			hasChoice = append(hasChoice, false)
 			piece = "(?:"
-			n = groupOpening(rest)
+			n = groupOpeningLength(rest)
 			if n == 0 {
 				return ""
 			}
@@ -115,9 +115,9 @@ var (
 	plainGroup  = regexp.MustCompile(`^\((?:\?:|\?<\w+>)?`)
 )
 
-// groupOpening returns the length of the group prefix at the start of s, such as "(" or "(?:". It returns 0 for a
+// groupOpeningLength returns the length of the group prefix at the start of s, such as "(" or "(?:". It returns 0 for a
 // lookaround or a modifier group.
-func groupOpening(s string) int {
+func groupOpeningLength(s string) int {
 	n := len(plainGroup.FindString(s))
 	if strings.HasPrefix(s[n:], "?") {
 		return 0

@@ -123,7 +123,7 @@ type translator struct {
 	tags map[string]int
 }
 
-func (t *translator) peek(s string) bool { return strings.HasPrefix(t.src[t.pos:], s) }
+func (t *translator) lookingAt(s string) bool { return strings.HasPrefix(t.src[t.pos:], s) }
 
 // copyBytes copies the next n bytes unchanged.
 func (t *translator) copyBytes(n int) {
@@ -141,29 +141,29 @@ func (t *translator) pattern() error {
 		case t.atExtension():
 			t.copyBytes(len("(?"))
 		case t.translateSurrogates():
-		case t.peek(`\k<`) && t.hasDuplicateNames:
+		case t.lookingAt(`\k<`) && t.hasDuplicateNames:
 			t.reference()
-		case t.peek(`\`):
+		case t.lookingAt(`\`):
 			if err := t.escape(); err != nil {
 				return err
 			}
-		case t.peek("["):
-			if err := t.class(); err != nil {
+		case t.lookingAt("["):
+			if err := t.translateClass(); err != nil {
 				return err
 			}
 		case t.hasDuplicateNames && opensNamedGroup(t.src[t.pos:]):
 			name := t.readName(len("(?<"))
 			t.out.WriteString("(?<" + numbered(name, seen[name]) + ">")
 			seen[name]++
-		case t.peek("(?") && !t.peek("(?:") && !t.peek("(?=") && !t.peek("(?!") && !t.peek("(?<"): // a modifier group
+		case t.lookingAt("(?") && !t.lookingAt("(?:") && !t.lookingAt("(?=") && !t.lookingAt("(?!") && !t.lookingAt("(?<"): // a modifier group
 			end := strings.IndexByte(t.src[t.pos:], ':')
 			if end < 0 || !validModifiers(t.src[t.pos+2:t.pos+end]) {
 				return fmt.Errorf("invalid group at %q: modifiers are written (?i:…)", shorten(t.src[t.pos:]))
 			}
 			t.copyBytes(end + 1)
-		case t.peek("{") && quantifierLength(t.src[t.pos:]) > 0:
+		case t.lookingAt("{") && quantifierLength(t.src[t.pos:]) > 0:
 			t.copyBytes(quantifierLength(t.src[t.pos:]))
-		case t.unicode && (t.peek("{") || t.peek("}") || t.peek("]")):
+		case t.unicode && (t.lookingAt("{") || t.lookingAt("}") || t.lookingAt("]")):
 			t.out.WriteByte('\\')
 			t.copyBytes(1)
 		default:
@@ -242,7 +242,7 @@ func (t *translator) escape() error {
 		t.copyBytes(2)
 		return nil
 	}
-	c, err := t.character(false)
+	c, err := t.readCharacter(false)
 	t.out.WriteString(c)
 	return err
 }

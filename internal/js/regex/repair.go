@@ -83,7 +83,7 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 			)
 		}
 
-		c := t.next()
+		c := t.readRaw()
 		switch {
 		case c == "[" && (classDepth == 0 || w.Has('v')):
 			classDepth++
@@ -122,8 +122,8 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 		case classDepth > 0:
 		case c == "(":
 			open = append(open, -1)
-			lookbehind := t.peek("?<=") || t.peek("?<!")
-			lookahead := t.peek("?=") || t.peek("?!")
+			lookbehind := t.lookingAt("?<=") || t.lookingAt("?<!")
+			lookahead := t.lookingAt("?=") || t.lookingAt("?!")
 			if lookbehind || (t.unicode && lookahead) { // without the flag u, a lookahead may be repeated
 				open[len(open)-1] = len(pieces)
 			}
@@ -155,8 +155,8 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 // that, it must be called at every position outside a character class.
 func (t *translator) atExtension() bool {
 	t.sawLookaround = t.sawLookaround ||
-		t.peek("(?=") || t.peek("(?!") || t.peek("(?<=") || t.peek("(?<!") || t.peek(`\1`)
-	return t.sawLookaround && (t.peek("(?#") || t.peek("(?>") || t.peek("(?("))
+		t.lookingAt("(?=") || t.lookingAt("(?!") || t.lookingAt("(?<=") || t.lookingAt("(?<!") || t.lookingAt(`\1`)
+	return t.sawLookaround && (t.lookingAt("(?#") || t.lookingAt("(?>") || t.lookingAt("(?("))
 }
 
 // invalidEscape checks whether the escape at the start of s is invalid with the u flag. If so, it returns the escape's
@@ -181,8 +181,8 @@ func invalidEscape(s string, inClass bool, groups int, hasNamedGroups bool) (mea
 
 // atQuantifier reports whether a quantifier begins at the current position.
 func (t *translator) atQuantifier() bool {
-	if t.peek("{") {
+	if t.lookingAt("{") {
 		return quantifierLength(t.src[t.pos:]) > 0
 	}
-	return t.peek("*") || t.peek("+") || t.peek("?")
+	return t.lookingAt("*") || t.lookingAt("+") || t.lookingAt("?")
 }

@@ -39,8 +39,8 @@ func (t *translator) tag(class string) string {
 	return fmt.Sprintf(`\u4e00-\u%04x`, 0x4f00+n%0x5000)
 }
 
-// surrogateClass rewrites a character class that may contain surrogates, so that regexp2 matches it correctly.
-func (t *translator) surrogateClass(class string) string {
+// rewriteSurrogateClass rewrites a character class that may contain surrogates, so that regexp2 matches it correctly.
+func (t *translator) rewriteSurrogateClass(class string) string {
 	if t.tags == nil || !surrogate.MatchString(class) {
 		return class
 	}
