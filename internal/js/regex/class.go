@@ -95,7 +95,7 @@ func (t *translator) translatePlainClass() error {
 
 	previous := ""
 	for t.pos < len(t.src) && !t.lookingAt("]") {
-		c, err := t.readCharacter(true)
+		c, err := t.readCharacter(true /* inClass */)
 		if err != nil {
 			return err
 		}
@@ -224,7 +224,7 @@ func (t *translator) parseOperand() (*charSet, error) {
 // parseMember parses one character or escape in a character class under the v flag. It returns a form that is valid at
 // any position in a class.
 func (t *translator) parseMember() (string, error) {
-	c, err := t.readCharacter(true)
+	c, err := t.readCharacter(true /* inClass */)
 	if c == "^" || c == "-" {
 		c = `\` + c
 	}
@@ -268,7 +268,7 @@ func literalPattern(word []string) string {
 		if len(c) == 1 && strings.Contains(syntaxCharacters, c) {
 			b.WriteByte('\\')
 		}
-		b.WriteString(strictEscape(c, false))
+		b.WriteString(strictEscape(c, false /* inClass */))
 	}
 	return b.String()
 }
