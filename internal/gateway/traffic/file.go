@@ -41,7 +41,7 @@ type fileHeader struct {
 
 var errDamaged = errors.New("the file is damaged, or has the format of another release")
 
-// encode writes the file format.
+// encode writes the recorder's histories, failures, events and keys in the file format.
 func (r *Recorder) encode(to io.Writer) error {
 	header := fileHeader{Failures: r.failures.all(), Keys: r.keys.list()}
 	header.Events = r.Events.Events()
@@ -93,7 +93,7 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 	for i, h := range histories {
 		h.series = header.Series[i]
 		for id, s := range h.series {
-			if s.Last == 0 {
+			if s.Last == 0 { // an unused ID
 				h.free = append(h.free, uint32(id))
 			} else {
 				h.ids[s.Key] = uint32(id)
@@ -105,7 +105,7 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 			if dec.Decode(&f) != nil || (isOldFormat && !h.writer.upgradeFrame(&f)) || !h.canAppend(f) {
 				return errDamaged
 			}
-			h.replaceFrames(n, n, f)
+			h.replaceFrames(n, n, f) // appends
 		}
 	}
 
@@ -123,7 +123,7 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 	return nil
 }
 
-// verifyFile checks the first line and the checksum of a file. coarse is true for format 1.
+// verifyFile checks the first line and the checksum of a file. isOldFormat is true for format 1.
 func verifyFile(file io.ReaderAt, size int64) (isOldFormat bool, _ error) {
 	if size < int64(len(magic))+crc32.Size || size > maxFileSize {
 		return false, errDamaged

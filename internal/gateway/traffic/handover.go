@@ -16,9 +16,9 @@ const (
 	handoverDetailsBudget = 3 << 19
 )
 
-// HandOver calls send with a message for another node's [Recorder.TakeOver]. The recorder must have stopped, and id and
-// name are those of its node. After a success, the file at path keeps only events and runs, so that no request counts
-// twice if the node returns. path may be empty.
+// HandOver is for a node that leaves the cluster. It calls send with a message for another node's [Recorder.TakeOver].
+// The recorder must have stopped, and id and name are those of its node. After a success, the file at path keeps only
+// events and runs, so that no request counts twice if the node returns. path may be empty.
 func (r *Recorder) HandOver(id, name, path string, send func(message []byte) error) error {
 	handed := &Recorder{totals: r.totals, details: r.details}
 	for _, e := range r.failures.all() {

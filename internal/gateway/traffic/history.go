@@ -7,7 +7,7 @@ import (
 
 // Times and durations in frames are seconds.
 const (
-	tick   = 10
+	tick   = 10 // between two samples
 	minute = 60
 	hour   = 60 * minute
 	day    = 24 * hour
@@ -68,7 +68,8 @@ type history struct {
 
 func newHistory(budget int) *history { return &history{budget: budget, ids: map[Key]uint32{}} }
 
-// idFor returns the ID of a series, adds it if necessary, and notes that it has counts at a time.
+// idFor returns the ID of a series, adds it if necessary, and notes that it has counts at a time. If there are too many
+// series, it returns the ID of a broader one; see maxSeries.
 func (h *history) idFor(key Key, at int64) uint32 {
 	id, ok := h.ids[key]
 	if !ok && len(h.ids) >= maxSeries/2 {
@@ -114,7 +115,7 @@ func (h *history) replaceFrames(first, end int, with ...frame) {
 	h.frames = slices.Replace(h.frames, first, end, with...)
 }
 
-// commitFrame adds the records that were written to h.out at a time.
+// commitFrame stores the records that were written to h.writer as the frame of a time.
 func (h *history) commitFrame(at int64) {
 	h.insert(frame{Start: roundDown(at, tick), Width: tick, Data: h.writer.finish()})
 }
@@ -134,7 +135,8 @@ func (h *history) insert(f frame) {
 	h.replaceFrames(first, end, f)
 }
 
-// compact coarsens frames until they fit the budget. If that is not enough, it drops those farthest from now.
+// compact merges frames into wider ones until they fit the budget. If that is not enough, it drops those farthest from
+// now.
 func (h *history) compact(now int64) {
 	for i, c := range coarsenings {
 		for at := 0; at < len(h.frames) && (i == 0 || h.size > h.budget); at++ {
@@ -171,6 +173,7 @@ func (h *history) expire(now int64) {
 	h.replaceFrames(0, first)
 	for id := range h.series {
 		s := &h.series[id]
+		// A time in the far future, from a wrong clock, must not keep the series forever.
 		s.Last = min(s.Last, now+day+widths[len(widths)-1])
 		if s.Last != 0 && (len(h.frames) == 0 || s.Last < h.frames[0].Start) {
 			delete(h.ids, s.Key)

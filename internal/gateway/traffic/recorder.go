@@ -84,9 +84,11 @@ func (r *Recorder) takeSample(now int64) {
 	r.details.compact(now)
 }
 
-// recordDetails samples meters, and returns the sums of the routes by namespace.
+// recordDetails moves the counts of the queued meters into a frame of routes and services, and returns the sums of the
+// routes by namespace.
 func (r *Recorder) recordDetails(queue []changedMeter, at int64) map[string]*Counts {
-	// Records must be written in the order of their IDs, so each sort key has the ID above the index in queue.
+	// Records must be written in the order of their IDs. So each sort key has the ID in its high 32 bits, and the index
+	// in queue in its low ones.
 	order := make([]uint64, len(queue))
 	for i := range queue {
 		order[i] = uint64(r.details.idFor(queue[i].key, at))<<32 | uint64(i)

@@ -47,7 +47,7 @@ func Redact(reason, query string, header http.Header) string {
 				}
 				return s
 			}
-			return s[:1] + hidden + s[:1]
+			return s[:1] + hidden + s[:1] // keeps the quotes
 		})
 	}
 
@@ -87,8 +87,8 @@ func isValidationFailure(reason string) bool {
 	return false
 }
 
-// hideField removes the names that a client may have chosen from a match of field. The name of a missing field comes
-// from the schema.
+// hideField removes the names that a client may have chosen from a match of fieldPattern. The name of a missing field
+// stays, because it comes from the schema.
 func hideField(match string) string {
 	groups := fieldPattern.FindStringSubmatch(match)
 	part := groups[1]

@@ -18,7 +18,7 @@ type charSet struct {
 
 const anyCharacter = `[\s\S]`
 
-// String returns the set as an expression.
+// String returns the set as an expression that goja accepts: a plain class if possible, and otherwise an alternation.
 func (s *charSet) String() string {
 	members := strings.Join(s.members, "")
 
@@ -65,7 +65,7 @@ func (s *charSet) add(other *charSet) {
 
 // translateClass translates the character class at the current position.
 func (t *translator) translateClass() error {
-	if !t.unicodeSets {
+	if !t.unicodeSets { // no v flag
 		return t.translatePlainClass()
 	}
 
@@ -78,7 +78,7 @@ func (t *translator) translateClass() error {
 
 // translatePlainClass translates a character class in a pattern that does not have the v flag.
 func (t *translator) translatePlainClass() error {
-	if !t.unicode {
+	if !t.unicode { // no u flag either
 		start := t.pos
 		for t.pos < len(t.src) && !t.lookingAt("]") {
 			t.readRaw()
@@ -88,7 +88,7 @@ func (t *translator) translatePlainClass() error {
 		return nil
 	}
 
-	t.copyBytes(1)
+	t.copyBytes(1) // the [
 	if t.lookingAt("^") {
 		t.copyBytes(1)
 	}
@@ -107,7 +107,7 @@ func (t *translator) translatePlainClass() error {
 		previous = c
 	}
 
-	t.copyBytes(1)
+	t.copyBytes(1) // the ]
 	return nil
 }
 

@@ -53,7 +53,7 @@ func quantifierLength(s string) int {
 	return len(s) - len(rest) + 1
 }
 
-// readRaw reads a character or an escape.
+// readRaw consumes a character or an escape, and returns it as it is written.
 func (t *translator) readRaw() string {
 	rest := t.src[t.pos:]
 	_, n := utf8.DecodeRuneInString(rest)

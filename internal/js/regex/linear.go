@@ -72,7 +72,7 @@ func linearSource(w Written) string {
 		case c == '[':
 			inClass = true
 			if strings.HasPrefix(rest, "[]") || strings.HasPrefix(rest, "[^]") {
-				return ""
+				return "" // Go has no empty classes
 			}
 		case c == '(':
 			hasChoice = append(hasChoice, false)
@@ -92,7 +92,7 @@ func linearSource(w Written) string {
 		case c == '.':
 			piece = `[^\n\r\x{2028}\x{2029}]`
 		case (c == '^' || c == '$') && w.Has('m'):
-			return ""
+			return "" // Go has other line terminators
 		case c == '{' && leadingZero.MatchString(rest):
 			return ""
 		case strings.IndexByte("*+?|", c) >= 0, c == '{' && strings.Contains(rest[:quantifierLength(rest)], ","):
@@ -143,7 +143,7 @@ func linearCharacter(s string, inClass, ignoreCase bool) (piece string, n int) {
 		case strings.IndexByte("dDwWfnrtv", c) >= 0, !inClass && (c == 'b' || c == 'B'):
 			return s[:2], 2
 		case c == 'x' || c == 'u':
-			n = map[byte]int{'x': 4, 'u': 6}[c]
+			n = map[byte]int{'x': 4, 'u': 6}[c] // the length of the escape
 			code, err := strconv.ParseUint(s[2:min(n, len(s))], 16, 16)
 			if err != nil || len(s) < n {
 				return "", 0
