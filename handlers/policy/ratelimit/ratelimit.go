@@ -95,7 +95,7 @@ type RateLimit struct {
 // limitRule is a limit with its header values.
 type limitRule struct {
 	ratelimit.Rule
-	name, policyHeader string // for the headers; for a calendar period, policy lacks the period's length
+	name, policyHeader string // for the headers; policyHeader lacks the length of a calendar period
 	budgetText         string // describes a budget in messages
 }
 

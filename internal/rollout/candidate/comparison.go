@@ -11,7 +11,7 @@ const (
 )
 
 // comparison compares one rate of the two groups, the baseline and the canary, on one route or in total. A sample is a
-// number of requests (n) and of their failures, and a pair has one for each group. excess is a z-score: by how many
+// number of requests (n) and of their failures, and a pair has one for each group. excessZScore says by how many
 // standard errors a rate is above another plus a margin.
 type comparison struct {
 	concurrent         concurrentTest
