@@ -15,9 +15,9 @@ import (
 // routes, which are copied only if the tested module needs them.
 const maxCopiedPerKind = 1000
 
-// copyOf returns changes that copy module, and the resources that it needs, into a test gateway. If no route uses the
-// module, copyOf adds a route and returns it as testRoute.
-func copyOf(db *state.DB, module *resource.Module) (changes []change.Change, testRoute *resource.Route, err error) {
+// copyChangesFor returns changes that copy module, and the resources that it needs, into a test gateway. If no route
+// uses the module, copyChangesFor adds a route and returns it as testRoute.
+func copyChangesFor(db *state.DB, module *resource.Module) (changes []change.Change, testRoute *resource.Route, err error) {
 	c := copier{found: map[resource.Key]resource.Object{module.Key(): module}}
 	err = db.View(func(r *state.Reader) error {
 		c.reader = r
@@ -64,7 +64,7 @@ func (c *copier) gather(module *resource.Module) error {
 	}
 
 	// Search breadth-first from the module, through those that import it, for the resources that list it.
-	routed := false
+	usedByRoute := false
 	importers := []resource.Key{}
 	var holder resource.Key // a namespace or a service that lists the module
 	for queue := []resource.Key{module.Key()}; len(queue) > 0; queue = queue[1:] {
@@ -72,7 +72,7 @@ func (c *copier) gather(module *resource.Module) error {
 			switch {
 			case err != nil:
 			case key.Kind == "route":
-				routed = true
+				usedByRoute = true
 				err = c.add(key)
 			case key.Kind == "module": // it imports the module, so its routes run the module too
 				if !slices.Contains(importers, key) {
@@ -88,11 +88,11 @@ func (c *copier) gather(module *resource.Module) error {
 		}
 	}
 
-	if routed {
+	if usedByRoute {
 		return nil
 	}
 
-	if err := c.addRoute(module); err != nil || holder.Kind == "" {
+	if err := c.addTestRoute(module); err != nil || holder.Kind == "" {
 		return err
 	}
 
@@ -151,9 +151,9 @@ func (c *copier) addAll(kind, namespace string) error {
 	return nil
 }
 
-// addRoute creates a catch-all route for module. Any other module whose name appears in the source is added to the
+// addTestRoute creates a catch-all route for module. Any other module whose name appears in the source is added to the
 // route too, in case module imports it.
-func (c *copier) addRoute(module *resource.Module) error {
+func (c *copier) addTestRoute(module *resource.Module) error {
 	names := []string{module.Name}
 	for record, err := range c.reader.List("module", module.Namespace) {
 		if err != nil {

@@ -23,26 +23,26 @@ const signingKey = "signing-key-of-the-dgate-module-test-run"
 // switches jwt policies to signingKey and re-signs the tokens in r's headers with that key, so that only their
 // claims are checked. If test.SkipGuards is set, it removes the access control policies instead.
 func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleTest) ([]change.Change, error) {
-	g := guardAdapter{skip: test.SkipGuards, module: test.Module.Name}
+	adapter := guardAdapter{skipGuards: test.SkipGuards, module: test.Module.Name}
 	for _, c := range changes {
 		var err error
 		switch holder := c.Object.(type) {
 		case *resource.Namespace:
-			holder.DenyByDefault = holder.DenyByDefault && !g.skip
-			holder.Use, err = g.adapt(holder.Use)
+			holder.DenyByDefault = holder.DenyByDefault && !adapter.skipGuards
+			holder.Use, err = adapter.adaptSteps(holder.Use)
 		case *resource.Route:
-			if holder.Use, err = g.adapt(holder.Use); err == nil && holder.Split != nil {
-				holder.Split, err = g.adaptSplit(holder.Split)
+			if holder.Use, err = adapter.adaptSteps(holder.Use); err == nil && holder.Split != nil {
+				holder.Split, err = adapter.adaptSplit(holder.Split)
 			}
 		case *resource.Service:
-			holder.Use, err = g.adapt(holder.Use)
+			holder.Use, err = adapter.adaptSteps(holder.Use)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 
-	if !g.hasJWT {
+	if !adapter.hasJWT {
 		return changes, nil
 	}
 
@@ -58,17 +58,17 @@ func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleT
 
 // guardAdapter rewrites the steps of the copied resources for [adaptGuards].
 type guardAdapter struct {
-	module string // the name of the module under test
-	skip   bool   // remove guards instead of adapting them
-	hasJWT bool   // a jwt policy was adapted
+	module     string // the name of the module under test
+	skipGuards bool   // remove guards instead of adapting them
+	hasJWT     bool   // a jwt policy was adapted
 }
 
 // rawObject is a JSON object whose values are left undecoded.
 type rawObject = map[string]json.RawMessage
 
-// adapt rewrites a JSON list of steps, such as a route's "use" field, so that its jwt policies verify with
+// adaptSteps rewrites a JSON list of steps, such as a route's "use" field, so that its jwt policies verify with
 // signingKey. If g.skip is set, it removes the access control steps instead.
-func (g *guardAdapter) adapt(use json.RawMessage) (json.RawMessage, error) {
+func (g *guardAdapter) adaptSteps(use json.RawMessage) (json.RawMessage, error) {
 	if use == nil {
 		return nil, nil
 	}
@@ -79,7 +79,7 @@ func (g *guardAdapter) adapt(use json.RawMessage) (json.RawMessage, error) {
 
 	kept := []rawObject{}
 	for _, step := range steps {
-		if g.skip && isGuard(step) && !g.runsModule(step) {
+		if g.skipGuards && isGuard(step) && !g.runsTestedModule(step) {
 			continue
 		}
 		for _, policy := range []string{"jwt", "auth"} {
@@ -96,14 +96,14 @@ func (g *guardAdapter) adapt(use json.RawMessage) (json.RawMessage, error) {
 	return json.Marshal(kept)
 }
 
-// adaptSplit applies [guardAdapter.adapt] to each entry of a route's split.
+// adaptSplit applies [guardAdapter.adaptSteps] to each entry of a route's split.
 func (g *guardAdapter) adaptSplit(split json.RawMessage) (_ json.RawMessage, err error) {
 	var entries []rawObject
 	if err := json.Unmarshal(split, &entries); err != nil {
 		return nil, err
 	}
 	for _, entry := range entries {
-		if entry["use"], err = g.adapt(entry["use"]); err != nil {
+		if entry["use"], err = g.adaptSteps(entry["use"]); err != nil {
 			return nil, err
 		}
 	}
@@ -118,7 +118,7 @@ func (g *guardAdapter) adaptOptions(policy string, data json.RawMessage) (_ json
 	}
 
 	if policy == "auth" {
-		if options["any"], err = g.adapt(options["any"]); err != nil {
+		if options["any"], err = g.adaptSteps(options["any"]); err != nil {
 			return nil, err
 		}
 		return json.Marshal(options)
@@ -132,8 +132,8 @@ func (g *guardAdapter) adaptOptions(policy string, data json.RawMessage) (_ json
 	return json.Marshal(options)
 }
 
-// runsModule reports whether a policy runs the module under test, so that skipping it would test nothing.
-func (g *guardAdapter) runsModule(step rawObject) bool {
+// runsTestedModule reports whether a policy runs the module under test, so that skipping it would test nothing.
+func (g *guardAdapter) runsTestedModule(step rawObject) bool {
 	for name, options := range step {
 		for _, m := range (resource.Step{Policy: name, Options: options}).Modules() {
 			if m.Name == g.module {

@@ -59,7 +59,7 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 	if err != nil {
 		return nil, err
 	}
-	changes, route, err := copyOf(db, test.Module)
+	changes, testRoute, err := copyChangesFor(db, test.Module)
 	if err != nil {
 		return nil, err
 	}
@@ -83,13 +83,13 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 	}
 
 	var hooks []string
-	if route != nil {
-		if hooks, err = completeTestRoute(ctx, gateway, route, test.Request); err != nil {
+	if testRoute != nil {
+		if hooks, err = completeTestRoute(ctx, gateway, testRoute, test.Request); err != nil {
 			return nil, err
 		}
 	}
 
-	result = &adminext.ModuleTestResult{OwnRoute: route != nil, Lines: []adminext.ModuleLine{}, Steps: []tail.Step{}}
+	result = &adminext.ModuleTestResult{OwnRoute: testRoute != nil, Lines: []adminext.ModuleLine{}, Steps: []tail.Step{}}
 	if test.Module.Schedule != "" || slices.Contains(hooks, "scheduled") {
 		result.Lines = append(result.Lines, adminext.ModuleLine{Level: "warn", Text: scheduledNotice})
 	}
@@ -107,19 +107,19 @@ const scheduledNotice = "Run sends a request, and does not call scheduled; to ru
 // storeCopies applies the copied resources. It enables denyByDefault last, because a namespace with that setting
 // rejects new unguarded routes.
 func storeCopies(ctx context.Context, w *change.Writer, changes []change.Change) error {
-	var deferred []change.Change
+	var strictNamespaces []change.Change
 	for i, c := range changes {
 		if ns, ok := c.Object.(*resource.Namespace); ok && ns.DenyByDefault {
 			permissive := *ns
 			permissive.DenyByDefault = false
 			changes[i].Object = &permissive
-			deferred = append(deferred, c)
+			strictNamespaces = append(strictNamespaces, c)
 		}
 	}
 
 	_, err := w.Apply(ctx, changes...)
-	if err == nil && deferred != nil {
-		_, err = w.Apply(ctx, deferred...)
+	if err == nil && strictNamespaces != nil {
+		_, err = w.Apply(ctx, strictNamespaces...)
 	}
 	return err
 }

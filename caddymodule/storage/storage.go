@@ -29,7 +29,7 @@ type Storage struct {
 
 	key        node.Key
 	node       *node.Node
-	acquired   bool
+	holdsNode  bool
 	validation *validationStorage // set if the configuration is only being validated
 }
 
@@ -46,7 +46,7 @@ func (s *Storage) Provision(ctx caddy.Context) (err error) {
 	if s.node, err = node.Acquire(s.key); err != nil {
 		return err
 	}
-	s.acquired = true
+	s.holdsNode = true
 	return nil
 }
 
@@ -98,8 +98,8 @@ func (s *Storage) Cleanup() error {
 	if s.validation != nil {
 		err = s.validation.close()
 	}
-	if s.acquired {
-		s.acquired = false
+	if s.holdsNode {
+		s.holdsNode = false
 		err = errors.Join(err, node.Release(s.key))
 	}
 	return err
@@ -116,9 +116,9 @@ func (s *Storage) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		return d.ArgErr()
 	}
 
-	var once handlers.Once
+	var seenOptions handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
-		if err := once.Check(d); err != nil {
+		if err := seenOptions.Check(d); err != nil {
 			return err
 		}
 		if d.Val() != "data_dir" {
