@@ -126,7 +126,7 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, o Options) 
 
 	s.Gateway.Logger = g.log
 	s.Gateway.Proxies = g.proxy
-	s.Gateway.Scripted = g.proxy.Scripted()
+	s.Gateway.Scripted = g.proxy.Scripted() // forwards the requests of scripts and mirrors
 	s.Gateway.Policies = g.policies
 	if err := g.node.Use(&s); err != nil {
 		return err
@@ -147,7 +147,7 @@ func (g *Gateway) Apply(ctx context.Context, resources manifest.Resources) error
 		changes[i].Object = res.Object
 	}
 
-	changes, _, err := change.WithRequired(g.node.Store.DB(), resources.Required(), changes)
+	changes, _, err := change.WithRequired(g.node.Store.DB(), resources.Required(), changes) // also creates the namespaces that the files need
 	if err != nil {
 		return err
 	}

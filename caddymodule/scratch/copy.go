@@ -16,7 +16,7 @@ import (
 const maxCopiedPerKind = 1000
 
 // copyChangesFor returns changes that copy module, and the resources that it needs, into a test gateway. If no route
-// uses the module, copyChangesFor adds a route and returns it as testRoute.
+// uses the module, it adds a route and returns it as testRoute.
 func copyChangesFor(db *state.DB, module *resource.Module) (changes []change.Change, testRoute *resource.Route, err error) {
 	c := copier{found: map[resource.Key]resource.Object{module.Key(): module}}
 	err = db.View(func(r *state.Reader) error {
@@ -27,7 +27,7 @@ func copyChangesFor(db *state.DB, module *resource.Module) (changes []change.Cha
 		return nil, nil, err
 	}
 
-	for _, kind := range resource.All {
+	for _, kind := range resource.All { // in dependency order
 		for key, object := range c.found {
 			if key.Kind == kind.Name {
 				changes = append(changes, change.Change{Object: object})
@@ -44,13 +44,14 @@ type copier struct {
 	testRoute *resource.Route // the generated route; nil if stored routes use the module
 }
 
-// gather collects the module's namespace, the resources that the module refers to, and the routes that run it.
+// gather collects the module's namespace, the resources that the module refers to, and the routes that run it. If no
+// route does, it generates one.
 func (c *copier) gather(module *resource.Module) error {
 	if err := c.add(resource.Key{Kind: "namespace", Name: module.Namespace}); err != nil {
 		return err
 	}
 	for _, kind := range resource.All {
-		if !kind.InTestRuns {
+		if !kind.InTestRuns { // set for the kinds that are copied as a whole
 			continue
 		}
 		if err := c.addAll(kind.Name, module.Namespace); err != nil {
@@ -97,6 +98,7 @@ func (c *copier) gather(module *resource.Module) error {
 	}
 
 	c.testRoute.Modules = nil // holder already lists the module as a step, with options
+	// The steps of a namespace apply to the test route anyway. Those of a service are copied to it.
 	err := c.add(holder)
 	if service, ok := c.found[holder].(*resource.Service); ok {
 		c.testRoute.Use = service.Use
@@ -151,8 +153,8 @@ func (c *copier) addAll(kind, namespace string) error {
 	return nil
 }
 
-// addTestRoute creates a catch-all route for module. Any other module whose name appears in the source is added to the
-// route too, in case module imports it.
+// addTestRoute creates a catch-all route for module, and a service of the same name. Any other module whose name
+// appears in the source is added to the route too, in case module imports it.
 func (c *copier) addTestRoute(module *resource.Module) error {
 	names := []string{module.Name}
 	for record, err := range c.reader.List("module", module.Namespace) {

@@ -67,7 +67,7 @@ type guardAdapter struct {
 type rawObject = map[string]json.RawMessage
 
 // adaptSteps rewrites a JSON list of steps, such as a route's "use" field, so that its jwt policies verify with
-// signingKey. If g.skip is set, it removes the access control steps instead.
+// signingKey. If g.skipGuards is set, it removes the access control steps instead.
 func (g *guardAdapter) adaptSteps(use json.RawMessage) (json.RawMessage, error) {
 	if use == nil {
 		return nil, nil

@@ -1,5 +1,6 @@
-// Package scratch runs a request through a module that is not stored. It uses an in-memory gateway with a copy of the
-// module's namespace and no network access.
+// Package scratch runs a request through a module that is not stored, for the console's Run button and POST
+// /dgate/api/v1/module-test. It uses an in-memory gateway with a copy of the module's namespace (copy.go), guards that
+// work without real secrets (guards.go), and a mock in place of the network (upstream.go).
 package scratch
 
 import (

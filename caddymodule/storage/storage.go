@@ -118,7 +118,7 @@ func (s *Storage) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 
 	var seenOptions handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
-		if err := seenOptions.Check(d); err != nil {
+		if err := seenOptions.Check(d); err != nil { // rejects a repeated option
 			return err
 		}
 		if d.Val() != "data_dir" {
@@ -127,7 +127,7 @@ func (s *Storage) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		if !d.AllArgs(&s.DataDir) {
 			return d.ArgErr()
 		}
-		s.DataDir = handlers.Beside(d, s.DataDir)
+		s.DataDir = handlers.Beside(d, s.DataDir) // relative to the Caddyfile
 	}
 	return nil
 }
