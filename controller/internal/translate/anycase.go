@@ -42,7 +42,7 @@ func (g *gateway) addCopiesForOtherCases() {
 		if c.anyCaseStart == "" {
 			continue
 		}
-		start := strings.ToLower(normalPath(c.anyCaseStart))
+		start := strings.ToLower(literalPattern(c.anyCaseStart))
 		shorter := []string{"/*"}
 		for _, host := range c.hosts {
 			for _, pattern := range patternsByHost[host] {

@@ -37,7 +37,7 @@ func (n *nginxIngress) basicAuthStep(a *action) fields {
 		body := fields{"payload": basicAuthModule, "moduleType": "javascript"}
 		g.basicAuthModule = g.namedResource("module", "basic-auth", g.Ref, body)
 	}
-	options := fields{"realm": n.annotations["auth-realm"]}
+	options := fields{"realm": n.nginxValues["auth-realm"]}
 
 	users, missing := n.usersSecret(a.route)
 	if missing == nil {
@@ -54,7 +54,7 @@ func (n *nginxIngress) basicAuthStep(a *action) fields {
 // usersSecret returns the DGate secret with the users of auth-secret.
 func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 	g := n.gateway
-	ref := object.Ref{Kind: "Secret", Namespace: from.Namespace, Name: n.annotations["auth-secret"]}
+	ref := object.Ref{Kind: "Secret", Namespace: from.Namespace, Name: n.nginxValues["auth-secret"]}
 	if namespace, name, found := strings.Cut(ref.Name, "/"); found {
 		ref.Namespace = namespace
 		ref.Name = name
@@ -63,7 +63,7 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 		return nil, refused
 	}
 
-	secretType := cmp.Or(n.annotations["auth-secret-type"], "auth-file")
+	secretType := cmp.Or(n.nginxValues["auth-secret-type"], "auth-file")
 	data := offlineSecret // a placeholder that names no user
 	if !g.Offline {       // without a cluster, as in the command render, there are no Secrets
 		lines, missing := readUsers(getObject[*corev1.Secret](g.translation, ref), ref, secretType)

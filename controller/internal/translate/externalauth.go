@@ -40,7 +40,7 @@ func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]
 
 	config := ptr.Deref(filter.HTTPAuthConfig, gatewayv1.HTTPAuthConfig{})
 	call := authCall{
-		Path: strings.TrimRight(normalPath("/"+strings.TrimLeft(config.Path, "/")), "/"),
+		Path: strings.TrimRight(literalPattern("/"+strings.TrimLeft(config.Path, "/")), "/"),
 		Send: config.AllowedRequestHeaders, Copy: config.AllowedResponseHeaders,
 		MaxBody: ptr.Deref(filter.ForwardBody, gatewayv1.ForwardBodyConfig{}).MaxSize,
 	}

@@ -91,7 +91,7 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 	switch kind := stringOr(path.Type, "PathPrefix"); kind {
 	case "Exact":
 		m.rank = rankExact
-		m.patterns = []string{normalPath(value)}
+		m.patterns = []string{literalPattern(value)}
 	case "RegularExpression":
 		value = strings.TrimPrefix(value, "^")
 		rest, ignoresCase := strings.CutPrefix(value, "(?i)")
@@ -99,23 +99,23 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 			rest = strings.TrimPrefix(rest, "^")
 		}
 
-		start := literalStart.FindString(rest)
+		literalPrefix := literalStart.FindString(rest)
 		if compiled, err := regexp.Compile(rest); err == nil {
-			start, _ = compiled.LiteralPrefix()
+			literalPrefix, _ = compiled.LiteralPrefix()
 		}
-		if ignoresCase && len(start) > len("/") {
-			m.anyCaseStart = start
+		if ignoresCase && len(literalPrefix) > len("/") {
+			m.anyCaseStart = literalPrefix
 		}
 
 		// The expression competes with prefixes as if it were its literal start.
 		m.rank = rankExpression
-		m.patterns = []string{"/" + normalPath(strings.TrimPrefix(start, "/")) + "*"}
+		m.patterns = []string{"/" + literalPattern(strings.TrimPrefix(literalPrefix, "/")) + "*"}
 		return cmp.Or(m.expressionTerm("path_regexp(", kind, value), m.startCondition())
 	default:
 		if kind != "PathPrefix" {
 			m.invalid = unsupported("path.type must be PathPrefix, Exact or RegularExpression")
 		}
-		prefix := normalPath(strings.TrimRight(value, "/"))
+		prefix := literalPattern(strings.TrimRight(value, "/"))
 		m.rank = rankPrefix
 		m.patterns = []string{prefix, prefix + "/*"}
 		if prefix == "" {
@@ -125,9 +125,9 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 	return ""
 }
 
-// normalPath returns the pattern that matches a path literally. Spellings that DGate treats as the same path get the
-// same pattern.
-func normalPath(path string) string {
+// literalPattern returns the pattern that matches a path literally. Spellings that DGate treats as the same path get
+// the same pattern.
+func literalPattern(path string) string {
 	if decoded, err := url.PathUnescape(path); err == nil {
 		path = decoded
 	}

@@ -42,7 +42,7 @@ type middleware struct {
 	needs   []*Resource
 	edition int
 	// sources has the code of its modules by their names. If recorded has one, it replaces that of the ConfigMap.
-	sources, recorded map[string]string
+	sources, lastValidSources map[string]string
 	// revision changes with the modules and secrets. See [revisionTags].
 	revision string
 	invalid  *problem
@@ -81,9 +81,9 @@ func (g *gateway) boundMiddleware(o *object.Middleware) *middleware {
 
 // bindMiddleware decodes the steps of a Middleware, and replaces the names in them with those of DGate resources.
 // recorded has module sources to use instead of the current ones, and may be nil.
-func (g *gateway) bindMiddleware(o *object.Middleware, recorded map[string]string) *middleware {
+func (g *gateway) bindMiddleware(o *object.Middleware, lastValidSources map[string]string) *middleware {
 	ref := object.RefOf("Middleware", o)
-	m := &middleware{gateway: g, ref: ref, edition: o.Spec.Edition, sources: map[string]string{}, recorded: recorded}
+	m := &middleware{gateway: g, ref: ref, edition: o.Spec.Edition, sources: map[string]string{}, lastValidSources: lastValidSources}
 	if !slices.Contains([]int{0, 2026, 2027}, m.edition) {
 		m.invalid = unsupported("edition must be 2027, or 2026 for the older behavior")
 	}
@@ -138,7 +138,7 @@ func (m *middleware) bindStep(step fields) *problem {
 func (m *middleware) bindOptions(options fields) (invalid *problem) {
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		switch {
-		case strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf }), isMisspelled(name):
+		case strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf }), isMiscasedBoundOption(name):
 			return unsupported("write the option %s in lower-case ASCII", name)
 		case name == "service", name == "models" && namesService(options[name]):
 			return unsupported("%s: a step cannot name a service; use backendRefs or a RequestMirror filter", name)
@@ -153,8 +153,9 @@ func (m *middleware) bindOptions(options fields) (invalid *problem) {
 	return cmp.Or(invalid, m.bindSecret(options))
 }
 
-// isMisspelled reports whether Go's JSON decoder, which ignores case, would take an option for one that must be bound.
-func isMisspelled(name string) bool {
+// isMiscasedBoundOption reports whether Go's JSON decoder, which ignores case, would take an option for one that must
+// be bound.
+func isMiscasedBoundOption(name string) bool {
 	lower := strings.ToLower(name)
 	return name != lower && slices.Contains([]string{"secret", "service", "models", "any", "name"}, lower)
 }
@@ -184,10 +185,10 @@ func (m *middleware) nameCounters(options fields, when any) {
 	options["name"] = name
 }
 
-// parseEntry parses a value such as app/main.ts, which names a key of a ConfigMap or Secret in the Middleware's
+// parseKeyReference parses a value such as app/main.ts, which names a key of a ConfigMap or Secret in the Middleware's
 // namespace. It also returns the name of the DGate resource, which is unambiguous because only keys can have
 // underscores.
-func (m *middleware) parseEntry(kind string, value any) (ref object.Ref, key, name string, invalid *problem) {
+func (m *middleware) parseKeyReference(kind string, value any) (ref object.Ref, key, name string, invalid *problem) {
 	written, _ := value.(string)
 	parts := strings.Split(written, "/")
 	if len(parts) != 2 {
@@ -200,7 +201,7 @@ func (m *middleware) parseEntry(kind string, value any) (ref object.Ref, key, na
 
 // bindModule binds the members module and options of a step, or of the policy authenticate.
 func (m *middleware) bindModule(holder fields) *problem {
-	ref, key, name, invalid := m.parseEntry("ConfigMap", holder["module"])
+	ref, key, name, invalid := m.parseKeyReference("ConfigMap", holder["module"])
 	if invalid != nil {
 		return invalid.withPlace("module")
 	}
@@ -210,7 +211,7 @@ func (m *middleware) bindModule(holder fields) *problem {
 		return unsupported("module: there is no %s with the key %s", ref, key)
 	}
 
-	source := cmp.Or(m.recorded[name], configMap.Data[key])
+	source := cmp.Or(m.lastValidSources[name], configMap.Data[key])
 	m.sources[name] = source
 	body := fields{"payload": []byte(source)}
 	// Other Middlewares may use the same key with another edition or source. No namespace has a dot in its name.
@@ -240,7 +241,7 @@ func (m *middleware) bindSecret(options fields) *problem {
 		return nil
 	}
 
-	ref, key, name, invalid := m.parseEntry("Secret", options["secret"])
+	ref, key, name, invalid := m.parseKeyReference("Secret", options["secret"])
 	if invalid != nil {
 		return invalid.withPlace("secret")
 	}

@@ -18,7 +18,7 @@ type nginxIngress struct {
 	class       *networkingv1.IngressClass
 	gateway     *gateway
 	route       *route
-	annotations nginxValues
+	nginxValues nginxValues
 	hosts       []*nginxHost // one for each site of the route
 }
 
@@ -48,7 +48,7 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 	n := &nginxIngress{Ingress: r.object.(*networkingv1.Ingress), class: class, gateway: g, route: r}
 
 	annotations := readNginxAnnotations(n.Ingress, class)
-	n.annotations = annotations.values
+	n.nginxValues = annotations.values
 	r.invalid = cmp.Or(annotations.problem(), checkForwardedFor(class))
 	for _, name := range annotations.unknown {
 		g.statusOf("Ingress", n.Ingress).addWarning("the annotation %s is ignored, as it was by ingress-nginx", name)
@@ -78,7 +78,7 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 		}
 		for i := range s.rules {
 			p := &nginxPath{
-				HTTPIngressPath: *s.rules[i].path, ingress: n, host: host, redirect: n.annotations.redirectStep(),
+				HTTPIngressPath: *s.rules[i].path, ingress: n, host: host, redirect: n.nginxValues.redirectStep(),
 			}
 			p.Path = cmp.Or(p.Path, "/")
 			s.rules[i].nginx = p
@@ -97,12 +97,12 @@ func checkForwardedFor(class *networkingv1.IngressClass) *problem {
 }
 
 func (p *nginxPath) rewrites() bool {
-	target := p.ingress.annotations["rewrite-target"]
+	target := p.ingress.nginxValues["rewrite-target"]
 	return target != "" && target != p.Path
 }
 
 func (p *nginxPath) isExpression() bool {
-	return p.rewrites() || p.ingress.annotations.flag("use-regex", false)
+	return p.rewrites() || p.ingress.nginxValues.boolOr("use-regex", false)
 }
 
 // applyAnnotations gives the rules the matches of ingress-nginx, and adds the redirects that annotations ask for.
@@ -112,7 +112,7 @@ func (n *nginxIngress) applyAnnotations() {
 	for i, s := range n.route.ruleGroups {
 		for j := range s.rules {
 			r := &s.rules[j]
-			n.adaptRule(r)
+			n.matchLikeNginx(r)
 			if !servesACMEChallenge(r.Matches) {
 				r.invalid = cmp.Or(n.hosts[i].lostGuard, r.invalid)
 			}
@@ -122,7 +122,7 @@ func (n *nginxIngress) applyAnnotations() {
 		}
 
 		host := n.hosts[i]
-		if root := n.annotations["app-root"]; root != "" && root != "/" {
+		if root := n.nginxValues["app-root"]; root != "" && root != "/" {
 			r := n.redirectRule("app-root", host, gatewayv1.PathMatchExact, redirectTo(root, "302"))
 			n.route.ruleGroups[i].rules = slices.Insert(s.rules, 0, r)
 		}
@@ -131,7 +131,7 @@ func (n *nginxIngress) applyAnnotations() {
 		if !hasWWW {
 			otherHost = "www." + host.name
 		}
-		if n.annotations.flag("from-to-www-redirect", false) && isExactHost(host.name) &&
+		if n.nginxValues.boolOr("from-to-www-redirect", false) && isExactHost(host.name) &&
 			n.gateway.nginxHosts[otherHost] == nil {
 			step := fields{"redirect": fields{"host": host.name, "status": http.StatusPermanentRedirect}}
 			r := n.redirectRule("from-to-www-redirect", &nginxHost{}, gatewayv1.PathMatchPathPrefix, step)
@@ -154,7 +154,7 @@ func (n *nginxIngress) checkPathless() *problem {
 	if n.route.invalid != nil {
 		return n.route.invalid
 	}
-	if n.annotations.redirectStep() != nil {
+	if n.nginxValues.redirectStep() != nil {
 		return unsupported("its redirect has no effect without a path: add the path /, with any Service")
 	}
 	return nil
@@ -162,7 +162,7 @@ func (n *nginxIngress) checkPathless() *problem {
 
 // warnOfPathlessHosts names the hosts that lose the redirect of an Ingress whose other hosts get it.
 func (n *nginxIngress) warnOfPathlessHosts() {
-	if n.annotations.redirectStep() == nil {
+	if n.nginxValues.redirectStep() == nil {
 		return
 	}
 
@@ -181,8 +181,8 @@ func (n *nginxIngress) redirectRule(name string, host *nginxHost, kind gatewayv1
 	}
 }
 
-// adaptRule makes a rule match the requests that ingress-nginx would match for its path.
-func (n *nginxIngress) adaptRule(r *rule) {
+// matchLikeNginx makes a rule match the requests that ingress-nginx would match for its path.
+func (n *nginxIngress) matchLikeNginx(r *rule) {
 	p := r.nginx
 	if p.redirect != nil {
 		r.BackendRefs = nil // it often names a Service that does not exist
@@ -204,7 +204,7 @@ func (n *nginxIngress) adaptRule(r *rule) {
 	case kind != "Exact":
 		m := newMatch(gatewayv1.HTTPRouteMatch{Path: pathMatch(gatewayv1.PathMatchPathPrefix, p.Path)})
 		if kind == "ImplementationSpecific" && !strings.HasSuffix(p.Path, "/") {
-			m.patterns = []string{normalPath(p.Path) + "*"}
+			m.patterns = []string{literalPattern(p.Path) + "*"}
 		}
 		r.matches = []match{m}
 		if strings.ContainsAny(p.Path, "*([|$") {
@@ -263,5 +263,5 @@ func certainStart(expression string) string {
 
 // mayGuard reports whether an Ingress keeps some clients out. An annotation that is refused may have done so.
 func (n *nginxIngress) mayGuard() bool {
-	return n.hasLogin() || len(n.annotations.ipOptions()) > 0 || n.route.invalid != nil
+	return n.hasLogin() || len(n.nginxValues.ipOptions()) > 0 || n.route.invalid != nil
 }

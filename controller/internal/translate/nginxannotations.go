@@ -126,9 +126,9 @@ var unimplemented = strings.Fields(`
 `)
 
 // syntaxOf returns the row of [nginxTable] for a name without its prefix, or nil.
-func syntaxOf(short string) *valueSyntax {
+func syntaxOf(shortName string) *valueSyntax {
 	for i, row := range nginxTable {
-		if strings.Contains(" "+row.names+" ", " "+short+" ") {
+		if strings.Contains(" "+row.names+" ", " "+shortName+" ") {
 			return &nginxTable[i]
 		}
 	}
@@ -147,7 +147,7 @@ func isRangeList(value string) bool {
 // nginxValues has the valid annotations of an Ingress, by their names without the prefix.
 type nginxValues map[string]string
 
-func (v nginxValues) flag(name string, fallback bool) bool {
+func (v nginxValues) boolOr(name string, fallback bool) bool {
 	if value, err := strconv.ParseBool(v[name]); err == nil {
 		return value
 	}

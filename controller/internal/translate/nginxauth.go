@@ -16,12 +16,12 @@ import (
 // authHostsAnnotation lists the hosts that every Ingress of a class may name in auth-url.
 const authHostsAnnotation = object.Group + "/auth-hosts"
 
-var serviceHost = regexp.MustCompile(`^([\w-]+)\.([\w-]+)\.svc(\.cluster\.local\.?)?$`)
+var serviceHostPattern = regexp.MustCompile(`^([\w-]+)\.([\w-]+)\.svc(\.cluster\.local\.?)?$`)
 
 // authSteps returns the guard for the annotation auth-url.
 func (p *nginxPath) authSteps(a *action) []fields {
 	const place = nginxPrefix + "auth-url"
-	values := p.ingress.annotations
+	values := p.ingress.nginxValues
 	target, err := url.Parse(values["auth-url"])
 	if err == nil && isExactHost(p.host.name) {
 		// The rule's host, not the request's: a client must not choose the server or its port.
@@ -44,7 +44,7 @@ func (p *nginxPath) authSteps(a *action) []fields {
 
 // hasLogin reports whether an Ingress asks who the client is. A Middleware may do so.
 func (n *nginxIngress) hasLogin() bool {
-	return n.annotations["auth-url"] != "" || n.annotations["auth-type"] != "" || n.Annotations[middlewareAnnotation] != ""
+	return n.nginxValues["auth-url"] != "" || n.nginxValues["auth-type"] != "" || n.Annotations[middlewareAnnotation] != ""
 }
 
 // signInURL returns the URL of the login page, with the parameter that leads back from it.
@@ -68,7 +68,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	g := p.ingress.gateway
 	hosts := splitList(p.ingress.class.Annotations[authHostsAnnotation])
 	isListed := slices.Contains(hosts, target.Host) || slices.Contains(hosts, target.Hostname())
-	allowed := isListed || g.trusts(from.Namespace)
+	mayReachAnywhere := isListed || g.trusts(from.Namespace)
 
 	f := forwarding{
 		protocol: strings.ToUpper(target.Scheme),
@@ -77,19 +77,19 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 
 	// The URL names a Service, another path of the same host, or an external server.
 	var to gatewayv1.BackendObjectReference
-	parts := serviceHost.FindStringSubmatch(target.Hostname())
-	sibling := p.host.pathFor(target)
+	serviceParts := serviceHostPattern.FindStringSubmatch(target.Hostname())
+	sibling := p.host.passThroughPathFor(target)
 	switch {
-	case parts != nil:
+	case serviceParts != nil:
 		defaultPort := map[string]string{"http": "80", "https": "443"}[target.Scheme]
 		port, _ := strconv.ParseInt(cmp.Or(target.Port(), defaultPort), 10, 32) // no Service has a larger one
-		to.Name = gatewayv1.ObjectName(parts[1])
-		to.Namespace = new(gatewayv1.Namespace(parts[2]))
+		to.Name = gatewayv1.ObjectName(serviceParts[1])
+		to.Namespace = new(gatewayv1.Namespace(serviceParts[2]))
 		to.Port = new(int32(port))
 	case sibling != nil:
 		to = g.ingressBackend(sibling.ingress.Namespace, sibling.Backend.Service)
 		f.protocol = sibling.ingress.forwarding().protocol
-	case allowed:
+	case mayReachAnywhere:
 		origin := target.Scheme + "://" + target.Host
 		body := serviceBody{URLs: []string{origin}, Retries: 1, HideDGateHeaders: true}
 		return []*Resource{g.namedResource("service", "auth-"+digestOf(origin).long(), g.Ref, body)}, nil
@@ -103,16 +103,16 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 		)
 	}
 
-	if allowed {
+	if mayReachAnywhere {
 		from.Namespace = string(*to.Namespace) // it needs no grant
 	}
 	return g.serviceResources(from, to, f)
 }
 
-// pathFor returns the path of this host that passes a URL to a Service unchanged, as /oauth2 does in the usual setup of
-// oauth2-proxy. It is never the root: while the right Ingress is missing, a site that responds to every path with 200
-// would admit everyone.
-func (h *nginxHost) pathFor(target *url.URL) (longest *nginxPath) {
+// passThroughPathFor returns the path of this host that passes a URL to a Service unchanged, as /oauth2 does in the
+// usual setup of oauth2-proxy. It is never the root: while the right Ingress is missing, a site that responds to every
+// path with 200 would admit everyone.
+func (h *nginxHost) passThroughPathFor(target *url.URL) (longest *nginxPath) {
 	for _, p := range h.paths {
 		prefix := strings.TrimSuffix(p.Path, "/")
 		isBelow := stringOr(p.PathType, "") != "Exact" && strings.HasPrefix(target.Path, prefix+"/")

@@ -56,13 +56,13 @@ func readNginxAnnotations(ingress, class object.Object) *nginxAnnotations {
 	r.ignored = splitList(r.annotations[ignoreAnnotation] + "," + class.GetAnnotations()[ignoreAnnotation])
 
 	for _, name := range slices.Sorted(maps.Keys(r.annotations)) { // the newer prefix comes last, and wins
-		domain, short, _ := strings.Cut(name, "/")
+		domain, shortName, _ := strings.Cut(name, "/")
 		switch {
 		case isHarmless(name), slices.Contains(r.ignored, name):
 		case domain+"/" == nginxPrefix:
-			r.readCurrent(name, short)
+			r.readCurrent(name, shortName)
 		case domain+"/" == olderNginxPrefix:
-			r.readOlder(name, short)
+			r.readOlder(name, shortName)
 		case domain == object.Group, foreignGuard.MatchString(name):
 			r.refuse(name)
 		}
@@ -73,12 +73,12 @@ func readNginxAnnotations(ingress, class object.Object) *nginxAnnotations {
 }
 
 // readCurrent reads an annotation with the prefix of ingress-nginx.
-func (r *nginxAnnotations) readCurrent(name, short string) {
-	switch syntax := syntaxOf(short); {
+func (r *nginxAnnotations) readCurrent(name, shortName string) {
+	switch syntax := syntaxOf(shortName); {
 	case syntax != nil:
-		r.readValue(name, short, syntax)
-	case short == "auth-snippet" && strings.TrimSpace(r.annotations[name]) == authentikSnippet:
-	case slices.Contains(unimplemented, short):
+		r.readValue(name, shortName, syntax)
+	case shortName == "auth-snippet" && strings.TrimSpace(r.annotations[name]) == authentikSnippet:
+	case slices.Contains(unimplemented, shortName):
 		r.refuse(name)
 	case !listsAnnotation(r.ignored, name):
 		r.unknown = append(r.unknown, name)
@@ -88,40 +88,40 @@ func (r *nginxAnnotations) readCurrent(name, short string) {
 // readOlder reads an annotation with the older prefix. ingress-nginx ignores those, so charts still carry values that
 // would break them if they took effect. But a guard is never dropped, because the flag --annotations-prefix may have
 // selected that prefix.
-func (r *nginxAnnotations) readOlder(name, short string) {
-	syntax := syntaxOf(short)
-	_, hasNewer := r.annotations[nginxPrefix+short]
+func (r *nginxAnnotations) readOlder(name, shortName string) {
+	syntax := syntaxOf(shortName)
+	_, hasNewer := r.annotations[nginxPrefix+shortName]
 
 	switch {
-	case slices.Contains(basicAuthNames, short):
+	case slices.Contains(basicAuthNames, shortName):
 		if !hasNewer {
 			r.refuse(name)
 		}
 	case syntax == nil:
-		if olderGuard.MatchString(short) || foreignGuard.MatchString(name) {
+		if olderGuard.MatchString(shortName) || foreignGuard.MatchString(name) {
 			r.refuse(name)
 		}
-	case strings.HasPrefix(short, "auth-"), strings.HasSuffix(short, "-range"):
-		r.readValue(name, short, syntax)
+	case strings.HasPrefix(shortName, "auth-"), strings.HasSuffix(shortName, "-range"):
+		r.readValue(name, shortName, syntax)
 	}
 }
 
 // readValue stores the value of an annotation, or records that it is invalid.
-func (r *nginxAnnotations) readValue(name, short string, syntax *valueSyntax) {
+func (r *nginxAnnotations) readValue(name, shortName string, syntax *valueSyntax) {
 	value := strings.TrimSpace(r.annotations[name])
 	if syntax.accepts(value) {
-		r.values[short] = value
+		r.values[shortName] = value
 		return
 	}
 
 	// Charts leave annotations empty. For a guard, that is more likely a variable without a value.
-	isGuard := short == "auth-url" || short == "auth-type" || strings.HasSuffix(short, "-range")
+	isGuard := shortName == "auth-url" || shortName == "auth-type" || strings.HasSuffix(shortName, "-range")
 	if value == "" && !isGuard {
 		return
 	}
 
 	r.invalid = append(r.invalid, "the annotation "+name+" must be "+syntax.description)
-	if short == "rewrite-target" {
+	if shortName == "rewrite-target" {
 		r.values["use-regex"] = "true" // as literals, the paths would leave their requests to a wider rule
 	}
 }

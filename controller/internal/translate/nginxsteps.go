@@ -31,9 +31,9 @@ func caddyStep(format string, args ...any) fields {
 
 // stepsBefore returns the steps that precede those of the Ingress's Middlewares, in the order of nginx's phases.
 // isSolver is true for a rule that solves ACME challenges, which gets no login.
-func (p *nginxPath) stepsBefore(a *action, isSolver bool) []fields {
-	values := p.ingress.annotations
-	steps := append(forwardedSteps(), p.spellingSteps()...)
+func (p *nginxPath) stepsBefore(a *action, servesChallenge bool) []fields {
+	values := p.ingress.nginxValues
+	steps := append(forwardedSteps(), p.otherSpellingSteps()...)
 	if p.redirect != nil {
 		return steps
 	}
@@ -42,14 +42,14 @@ func (p *nginxPath) stepsBefore(a *action, isSolver bool) []fields {
 		steps = append(steps, caddyStep("request_header X-Forwarded-For {client_ip}"))
 	}
 
-	if values.flag("force-ssl-redirect", false) || (p.host.tls && values.flag("ssl-redirect", true)) {
+	if values.boolOr("force-ssl-redirect", false) || (p.host.tls && values.boolOr("ssl-redirect", true)) {
 		steps = slices.Insert(steps, 0, fields{
 			"redirect": fields{"scheme": "https", "status": http.StatusPermanentRedirect},
 			"when":     "!" + overHTTPS + " && !path('" + challengePath + "*')",
 		})
 	}
 
-	if values.flag("enable-cors", false) {
+	if values.boolOr("enable-cors", false) {
 		steps = append(steps, fields{"cors": values.corsOptions()})
 	}
 	if ranges := values.ipOptions(); len(ranges) > 0 {
@@ -59,10 +59,10 @@ func (p *nginxPath) stepsBefore(a *action, isSolver bool) []fields {
 		steps = append(steps, caddyStep("request_body {\nmax_size %s\n}", sizeUnits.Replace(size)))
 	}
 
-	if values["auth-type"] != "" && values["auth-secret"] != "" && !isSolver {
+	if values["auth-type"] != "" && values["auth-secret"] != "" && !servesChallenge {
 		steps = append(steps, p.ingress.basicAuthStep(a))
 	}
-	if values["auth-url"] != "" && !isSolver {
+	if values["auth-url"] != "" && !servesChallenge {
 		steps = append(steps, p.authSteps(a)...)
 	}
 	if values["affinity"] != "" {
@@ -77,13 +77,13 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 	if p.redirect != nil || !p.rewrites() {
 		return nil
 	}
-	expression := withoutCounts(p.Path)
+	expression := expandRepetitions(p.Path)
 	if strings.ContainsAny(expression, "`{} \t\r\n") {
 		a.invalidate(unsupported("%srewrite-target needs a path without spaces, backticks or braces", nginxPrefix))
 		return nil
 	}
 
-	values := p.ingress.annotations
+	values := p.ingress.nginxValues
 	if prefix := values["x-forwarded-prefix"]; prefix != "" {
 		steps = append(steps, fields{"headers": fields{"request_set": fields{"X-Forwarded-Prefix": prefix}}})
 	}
@@ -106,8 +106,8 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 	return append(steps, fields{"caddy": lines})
 }
 
-// withoutCounts spells out counts such as a{2}, which a step would take for placeholders, unless that adds groups.
-func withoutCounts(expression string) string {
+// expandRepetitions spells out counts such as a{2}, which a step would take for placeholders, unless that adds groups.
+func expandRepetitions(expression string) string {
 	parsed, err := syntax.Parse(expression, syntax.Perl|syntax.FoldCase)
 	if err != nil || !strings.Contains(expression, "{") {
 		return expression
@@ -120,16 +120,16 @@ func withoutCounts(expression string) string {
 
 // forwardedSteps set the headers that ingress-nginx overwrites and Caddy does not, because applications trust them.
 func forwardedSteps() []fields {
-	scheme := func(name, port string) fields {
+	schemeHeaders := func(name, port string) fields {
 		return fields{"X-Scheme": name, "X-Forwarded-Scheme": name, "X-Forwarded-Port": port}
 	}
 	return []fields{
 		caddyStep("request_header X-Real-IP {client_ip}"),
 		{"headers": fields{
-			"request_set":    scheme("http", "80"),
+			"request_set":    schemeHeaders("http", "80"),
 			"request_remove": []string{"Proxy", "X-Original-Forwarded-For", "X-Original-Forwarded-Host"},
 		}},
-		{"headers": fields{"request_set": scheme("https", "443")}, "when": overHTTPS},
+		{"headers": fields{"request_set": schemeHeaders("https", "443")}, "when": overHTTPS},
 		{"caddy": "request_header X-Request-Id {http.request.uuid}", "when": "!header({'X-Request-Id': '*'})"},
 	}
 }
@@ -169,7 +169,7 @@ func (v nginxValues) corsOptions() fields {
 	// ingress-nginx also allows credentials for *, but browsers ignore that.
 	if origins := splitList(cmp.Or(v["cors-allow-origin"], "*")); !slices.Contains(origins, "*") {
 		options["origins"] = origins
-		options["credentials"] = v.flag("cors-allow-credentials", true)
+		options["credentials"] = v.boolOr("cors-allow-credentials", true)
 	}
 
 	for name, fallback := range map[string]string{"methods": "GET PUT POST DELETE PATCH OPTIONS", "headers": headers} {
@@ -187,7 +187,7 @@ func (v nginxValues) cookieName() string { return cmp.Or(v["session-cookie-name"
 
 // cookieStep replaces the attributes of the sticky cookie, which Caddy does not let us configure.
 func (p *nginxPath) cookieStep() fields {
-	values := p.ingress.annotations
+	values := p.ingress.nginxValues
 	path := "/"
 	if literalStart.FindString(p.Path) == p.Path {
 		path = p.Path
@@ -195,7 +195,7 @@ func (p *nginxPath) cookieStep() fields {
 
 	// $1 is the cookie's name and value, and $2 its Secure attribute, if it has one.
 	cookie := "$1; Path=" + cmp.Or(values["session-cookie-path"], path) + "; HttpOnly"
-	if values.flag("session-cookie-secure", false) {
+	if values.boolOr("session-cookie-secure", false) {
 		cookie += "; Secure"
 	} else {
 		cookie += "$2" // Caddy sets it over HTTPS
@@ -219,7 +219,7 @@ func (p *nginxPath) cookieStep() fields {
 
 // forwarding returns the settings that the annotations give the services of an Ingress.
 func (n *nginxIngress) forwarding() forwarding {
-	values := n.annotations
+	values := n.nginxValues
 	f := forwarding{protocol: strings.ToUpper(cmp.Or(values["backend-protocol"], "HTTP"))}
 	if seconds := values.seconds("proxy-read-timeout"); seconds > 0 {
 		// DGate has one limit for the pauses of an upload and the wait for the response.
