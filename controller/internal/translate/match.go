@@ -85,7 +85,8 @@ func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 	return m
 }
 
-// setPath sets the patterns and begins the rank. It returns a condition if the patterns are not enough.
+// setPath sets the patterns and the first character of the rank. It returns a condition if the patterns are not enough,
+// as for a regular expression.
 func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 	value := stringOr(path.Value, "/")
 	switch kind := stringOr(path.Type, "PathPrefix"); kind {
@@ -119,7 +120,7 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 		m.rank = rankPrefix
 		m.patterns = []string{prefix, prefix + "/*"}
 		if prefix == "" {
-			m.patterns = m.patterns[1:]
+			m.patterns = m.patterns[1:] // the prefix / needs only /*
 		}
 	}
 	return ""

@@ -41,7 +41,7 @@ type middleware struct {
 	steps   []fields
 	needs   []*Resource
 	edition int
-	// sources has the code of its modules by their names. If recorded has one, it replaces that of the ConfigMap.
+	// sources has the code of its modules by their names. An entry of lastValidSources replaces the ConfigMap's code.
 	sources, lastValidSources map[string]string
 	// revision changes with the modules and secrets. See [revisionTags].
 	revision string
@@ -80,11 +80,11 @@ func (g *gateway) boundMiddleware(o *object.Middleware) *middleware {
 }
 
 // bindMiddleware decodes the steps of a Middleware, and replaces the names in them with those of DGate resources.
-// recorded has module sources to use instead of the current ones, and may be nil.
+// lastValidSources has module sources to use instead of the current ones, and may be nil.
 func (g *gateway) bindMiddleware(o *object.Middleware, lastValidSources map[string]string) *middleware {
 	ref := object.RefOf("Middleware", o)
 	m := &middleware{gateway: g, ref: ref, edition: o.Spec.Edition, sources: map[string]string{}, lastValidSources: lastValidSources}
-	if !slices.Contains([]int{0, 2026, 2027}, m.edition) {
+	if !slices.Contains([]int{0, 2026, 2027}, m.edition) { // 0 means not set
 		m.invalid = unsupported("edition must be 2027, or 2026 for the older behavior")
 	}
 
@@ -138,11 +138,12 @@ func (m *middleware) bindStep(step fields) *problem {
 func (m *middleware) bindOptions(options fields) (invalid *problem) {
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		switch {
+		// Go's JSON decoder folds case, so another spelling could carry a reference that is not bound here.
 		case strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf }), isMiscasedBoundOption(name):
 			return unsupported("write the option %s in lower-case ASCII", name)
 		case name == "service", name == "models" && namesService(options[name]):
 			return unsupported("%s: a step cannot name a service; use backendRefs or a RequestMirror filter", name)
-		case name == "any":
+		case name == "any": // the alternatives of the policy auth
 			methods, _ := options[name].([]any)
 			for i, method := range methods {
 				step, _ := method.(fields)
@@ -199,7 +200,8 @@ func (m *middleware) parseKeyReference(kind string, value any) (ref object.Ref, 
 	return ref, parts[1], ref.Namespace + "_" + ref.Name + "_" + parts[1], nil
 }
 
-// bindModule binds the members module and options of a step, or of the policy authenticate.
+// bindModule replaces the member module of a step, or of the policy authenticate, with the name of a DGate module that
+// has the code from a ConfigMap. It also binds the secret in the member options.
 func (m *middleware) bindModule(holder fields) *problem {
 	ref, key, name, invalid := m.parseKeyReference("ConfigMap", holder["module"])
 	if invalid != nil {

@@ -18,8 +18,8 @@ type nginxIngress struct {
 	class       *networkingv1.IngressClass
 	gateway     *gateway
 	route       *route
-	nginxValues nginxValues
-	hosts       []*nginxHost // one for each site of the route
+	nginxValues nginxValues  // its valid annotations, by their names without the prefix
+	hosts       []*nginxHost // one for each of the route's groups of rules
 }
 
 // nginxHost is what the Ingresses of a host have in common, because ingress-nginx merges them into one server block.
@@ -56,7 +56,7 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 
 	listeners := g.attach(r, r.parents[0]).listeners
 	for _, s := range r.ruleGroups {
-		name := commonHosts("", s.hostnames)[0]
+		name := commonHosts("", s.hostnames)[0] // "" for a rule without a host
 		host := &nginxHost{name: name}
 		// An Ingress that may not serve a host must not affect the others there, so it gets a private nginxHost.
 		if slices.ContainsFunc(listeners, func(l *listener) bool { return g.servesRuleGroup(l, s) }) {
@@ -113,6 +113,8 @@ func (n *nginxIngress) applyAnnotations() {
 		for j := range s.rules {
 			r := &s.rules[j]
 			n.matchLikeNginx(r)
+			// While a guard of the whole host is lost, its rules respond with 500, except those that renew
+			// certificates.
 			if !servesACMEChallenge(r.Matches) {
 				r.invalid = cmp.Or(n.hosts[i].lostGuard, r.invalid)
 			}
@@ -131,6 +133,7 @@ func (n *nginxIngress) applyAnnotations() {
 		if !hasWWW {
 			otherHost = "www." + host.name
 		}
+		// The other host, with or without www, redirects to this one, unless an Ingress serves it.
 		if n.nginxValues.boolOr("from-to-www-redirect", false) && isExactHost(host.name) &&
 			n.gateway.nginxHosts[otherHost] == nil {
 			step := fields{"redirect": fields{"host": host.name, "status": http.StatusPermanentRedirect}}
@@ -191,7 +194,8 @@ func (n *nginxIngress) matchLikeNginx(r *rule) {
 		return
 	}
 
-	// A canary is refused, but must leave the requests to the Ingress that has the same paths.
+	// The problem that setIngressPath may have found does not apply in this mode. An Ingress with the annotation canary
+	// is refused, but must leave the requests to the Ingress that has the same paths.
 	r.invalid = nil
 	r.lastResort = n.Annotations[nginxPrefix+"canary"] == "true"
 	kind := stringOr(p.PathType, "Prefix")
@@ -214,8 +218,8 @@ func (n *nginxIngress) matchLikeNginx(r *rule) {
 	}
 }
 
-// expressionMatch returns the match for a path of a host with expressions. ingress-nginx tries the longest first, and
-// those of equal length in reverse alphabetical order.
+// expressionMatch returns the match for a path of a host with expressions. Its rank, which orders matches with the same
+// pattern, follows ingress-nginx: the longest first, and those of equal length in reverse alphabetical order.
 func (p *nginxPath) expressionMatch(path string) match {
 	m := prefixExpression(path)
 	invalid := m.invalid.withPlace(nginxPrefix + "use-regex")

@@ -16,6 +16,7 @@ import (
 // authHostsAnnotation lists the hosts that every Ingress of a class may name in auth-url.
 const authHostsAnnotation = object.Group + "/auth-hosts"
 
+// serviceHostPattern matches the DNS name of a Service, and captures its name and its namespace.
 var serviceHostPattern = regexp.MustCompile(`^([\w-]+)\.([\w-]+)\.svc(\.cluster\.local\.?)?$`)
 
 // authSteps returns the guard for the annotation auth-url.

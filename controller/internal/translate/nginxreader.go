@@ -51,6 +51,7 @@ type nginxAnnotations struct {
 	ignored     []string // names and domains that the user has declared safe to ignore
 }
 
+// readNginxAnnotations sorts the annotations of an Ingress into valid, invalid, refused and unknown ones.
 func readNginxAnnotations(ingress, class object.Object) *nginxAnnotations {
 	r := &nginxAnnotations{values: nginxValues{}, annotations: ingress.GetAnnotations()}
 	r.ignored = splitList(r.annotations[ignoreAnnotation] + "," + class.GetAnnotations()[ignoreAnnotation])
@@ -77,7 +78,7 @@ func (r *nginxAnnotations) readCurrent(name, shortName string) {
 	switch syntax := syntaxOf(shortName); {
 	case syntax != nil:
 		r.readValue(name, shortName, syntax)
-	case shortName == "auth-snippet" && strings.TrimSpace(r.annotations[name]) == authentikSnippet:
+	case shortName == "auth-snippet" && strings.TrimSpace(r.annotations[name]) == authentikSnippet: // ignored
 	case slices.Contains(unimplemented, shortName):
 		r.refuse(name)
 	case !listsAnnotation(r.ignored, name):

@@ -30,7 +30,7 @@ func caddyStep(format string, args ...any) fields {
 }
 
 // stepsBefore returns the steps that precede those of the Ingress's Middlewares, in the order of nginx's phases.
-// isSolver is true for a rule that solves ACME challenges, which gets no login.
+// servesChallenge is true for a rule that serves ACME challenges, which gets no login.
 func (p *nginxPath) stepsBefore(a *action, servesChallenge bool) []fields {
 	values := p.ingress.nginxValues
 	steps := append(forwardedSteps(), p.otherSpellingSteps()...)
@@ -55,6 +55,7 @@ func (p *nginxPath) stepsBefore(a *action, servesChallenge bool) []fields {
 	if ranges := values.ipOptions(); len(ranges) > 0 {
 		steps = append(steps, fields{"ip": ranges})
 	}
+	// A size of 0, with any unit, means no limit.
 	if size := strings.ToLower(values["proxy-body-size"]); strings.Trim(size, "0kmg") != "" {
 		steps = append(steps, caddyStep("request_body {\nmax_size %s\n}", sizeUnits.Replace(size)))
 	}
@@ -188,6 +189,7 @@ func (v nginxValues) cookieName() string { return cmp.Or(v["session-cookie-name"
 // cookieStep replaces the attributes of the sticky cookie, which Caddy does not let us configure.
 func (p *nginxPath) cookieStep() fields {
 	values := p.ingress.nginxValues
+	// The cookie is limited to the rule's path, unless that is an expression.
 	path := "/"
 	if literalStart.FindString(p.Path) == p.Path {
 		path = p.Path
