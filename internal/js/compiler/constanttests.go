@@ -103,7 +103,7 @@ func findConstantTests(node any, standard bool, report func(lint.Rule, ast.Node,
 // bindParameters records that the parameters of the function fn have the given kinds, in order.
 func (f constantTestFinder) bindParameters(fn ast.Node, kinds ...valueKind) {
 	if call, ok := fn.(*ast.CallExpression); ok && hasNamePrefix(call.Callee, "__name") && len(call.ArgumentList) > 0 {
-		fn = call.ArgumentList[0] // see keepNames
+		fn = call.ArgumentList[0] // see dropRedundantNameCalls
 	}
 
 	var params []*ast.Binding
@@ -179,7 +179,7 @@ func (f constantTestFinder) visit(node any) {
 		case f.kindOf(dot) == kindForEach:
 			f.bindParameters(n.ArgumentList[0], kindUnknown, kindHeaderName)
 		case dot.Identifier.Name == "startsWith":
-			f.checkName(n, dot.Left, n.ArgumentList[0])
+			f.checkHeaderName(n, dot.Left, n.ArgumentList[0])
 		}
 	case *ast.BinaryExpression:
 		if n.Comparison {
@@ -217,12 +217,13 @@ func (f constantTestFinder) checkComparison(at ast.Node, e, other ast.Expression
 	case kind == kindCookie && isString:
 		f.report(lint.ConstantTest, at, "getCookie returns an object, never a string; compare getCookie(name)?.value")
 	default:
-		f.checkName(at, e, other)
+		f.checkHeaderName(at, e, other)
 	}
 }
 
-// checkName reports a header name that is compared with a lower-case string, although names are in canonical form.
-func (f constantTestFinder) checkName(at ast.Node, name, other ast.Expression) {
+// checkHeaderName reports a header name that is compared with a lower-case string, although names are in canonical
+// form.
+func (f constantTestFinder) checkHeaderName(at ast.Node, name, other ast.Expression) {
 	if literal, ok := other.(*ast.StringLiteral); ok && f.kindOf(name) == kindHeaderName {
 		text := literal.Value.String()
 		if spelled := textproto.CanonicalMIMEHeaderKey(text); spelled != text && text == strings.ToLower(text) {

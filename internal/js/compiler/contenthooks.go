@@ -7,10 +7,10 @@ import (
 	"github.com/dop251/goja/ast"
 )
 
-// contentHook returns the name of the hook that node defines, if that hook can run before a guard and returns a
+// hookServingContent returns the name of the hook that node defines, if that hook can run before a guard and returns a
 // successful response with a body. It does not follow variables or calls, because a false positive would stop a
 // deployment.
-func contentHook(node any) (hook string, found bool) {
+func hookServingContent(node any) (hook string, found bool) {
 	name, definition := definitionOf(node)
 	if name != "authenticate" && name != "requestModifier" {
 		return "", false

@@ -71,7 +71,7 @@ func (b *bundler) convertErrors(msgs []api.Message) error {
 			if name, ok := strings.CutPrefix(location.File, nsUser+":"); ok {
 				e.Module = name
 				e.File = b.byName[name].File()
-				e.Line, e.Column = b.clamp(name, location)
+				e.Line, e.Column = b.clampPosition(name, location)
 				b.byName[name].applySourceMap(e)
 			}
 		}
@@ -84,9 +84,10 @@ func (b *bundler) convertErrors(msgs []api.Message) error {
 	return errors.Join(errs...)
 }
 
-// clamp returns the 1-based position of l, limited to the end of the named module's source. loadUser appends generated
-// code to the source, so esbuild can report "unexpected end of file" on a line that the author's file does not have.
-func (b *bundler) clamp(name string, l *api.Location) (line, column int) {
+// clampPosition returns the 1-based position of l, limited to the end of the named module's source. loadUser appends
+// generated code to the source, so esbuild can report "unexpected end of file" on a line that the author's file does
+// not have.
+func (b *bundler) clampPosition(name string, l *api.Location) (line, column int) {
 	lines := strings.Split(string(b.byName[name].Code), "\n")
 	if l.Line > len(lines) {
 		return len(lines), len(lines[len(lines)-1]) + 1

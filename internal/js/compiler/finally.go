@@ -20,37 +20,37 @@ func correctFinally(program *ast.Program, code string) {
 
 	// Name a variable for each try statement whose finally block has a return inside another try statement. The space
 	// in the name keeps it from colliding with the user's variables.
-	saved := map[*ast.TryStatement]*ast.Identifier{}
+	resultVars := map[*ast.TryStatement]*ast.Identifier{}
 	eachReturn(program, func(_ *ast.ReturnStatement, enclosing []tryBlock) {
 		for i, b := range enclosing {
-			if i < len(enclosing)-1 && b.block == b.try.Finally && saved[b.try] == nil {
-				saved[b.try] = &ast.Identifier{
-					Idx: b.block.RightBrace, Name: unistring.String(fmt.Sprint("result ", len(saved))),
+			if i < len(enclosing)-1 && b.block == b.try.Finally && resultVars[b.try] == nil {
+				resultVars[b.try] = &ast.Identifier{
+					Idx: b.block.RightBrace, Name: unistring.String(fmt.Sprint("result ", len(resultVars))),
 				}
 			}
 		}
 	})
-	if len(saved) == 0 {
+	if len(resultVars) == 0 {
 		return
 	}
 
-	block := func(at ast.Node, list ...ast.Statement) *ast.BlockStatement {
+	newBlock := func(at ast.Node, list ...ast.Statement) *ast.BlockStatement {
 		return &ast.BlockStatement{LeftBrace: at.Idx0(), List: list, RightBrace: at.Idx0()}
 	}
 
 	// End each such finally block with "v: try { return v } finally { break v }", which only sets the register.
-	for try, v := range saved {
+	for try, v := range resultVars {
 		try.Finally.List = append(try.Finally.List, &ast.LabelledStatement{Label: v, Statement: &ast.TryStatement{
 			Try:     v.Idx,
-			Body:    block(v, &ast.ReturnStatement{Return: v.Idx, Argument: v}),
-			Finally: block(v, &ast.BranchStatement{Idx: v.Idx, Token: jstoken.BREAK, Label: v}),
+			Body:    newBlock(v, &ast.ReturnStatement{Return: v.Idx, Argument: v}),
+			Finally: newBlock(v, &ast.BranchStatement{Idx: v.Idx, Token: jstoken.BREAK, Label: v}),
 		}})
 	}
 
 	// Make the returns in the try and catch blocks store their value in the variable.
 	eachReturn(program, func(n *ast.ReturnStatement, enclosing []tryBlock) {
 		for _, b := range enclosing {
-			if v := saved[b.try]; v != nil && b.block != b.try.Finally {
+			if v := resultVars[b.try]; v != nil && b.block != b.try.Finally {
 				values := []ast.Expression{&ast.UnaryExpression{Operator: jstoken.VOID, Idx: n.Return, Operand: v}}
 				if n.Argument != nil { // in a sequence, an anonymous function does not get the variable's name
 					values = append(values, n.Argument)
@@ -64,10 +64,10 @@ func correctFinally(program *ast.Program, code string) {
 
 	// Wrap the statement in "try { let v; … } finally {}", which declares the variable without changing the parent
 	// node.
-	for try, v := range saved {
+	for try, v := range resultVars {
 		inner := *try
 		let := &ast.LexicalDeclaration{Idx: try.Try, Token: jstoken.LET, List: []*ast.Binding{{Target: v}}}
-		*try = ast.TryStatement{Try: try.Try, Body: block(try, let, &inner), Finally: block(v)}
+		*try = ast.TryStatement{Try: try.Try, Body: newBlock(try, let, &inner), Finally: newBlock(v)}
 	}
 }
 
@@ -83,7 +83,7 @@ func eachReturn(program *ast.Program, f func(*ast.ReturnStatement, []tryBlock)) 
 	// walk has no callback for leaving a node, so enclosing pops the blocks that do not contain n.
 	var open []tryBlock
 	enclosing := func(n ast.Node) []tryBlock {
-		for len(open) > 0 && !spanOf(open[len(open)-1].block).has(n.Idx0()) {
+		for len(open) > 0 && !spanOf(open[len(open)-1].block).contains(n.Idx0()) {
 			open = open[:len(open)-1]
 		}
 		return open

@@ -21,8 +21,8 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 		return &ast.BinaryExpression{Operator: jstoken.STRICT_EQUAL, Left: a, Right: b, Comparison: true}
 	}
 
-	awaits := map[unistring.String]unistring.String{} // the name of __await for each copy of __asyncGenerator
-	var await unistring.String
+	awaitHelpers := map[unistring.String]unistring.String{} // the name of __await for each copy of __asyncGenerator
+	var lastAwaitHelper unistring.String
 	var helper *ast.Binding
 	var method ast.Expression // k in the latest "it[k] = …"
 
@@ -35,7 +35,7 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 			}
 		case *ast.BinaryExpression:
 			if id, ok := n.Right.(*ast.Identifier); ok && n.Operator == jstoken.INSTANCEOF {
-				await = id.Name
+				lastAwaitHelper = id.Name
 			}
 		case *ast.AssignExpression:
 			if target, ok := n.Left.(*ast.BracketExpression); ok {
@@ -61,23 +61,23 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 				resumeMethod.Test = &ast.BinaryExpression{
 					Operator: jstoken.LOGICAL_AND, Left: resumeMethod.Test, Right: delegated,
 				}
-				awaits[helper.Target.(*ast.Identifier).Name] = await
+				awaitHelpers[helper.Target.(*ast.Identifier).Name] = lastAwaitHelper
 			}
 		}
 	})
 
-	correctGeneratorBodies(program, awaits)
+	correctGeneratorBodies(program, awaitHelpers)
 }
 
 // correctGeneratorBodies corrects the functions that esbuild passes to __asyncGenerator. A return statement must await
 // its value before catch and finally blocks run, and the body of a method must be able to use super.
-func correctGeneratorBodies(program *ast.Program, awaits map[unistring.String]unistring.String) {
+func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.String]unistring.String) {
 	methods := map[ast.Node]bool{}
 	bodies := map[ast.Node]unistring.String{}
 	var functions []ast.Node
 
 	enclosing := func(n ast.Node) ast.Node {
-		for len(functions) > 1 && !spanOf(functions[len(functions)-1]).has(n.Idx0()) {
+		for len(functions) > 1 && !spanOf(functions[len(functions)-1]).contains(n.Idx0()) {
 			functions = functions[:len(functions)-1]
 		}
 		return functions[len(functions)-1]
@@ -99,9 +99,9 @@ func correctGeneratorBodies(program *ast.Program, awaits map[unistring.String]un
 				functions = append(functions, block)
 			}
 		case *ast.CallExpression:
-			if id, ok := n.Callee.(*ast.Identifier); ok && awaits[id.Name] != "" && len(n.ArgumentList) == 3 {
+			if id, ok := n.Callee.(*ast.Identifier); ok && awaitHelpers[id.Name] != "" && len(n.ArgumentList) == 3 {
 				if body, ok := n.ArgumentList[2].(*ast.FunctionLiteral); ok && body.Generator {
-					bodies[body] = awaits[id.Name]
+					bodies[body] = awaitHelpers[id.Name]
 					if methods[enclosing(n)] && strings.Contains(body.Source, "super") {
 						withSuper = append(withSuper, &n.ArgumentList[2])
 					}

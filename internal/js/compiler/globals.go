@@ -125,7 +125,7 @@ func isGlobalObject(e ast.Expression) bool {
 
 // declare records the names that a binding target declares.
 func (g *globals) declare(target ast.Node) {
-	eachBound(target, func(id *ast.Identifier) { g.defined[id.Name.String()] = true })
+	eachBoundIdentifier(target, func(id *ast.Identifier) { g.defined[id.Name.String()] = true })
 }
 
 // declareKeys marks names as defined globals: the value of a string literal, or the keys of an object literal.
@@ -142,9 +142,9 @@ func (g *globals) declareKeys(e ast.Expression) {
 	}
 }
 
-// locate returns the source position of m. It returns false if m needs no warning: the bundle or the runtime defines
-// the name, or m is in a third-party package.
-func (g *globals) locate(m mention) (Reference, bool) {
+// locateIfUndefined returns the source position of m. It returns false if m needs no warning: the bundle or the runtime
+// defines the name, or m is in a third-party package.
+func (g *globals) locateIfUndefined(m mention) (Reference, bool) {
 	if g.defined[m.name] || g.exists(m.name) {
 		return Reference{}, false
 	}
@@ -154,15 +154,15 @@ func (g *globals) locate(m mention) (Reference, bool) {
 	return ref, g.files[p.Filename] != ""
 }
 
-// unguarded returns the first use of each undefined global, up to limit, skipping uses that a feature test guards. A
-// test such as typeof x, where x is undefined, guards two things. It guards every use of x in the same file, because
+// unguardedUses returns the first use of each undefined global, up to limit, skipping uses that a feature test guards.
+// A test such as typeof x, where x is undefined, guards two things. It guards every use of x in the same file, because
 // the result may be stored in a variable. It also guards every other global in a branch whose condition contains the
 // test.
-func (g *globals) unguarded(limit int) (found []Reference) {
+func (g *globals) unguardedUses(limit int) (found []Reference) {
 	tested := map[Reference]bool{}
 	var tests []file.Idx
 	for _, m := range g.tests {
-		if r, ok := g.locate(m); ok {
+		if r, ok := g.locateIfUndefined(m); ok {
 			tested[Reference{Name: r.Name, File: r.File}] = true
 			tests = append(tests, m.at)
 		}
@@ -183,7 +183,7 @@ func (g *globals) unguarded(limit int) (found []Reference) {
 	}
 
 	for _, m := range g.uses {
-		r, ok := g.locate(m)
+		r, ok := g.locateIfUndefined(m)
 		if !ok || tested[Reference{Name: r.Name, File: r.File}] {
 			continue
 		}

@@ -46,24 +46,24 @@ func (s *Script) findHooks(t *tree, hooks []string) {
 	}
 
 	walk(t.Program, f.visit)
-	_, wrapped := f.exported["default"].(*ast.DotExpression)
-	s.ESModule = !wrapped
+	_, wrapsCommonJS := f.exported["default"].(*ast.DotExpression)
+	s.ESModule = !wrapsCommonJS
 
 	s.Unexported = map[string]Unexported{}
 	s.Helpers = map[string]Helper{}
 	for _, name := range hooks {
-		if u, ok := f.unexported(name); ok {
+		if u, ok := f.describeUnexported(name); ok {
 			s.Unexported[name] = u
 		}
-		if h, ok := f.helper(name); ok {
+		if h, ok := f.describeHelper(name); ok {
 			s.Helpers[name] = h
 		}
 	}
 }
 
-// unexported returns information about the unexported variable that has the given hook name. ok is false if the bundle
-// passes no such variable to the runtime.
-func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
+// describeUnexported returns information about the unexported variable that has the given hook name. ok is false if the
+// bundle passes no such variable to the runtime.
+func (f *hookFinder) describeUnexported(name string) (u Unexported, ok bool) {
 	var value ast.Expression
 	if test, ok := f.declared[name].(*ast.ConditionalExpression); ok {
 		value = test.Alternate
@@ -83,7 +83,7 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 	}
 
 	definitions := f.definitions[string(id.Name)]
-	i := slices.IndexFunc(definitions, func(s span) bool { return u.Bundled || f.isOwn(s.from) })
+	i := slices.IndexFunc(definitions, func(s span) bool { return u.Bundled || f.isInEntryFile(s.from) })
 	if i < 0 {
 		u.Foreign = len(definitions) > 0
 		u.Used = len(f.uses[string(id.Name)]) > 0
@@ -99,14 +99,14 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 		// Find the first definition that begins after this use.
 		j, _ := slices.BinarySearchFunc(definitions, at, func(s span, at file.Idx) int { return int(s.from - at - 1) })
 		// A use inside the variable's own definition does not count. Examples are recursion and hook = wrap(hook).
-		inside := j > 0 && definitions[j-1].has(at)
-		u.Used = u.Used || (!inside && (u.Bundled || f.isOwn(at)))
+		inside := j > 0 && definitions[j-1].contains(at)
+		u.Used = u.Used || (!inside && (u.Bundled || f.isInEntryFile(at)))
 	}
 	return u, true
 }
 
-// isOwn reports whether a position is in the entry module's source file, as opposed to a file that it imports.
-func (f *hookFinder) isOwn(at file.Idx) bool {
+// isInEntryFile reports whether a position is in the entry module's source file, as opposed to a file that it imports.
+func (f *hookFinder) isInEntryFile(at file.Idx) bool {
 	name := f.position(at).Filename
 	if name != f.entryFile || !f.original.mapped {
 		return name == f.entryFile
@@ -118,14 +118,14 @@ func (f *hookFinder) isOwn(at file.Idx) bool {
 		(f.original.file == "" || path.Base(name) == path.Base(f.original.file))
 }
 
-// helper reports whether the method with the given hook name looks like an internal helper, because its own class or
-// object calls it. ok is false if the author's code has another definition that may be the real hook: a class method or
-// assigned member of the same name that its owner does not call.
-func (f *hookFinder) helper(name string) (h Helper, ok bool) {
+// describeHelper reports whether the method with the given hook name looks like an internal helper, because its own
+// class or object calls it. ok is false if the author's code has another definition that may be the real hook: a class
+// method or assigned member of the same name that its owner does not call.
+func (f *hookFinder) describeHelper(name string) (h Helper, ok bool) {
 	reads := slices.Sorted(slices.Values(f.selfReads[name]))
 	for _, owner := range f.owners[name] {
 		switch i, _ := slices.BinarySearch(reads, owner.from); {
-		case i < len(reads) && owner.has(reads[i]):
+		case i < len(reads) && owner.contains(reads[i]):
 			h.Position = cmp.Or(f.editablePosition(owner.from), h.Position)
 		case f.literals[owner]:
 			h.InLiteral = true

@@ -15,7 +15,7 @@ type span struct{ from, to file.Idx }
 
 func spanOf(n ast.Node) span { return span{n.Idx0(), n.Idx1()} }
 
-func (s span) has(at file.Idx) bool { return s.from <= at && at < s.to }
+func (s span) contains(at file.Idx) bool { return s.from <= at && at < s.to }
 
 // hookFinder finds the definitions and uses of hook names in a bundle. It does not track scopes, because esbuild
 // appends a number to the name of each local variable that shadows another variable.
@@ -47,20 +47,20 @@ func (f *hookFinder) isHookName(name unistring.String) bool {
 
 // recordSpan adds the span of n to in, if name may be a hook's and n is not generated code.
 func (f *hookFinder) recordSpan(in map[string][]span, name unistring.String, n ast.Node) {
-	if f.isHookName(name) && !f.generated.has(n.Idx0()) {
+	if f.isHookName(name) && !f.generated.contains(n.Idx0()) {
 		in[string(name)] = append(in[string(name)], spanOf(n))
 	}
 }
 
 // recordUse adds the position of id to in, if it may name a hook, unless the expression e is ignored or generated.
 func (f *hookFinder) recordUse(in map[string][]file.Idx, id *ast.Identifier, e ast.Expression) {
-	if f.isHookName(id.Name) && !f.ignored[e] && !f.generated.has(id.Idx) {
+	if f.isHookName(id.Name) && !f.ignored[e] && !f.generated.contains(id.Idx) {
 		in[string(id.Name)] = append(in[string(id.Name)], id.Idx)
 	}
 }
 
-// ignore marks references to hook names that do not count as uses.
-func (f *hookFinder) ignore(operands ...ast.Expression) {
+// ignoreAsUse marks references to hook names that do not count as uses.
+func (f *hookFinder) ignoreAsUse(operands ...ast.Expression) {
 	for _, e := range operands {
 		id, _ := e.(*ast.Identifier)
 		if dot, ok := e.(*ast.DotExpression); ok {
@@ -74,13 +74,13 @@ func (f *hookFinder) ignore(operands ...ast.Expression) {
 
 // define records the definition of each variable that a declaration or assignment sets.
 func (f *hookFinder) define(target, whole ast.Node) {
-	eachBound(target, func(id *ast.Identifier) {
+	eachBoundIdentifier(target, func(id *ast.Identifier) {
 		if assignment, ok := whole.(*ast.AssignExpression); ok {
 			if literal, ok := assignment.Right.(*ast.ObjectLiteral); ok {
 				f.objects[id.Name] = spanOf(literal)
 			}
 		}
-		f.ignore(id)
+		f.ignoreAsUse(id)
 		f.recordSpan(f.definitions, id.Name, whole)
 	})
 }
@@ -105,16 +105,16 @@ func (f *hookFinder) visit(node any) {
 	case *ast.AssignExpression:
 		f.visitAssignment(n)
 	case *ast.UnaryExpression: // an operand, as in typeof hook or !hook, does not count as a use
-		f.ignore(n.Operand)
+		f.ignoreAsUse(n.Operand)
 	case *ast.IfStatement:
-		f.ignore(n.Test)
+		f.ignoreAsUse(n.Test)
 	case *ast.ConditionalExpression:
-		f.ignore(n.Test)
+		f.ignoreAsUse(n.Test)
 	case *ast.BinaryExpression:
 		if n.Operator == jstoken.LOGICAL_AND {
-			f.ignore(n.Left)
+			f.ignoreAsUse(n.Left)
 		} else if n.Operator != jstoken.LOGICAL_OR && n.Operator != jstoken.COALESCE {
-			f.ignore(n.Left, n.Right)
+			f.ignoreAsUse(n.Left, n.Right)
 		}
 	case *ast.DotExpression:
 		f.visitMemberAccess(n)
@@ -140,12 +140,12 @@ func (f *hookFinder) visit(node any) {
 func (f *hookFinder) visitMemberAccess(n *ast.DotExpression) {
 	name := n.Identifier.Name
 	if name != "call" && name != "apply" && name != "bind" {
-		f.ignore(n.Left)
+		f.ignoreAsUse(n.Left)
 	}
 
 	_, self := n.Left.(*ast.ThisExpression)
 	if id, ok := n.Left.(*ast.Identifier); ok { // an object can also refer to itself by name
-		self = f.objects[id.Name].has(id.Idx)
+		self = f.objects[id.Name].contains(id.Idx)
 	}
 
 	switch {
@@ -153,7 +153,7 @@ func (f *hookFinder) visitMemberAccess(n *ast.DotExpression) {
 		f.recordUse(f.uses, &n.Identifier, n)
 	case !self:
 		f.recordUse(f.imports, &n.Identifier, n)
-	case !f.assigned[name].has(n.Identifier.Idx):
+	case !f.assigned[name].contains(n.Identifier.Idx):
 		// The object reads its own member. The condition above skips a read that only serves to reassign the member, as
 		// in this.hook = this.hook.bind(this).
 		f.recordUse(f.selfReads, &n.Identifier, n)
@@ -162,7 +162,7 @@ func (f *hookFinder) visitMemberAccess(n *ast.DotExpression) {
 
 // leaveClasses drops the classes that do not enclose the given position.
 func (f *hookFinder) leaveClasses(at file.Idx) {
-	f.classes = slices.DeleteFunc(f.classes, func(class span) bool { return !class.has(at) })
+	f.classes = slices.DeleteFunc(f.classes, func(class span) bool { return !class.contains(at) })
 }
 
 // visitAssignment records what an assignment defines: a variable, a global, a member, or the bundle's generated lists
@@ -212,7 +212,7 @@ func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 // esbuild's helpers.
 func (f *hookFinder) visitCall(n *ast.CallExpression) {
 	if method, ok := n.Callee.(*ast.DotExpression); ok && isNamed(method.Left, "console") {
-		f.ignore(n.ArgumentList...)
+		f.ignoreAsUse(n.ArgumentList...)
 	}
 	if len(n.ArgumentList) < 2 {
 		return
@@ -220,7 +220,7 @@ func (f *hookFinder) visitCall(n *ast.CallExpression) {
 
 	switch id, _ := n.Callee.(*ast.Identifier); {
 	case id != nil && strings.HasPrefix(string(id.Name), "__name"):
-		f.ignore(n.ArgumentList[0])
+		f.ignoreAsUse(n.ArgumentList[0])
 	case id != nil && strings.HasPrefix(string(id.Name), "__export"):
 		f.generated = spanOf(n)
 	// as in Object.defineProperty(globalThis, ...) or Object.assign(globalThis, ...)
@@ -235,7 +235,7 @@ func (f *hookFinder) visitCall(n *ast.CallExpression) {
 // setGlobal records that the node whole defines a global. Copying a variable of the same name is not a use of it.
 func (f *hookFinder) setGlobal(name unistring.String, value ast.Expression, whole ast.Node) {
 	if isNamed(value, name) {
-		f.ignore(value)
+		f.ignoreAsUse(value)
 	}
 	f.recordSpan(f.definitions, name, whole)
 }

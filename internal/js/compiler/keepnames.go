@@ -15,7 +15,8 @@ import (
 //	var b = __name(() => {}, "b"), C = class { static { __name(this, "C"); } };
 //
 // Only the first of these calls is needed, because JavaScript infers the names of b and C. A call costs time whenever
-// its function is created, so keepNames removes the redundant calls. If none remains, it also removes __name itself.
+// its function is created, so dropRedundantNameCalls removes the redundant calls. If none remains, it also removes
+// __name itself.
 
 // nameHelpers holds a program's __name functions, which esbuild generates to set the name property of functions and
 // classes. There can be several (__name, __name2, ...), because a module may itself be an esbuild bundle.
@@ -26,8 +27,8 @@ type nameHelper struct {
 	called  bool
 }
 
-// keepNames removes redundant __name calls. code is the text of the program.
-func keepNames(program *ast.Program, code string) {
+// dropRedundantNameCalls removes redundant __name calls. code is the text of the program.
+func dropRedundantNameCalls(program *ast.Program, code string) {
 	helpers := nameHelpers{}
 	var defProp *ast.Binding
 
@@ -72,16 +73,16 @@ func keepNames(program *ast.Program, code string) {
 		}
 	})
 
-	unused := true
+	allUnused := true
 	for _, helper := range helpers {
 		if !helper.called {
 			helper.binding.Initializer = &ast.NullLiteral{Idx: helper.binding.Idx0()}
 		}
-		unused = unused && !helper.called
+		allUnused = allUnused && !helper.called
 	}
 
 	// __defProp is unused too if it occurs only in its declaration and in __name.
-	if unused && defProp != nil && strings.Count(code, "__defProp") == 2 {
+	if allUnused && defProp != nil && strings.Count(code, "__defProp") == 2 {
 		defProp.Initializer = nil
 	}
 }
@@ -125,7 +126,7 @@ func (helpers nameHelpers) unwrap(e ast.Expression) ast.Expression {
 // dropInferred returns e without its __name call if the call is redundant. e is being assigned to the variable or
 // property called name, and JavaScript gives that name to an anonymous function or class automatically.
 func (helpers nameHelpers) dropInferred(e ast.Expression, name unistring.String) ast.Expression {
-	if f, called, ok := helpers.parseCall(e); ok && called == name && isAnonymous(f) {
+	if f, givenName, ok := helpers.parseCall(e); ok && givenName == name && isAnonymous(f) {
 		return f
 	}
 	if class, ok := e.(*ast.ClassLiteral); ok && class.Name == nil {
@@ -149,8 +150,8 @@ func (helpers nameHelpers) dropNameBlock(class *ast.ClassLiteral, name unistring
 		return
 	}
 
-	f, called, ok := helpers.parseCall(s.Expression)
-	if _, this := f.(*ast.ThisExpression); ok && this && called == name {
+	f, givenName, ok := helpers.parseCall(s.Expression)
+	if _, this := f.(*ast.ThisExpression); ok && this && givenName == name {
 		class.Body = class.Body[1:]
 	}
 }

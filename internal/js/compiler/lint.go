@@ -70,7 +70,7 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 	walk(t.Program, func(node any) {
 		g.collect(node)
 		findConstantTests(node, entry.StandardObjects, add)
-		if hook, ok := contentHook(node); ok {
+		if hook, ok := hookServingContent(node); ok {
 			found.ContentHooks = append(found.ContentHooks, hook)
 		}
 
@@ -84,7 +84,7 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 			add(rule, node.(ast.Node), warning)
 		}
 	})
-	found.Globals = g.unguarded(MaxFindings)
+	found.Globals = g.unguardedUses(MaxFindings)
 	return found
 }
 

@@ -110,29 +110,29 @@ func unexportedHooks(name, text string) []string {
 	return npm.File{Path: name, Code: []byte(text)}.UnexportedHooks()
 }
 
-// eachBound calls f for the variables that a binding target declares.
-func eachBound(target ast.Node, f func(*ast.Identifier)) {
+// eachBoundIdentifier calls f for the variables that a binding target declares.
+func eachBoundIdentifier(target ast.Node, f func(*ast.Identifier)) {
 	switch t := target.(type) {
 	case *ast.Identifier:
 		if t != nil {
 			f(t)
 		}
 	case *ast.AssignExpression: // a destructuring target with a default, as in [a = 1]
-		eachBound(t.Left, f)
+		eachBoundIdentifier(t.Left, f)
 	case *ast.PropertyShort:
 		f(&t.Name)
 	case *ast.PropertyKeyed:
-		eachBound(t.Value, f)
+		eachBoundIdentifier(t.Value, f)
 	case *ast.ArrayPattern:
 		for _, element := range t.Elements {
-			eachBound(element, f)
+			eachBoundIdentifier(element, f)
 		}
-		eachBound(t.Rest, f)
+		eachBoundIdentifier(t.Rest, f)
 	case *ast.ObjectPattern:
 		for _, property := range t.Properties {
-			eachBound(property, f)
+			eachBoundIdentifier(property, f)
 		}
-		eachBound(t.Rest, f)
+		eachBoundIdentifier(t.Rest, f)
 	}
 }
 

@@ -60,7 +60,7 @@ func newWorkerChecker(t *tree) workerChecker {
 		for _, statement := range block.List {
 			if declaration, ok := statement.(*ast.VariableStatement); ok { // esbuild declares module variables with var
 				for _, b := range declaration.List {
-					eachBound(b.Target, func(id *ast.Identifier) { names[id.Name] = true })
+					eachBoundIdentifier(b.Target, func(id *ast.Identifier) { names[id.Name] = true })
 					if members(b.Initializer)["fetch"] != nil && t.editablePosition(b.Idx0()) != "" {
 						w.variables = names
 						w.fetch = spanOf(b.Initializer)
@@ -123,7 +123,7 @@ func (w workerChecker) warning(node any) string {
 		}
 	}
 
-	if id, ok := counter.(*ast.Identifier); ok && w.variables[id.Name] && w.fetch.has(id.Idx) {
+	if id, ok := counter.(*ast.Identifier); ok && w.variables[id.Name] && w.fetch.contains(id.Idx) {
 		return "this module variable counts per VM, and concurrent requests use different VMs; to count all requests, use dgate/limit or a document"
 	}
 	return ""
