@@ -44,10 +44,10 @@ func (g *globals) collect(node any) {
 	switch n := node.(type) {
 	case *ast.Expression:
 		if id, ok := (*n).(*ast.Identifier); ok {
-			g.uses = append(g.uses, mention{id.Name.String(), id.Idx})
+			g.uses = append(g.uses, mention{name: id.Name.String(), at: id.Idx})
 		}
 	case *ast.PropertyShort:
-		g.uses = append(g.uses, mention{n.Name.Name.String(), n.Name.Idx})
+		g.uses = append(g.uses, mention{name: n.Name.Name.String(), at: n.Name.Idx})
 	case *ast.Binding:
 		g.declare(n.Target)
 	case *ast.ParameterList:
@@ -82,27 +82,27 @@ func (g *globals) collectFeatureTest(node any) {
 	switch n := node.(type) {
 	case *ast.UnaryExpression:
 		if id, ok := n.Operand.(*ast.Identifier); ok && n.Operator == jstoken.TYPEOF {
-			g.tests = append(g.tests, mention{id.Name.String(), id.Idx})
+			g.tests = append(g.tests, mention{name: id.Name.String(), at: id.Idx})
 		}
 	case *ast.DotExpression:
 		if isGlobalObject(n.Left) {
-			g.tests = append(g.tests, mention{n.Identifier.Name.String(), n.Identifier.Idx})
+			g.tests = append(g.tests, mention{name: n.Identifier.Name.String(), at: n.Identifier.Idx})
 		}
 	case *ast.BinaryExpression:
 		if key, ok := n.Left.(*ast.StringLiteral); ok && n.Operator == jstoken.IN && isGlobalObject(n.Right) {
-			g.tests = append(g.tests, mention{key.Value.String(), key.Idx})
+			g.tests = append(g.tests, mention{name: key.Value.String(), at: key.Idx})
 		}
 		if n.Operator == jstoken.LOGICAL_AND || n.Operator == jstoken.LOGICAL_OR {
-			g.conditions = append(g.conditions, condition{n.Left, n.Idx1()})
+			g.conditions = append(g.conditions, condition{test: n.Left, end: n.Idx1()})
 		}
 	case *ast.ConditionalExpression:
-		g.conditions = append(g.conditions, condition{n.Test, n.Idx1()})
+		g.conditions = append(g.conditions, condition{test: n.Test, end: n.Idx1()})
 	case *ast.IfStatement:
-		g.conditions = append(g.conditions, condition{n.Test, n.Idx1()})
+		g.conditions = append(g.conditions, condition{test: n.Test, end: n.Idx1()})
 	case *ast.BlockStatement:
 		for _, statement := range n.List {
 			if s, ok := statement.(*ast.IfStatement); ok && alwaysExits(s.Consequent) {
-				g.conditions = append(g.conditions, condition{s.Test, n.RightBrace})
+				g.conditions = append(g.conditions, condition{test: s.Test, end: n.RightBrace})
 			}
 		}
 	}
