@@ -47,8 +47,8 @@ var memberKinds = map[valueKind]map[unistring.String]valueKind{
 	kindQuery:    {"get": kindGet},
 }
 
-// standardMembers replaces memberKinds for a module with standard objects, in which only getCookie behaves
-// unexpectedly.
+// standardMembers replaces memberKinds for a module with standard objects, whose hooks receive objects that follow the
+// Fetch API. There, only getCookie behaves unexpectedly.
 var standardMembers = map[valueKind]map[unistring.String]valueKind{
 	kindCtx:      {"response": kindResponse},
 	kindResponse: memberKinds[kindResponse],
@@ -103,7 +103,7 @@ func findConstantTests(node any, standard bool, report func(lint.Rule, ast.Node,
 // bindParameters records that the parameters of the function fn have the given kinds, in order.
 func (f constantTestFinder) bindParameters(fn ast.Node, kinds ...valueKind) {
 	if call, ok := fn.(*ast.CallExpression); ok && hasNamePrefix(call.Callee, "__name") && len(call.ArgumentList) > 0 {
-		fn = call.ArgumentList[0] // see dropRedundantNameCalls
+		fn = call.ArgumentList[0] // unwrap esbuild's __name(fn, "name")
 	}
 
 	var params []*ast.Binding
@@ -167,7 +167,7 @@ func (f constantTestFinder) visit(node any) {
 			f.bind(b.Target, f.kindOf(b.Initializer))
 		}
 	case *ast.AssignExpression:
-		f.bind(n.Left, kindUnknown)
+		f.bind(n.Left, kindUnknown) // a reassigned variable is no longer known
 	case *ast.ForOfStatement:
 		if declaration, ok := n.Into.(*ast.ForDeclaration); ok {
 			f.bindItem(declaration.Target, f.kindOf(n.Source))
@@ -177,7 +177,7 @@ func (f constantTestFinder) visit(node any) {
 		switch {
 		case !ok || len(n.ArgumentList) == 0:
 		case f.kindOf(dot) == kindForEach:
-			f.bindParameters(n.ArgumentList[0], kindUnknown, kindHeaderName)
+			f.bindParameters(n.ArgumentList[0], kindUnknown, kindHeaderName) // the callback gets (value, name)
 		case dot.Identifier.Name == "startsWith":
 			f.checkHeaderName(n, dot.Left, n.ArgumentList[0])
 		}
@@ -194,7 +194,7 @@ func (f constantTestFinder) visit(node any) {
 // bindItem records the variable of a loop over a list.
 func (f constantTestFinder) bindItem(target ast.Node, list valueKind) {
 	item := kindUnknown
-	if entry, ok := target.(*ast.ArrayPattern); ok && len(entry.Elements) > 0 {
+	if entry, ok := target.(*ast.ArrayPattern); ok && len(entry.Elements) > 0 { // as in for (const [name, value] of headers)
 		target = entry.Elements[0]
 		if list == kindHeaders {
 			item = kindHeaderName

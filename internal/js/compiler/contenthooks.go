@@ -44,7 +44,7 @@ func isContent(e ast.Expression) bool {
 // describesContent reports whether the arguments of a Response certainly give it a body and a 2xx status.
 func describesContent(args []ast.Expression) bool {
 	if len(args) < 2 {
-		return len(args) == 1
+		return len(args) == 1 // a body, with the default status 200
 	}
 
 	_, empty := args[0].(*ast.NullLiteral) // as for a CORS preflight
@@ -56,7 +56,7 @@ func describesContent(args []ast.Expression) bool {
 	mayBeFailure := func(property ast.Property) bool {
 		keyed, ok := property.(*ast.PropertyKeyed)
 		if !ok {
-			return true
+			return true // a spread or shorthand property might set the status
 		}
 		status, ok := keyed.Value.(*ast.NumberLiteral)
 		succeeds := ok && strings.HasPrefix(status.Literal, "2")

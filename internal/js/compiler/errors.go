@@ -59,12 +59,12 @@ func (b *bundler) convertErrors(msgs []api.Message) error {
 		fromResolver := strings.HasPrefix(m.Text, "module \"") && m.PluginName != ""
 		if fromResolver || strings.HasPrefix(m.Text, "No matching export") {
 			e.Kind = Import
-			e.Message = strings.ReplaceAll(e.Message, `"`+nsHost+":", `"`)
+			e.Message = strings.ReplaceAll(e.Message, `"`+nsHost+":", `"`) // hide esbuild's namespaces
 			e.Message = strings.ReplaceAll(e.Message, `"`+nsUser+":", `"`)
 		}
 
 		if location := m.Location; location != nil {
-			if message, ok := b.unresolved[importSite{location.File, m.Text}]; ok {
+			if message, ok := b.unresolved[importSite{location.File, m.Text}]; ok { // an import() or require() that was not resolved
 				e.Kind = Import
 				e.Message = message
 			}
@@ -105,6 +105,7 @@ var (
 // source position. Errors from its parser have none, because they occur before the source map is read.
 func syntaxError(entry Source, files map[string]string, err error) *Error {
 	e := &Error{Module: entry.Name, Kind: Syntax, Message: strings.SplitN(err.Error(), "\n", 2)[0]}
+	// The groups are the message, file, line and column.
 	if m := compilerPosition.FindStringSubmatch(e.Message); m != nil {
 		e.Message = m[1]
 		if name, ok := files[m[2]]; ok {

@@ -107,7 +107,7 @@ func eachReturn(program *ast.Program, f func(*ast.ReturnStatement, []tryBlock)) 
 			}
 		case *ast.ReturnStatement:
 			for i, b := range slices.Backward(enclosing(n)) {
-				if b.try == nil {
+				if b.try == nil { // the function's body
 					f(n, open[i+1:])
 					return
 				}

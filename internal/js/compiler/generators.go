@@ -34,7 +34,7 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 				method = nil
 			}
 		case *ast.BinaryExpression:
-			if id, ok := n.Right.(*ast.Identifier); ok && n.Operator == jstoken.INSTANCEOF {
+			if id, ok := n.Right.(*ast.Identifier); ok && n.Operator == jstoken.INSTANCEOF { // as in value instanceof __await
 				lastAwaitHelper = id.Name
 			}
 		case *ast.AssignExpression:
@@ -82,6 +82,7 @@ func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.Str
 		}
 		return functions[len(functions)-1]
 	}
+	// enclosing, above, returns the innermost function around a node, and forgets those that the walk has left.
 
 	var withSuper []*ast.Expression
 	walk(program, func(node any) {
@@ -99,7 +100,7 @@ func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.Str
 				functions = append(functions, block)
 			}
 		case *ast.CallExpression:
-			if id, ok := n.Callee.(*ast.Identifier); ok && awaitHelpers[id.Name] != "" && len(n.ArgumentList) == 3 {
+			if id, ok := n.Callee.(*ast.Identifier); ok && awaitHelpers[id.Name] != "" && len(n.ArgumentList) == 3 { // __asyncGenerator(this, arguments, function* () {…})
 				if body, ok := n.ArgumentList[2].(*ast.FunctionLiteral); ok && body.Generator {
 					bodies[body] = awaitHelpers[id.Name]
 					if methods[enclosing(n)] && strings.Contains(body.Source, "super") {
@@ -107,6 +108,7 @@ func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.Str
 					}
 				}
 			}
+			// Turn "return x" into "return yield new __await(x)", which is how esbuild writes an await.
 		case *ast.ReturnStatement:
 			if await := bodies[enclosing(n)]; await != "" && n.Argument != nil {
 				n.Argument = &ast.YieldExpression{Yield: n.Return, Argument: &ast.NewExpression{

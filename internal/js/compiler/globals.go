@@ -99,7 +99,7 @@ func (g *globals) collectFeatureTest(node any) {
 		g.conditions = append(g.conditions, condition{test: n.Test, end: n.Idx1()})
 	case *ast.IfStatement:
 		g.conditions = append(g.conditions, condition{test: n.Test, end: n.Idx1()})
-	case *ast.BlockStatement:
+	case *ast.BlockStatement: // an early exit guards the rest of its block
 		for _, statement := range n.List {
 			if s, ok := statement.(*ast.IfStatement); ok && alwaysExits(s.Consequent) {
 				g.conditions = append(g.conditions, condition{test: s.Test, end: n.RightBrace})
@@ -169,6 +169,7 @@ func (g *globals) unguardedUses(limit int) (found []Reference) {
 	}
 	slices.Sort(tests)
 
+	// For each branch whose condition contains a test, note how far the guarded code extends.
 	guardedUntil := make([]file.Idx, len(tests)) // element i is the end of the code guarded by tests[:i+1]
 	for _, cond := range g.conditions {
 		if len(tests) == 0 {
@@ -187,7 +188,7 @@ func (g *globals) unguardedUses(limit int) (found []Reference) {
 		if !ok || tested[Reference{Name: r.Name, File: r.File}] {
 			continue
 		}
-		if i, _ := slices.BinarySearch(tests, m.at); i > 0 && m.at < guardedUntil[i-1] {
+		if i, _ := slices.BinarySearch(tests, m.at); i > 0 && m.at < guardedUntil[i-1] { // inside a branch that an earlier test guards
 			continue
 		}
 		g.defined[m.name] = true // skip later uses, so that each global is reported once

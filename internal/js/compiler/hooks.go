@@ -65,7 +65,7 @@ func (s *Script) findHooks(t *tree, hooks []string) {
 // bundle passes no such variable to the runtime.
 func (f *hookFinder) describeUnexported(name string) (u Unexported, ok bool) {
 	var value ast.Expression
-	if test, ok := f.declared[name].(*ast.ConditionalExpression); ok {
+	if test, ok := f.declared[name].(*ast.ConditionalExpression); ok { // typeof x === "undefined" ? undefined : x
 		value = test.Alternate
 	}
 	if id, ok := f.exported[name].(*ast.Identifier); ok && slices.Contains(f.original.unexported, name) {
@@ -82,6 +82,7 @@ func (f *hookFinder) describeUnexported(name string) (u Unexported, ok bool) {
 		return u, value != nil
 	}
 
+	// Look for a definition in the entry file. Without one, the variable comes from an import, or is a global.
 	definitions := f.definitions[string(id.Name)]
 	i := slices.IndexFunc(definitions, func(s span) bool { return u.Bundled || f.isInEntryFile(s.from) })
 	if i < 0 {
@@ -91,6 +92,7 @@ func (f *hookFinder) describeUnexported(name string) (u Unexported, ok bool) {
 	}
 
 	u.Position = f.editablePosition(definitions[i].from)
+	// The variable is used if it is exported under another name, or read outside of its own definition.
 	for other, e := range f.exported {
 		u.Used = u.Used || (other != name && isNamed(e, id.Name))
 	}
@@ -111,9 +113,10 @@ func (f *hookFinder) isInEntryFile(at file.Idx) bool {
 	if name != f.entryFile || !f.original.mapped {
 		return name == f.entryFile
 	}
-	// The entry module was itself bundled from several files, and f.own names the last of them. Normally that is the
-	// author's entry file. However, an entry file that only re-exports contributes no code, and f.own then names an
-	// imported file. To detect this, also compare name with the entry file embedded in the source map, f.original.file.
+	// The entry module was itself bundled from several files, and f.entryFile names the last of them. Normally that is
+	// the author's entry file. However, an entry file that only re-exports contributes no code, and f.entryFile then
+	// names an imported file. To detect this, also compare name with the entry file embedded in the source map,
+	// f.original.file.
 	return !strings.Contains(name, packagesDir) &&
 		(f.original.file == "" || path.Base(name) == path.Base(f.original.file))
 }
@@ -125,7 +128,7 @@ func (f *hookFinder) describeHelper(name string) (h Helper, ok bool) {
 	reads := slices.Sorted(slices.Values(f.selfReads[name]))
 	for _, owner := range f.owners[name] {
 		switch i, _ := slices.BinarySearch(reads, owner.from); {
-		case i < len(reads) && owner.contains(reads[i]):
+		case i < len(reads) && owner.contains(reads[i]): // the owner calls it
 			h.Position = cmp.Or(f.editablePosition(owner.from), h.Position)
 		case f.literals[owner]:
 			h.InLiteral = true

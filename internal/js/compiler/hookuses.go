@@ -139,7 +139,7 @@ func (f *hookFinder) visit(node any) {
 // visitMemberAccess classifies x.name as the use of a global, of an import, or of the object's own member.
 func (f *hookFinder) visitMemberAccess(n *ast.DotExpression) {
 	name := n.Identifier.Name
-	if name != "call" && name != "apply" && name != "bind" {
+	if name != "call" && name != "apply" && name != "bind" { // hook.call(…) is a use, but hook.name is not
 		f.ignoreAsUse(n.Left)
 	}
 
@@ -191,7 +191,7 @@ func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 		f.entryFile = f.position(n.Idx0()).Filename
 		f.generated = spanOf(n)
 		f.declared = members(n.Right)
-	case !f.isHookName(name):
+	case !f.isHookName(name): // irrelevant
 	case isGlobalObject(object):
 		f.setGlobal(name, n.Right, n)
 		f.ignored[n.Left] = true

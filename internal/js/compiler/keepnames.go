@@ -15,8 +15,8 @@ import (
 //	var b = __name(() => {}, "b"), C = class { static { __name(this, "C"); } };
 //
 // Only the first of these calls is needed, because JavaScript infers the names of b and C. A call costs time whenever
-// its function is created, so dropRedundantNameCalls removes the redundant calls. If none remains, it also removes
-// __name itself.
+// its function is created, so dropRedundantNameCalls removes the others. If none remains, it also removes __name
+// itself.
 
 // nameHelpers holds a program's __name functions, which esbuild generates to set the name property of functions and
 // classes. There can be several (__name, __name2, ...), because a module may itself be an esbuild bundle.
@@ -66,7 +66,7 @@ func dropRedundantNameCalls(program *ast.Program, code string) {
 			}
 		case *ast.Expression:
 			*node = helpers.inline(*node)
-		case *ast.CallExpression:
+		case *ast.CallExpression: // a call that has survived the cases above
 			if _, _, ok := helpers.parseCall(node); ok {
 				helpers[node.Callee.(*ast.Identifier).Name].called = true
 			}
