@@ -11,14 +11,14 @@ import (
 
 // Authenticate runs the hook authenticate, and no other. An error is a *StatusError, and nothing has been written to w.
 func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.Info) (result hook.AuthResult, _ error) {
-	runner, err := s.start(w, r, info)
+	runner, err := s.newRunner(w, r, info)
 	if err != nil {
 		return result, err
 	}
 	defer runner.finish()
 
 	host := r.Host
-	err = runner.run(hook.Authenticate, func(vm *js.VM) (err error) {
+	err = runner.runHook(hook.Authenticate, func(vm *js.VM) (err error) {
 		result, err = runner.scope.Authenticate(vm)
 		return err
 	})
@@ -33,7 +33,7 @@ func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.In
 	}
 
 	runner.discardHeaders()
-	statusErr := hookFailure(r.Context(), err)
+	statusErr := statusErrorOf(r.Context(), err)
 	statusErr.Logged = runner.logFailures(zapcore.ErrorLevel, msgHookFailed)
 	return result, statusErr
 }

@@ -79,7 +79,7 @@ type program struct {
 
 	warnedOfRefusal, warnedOfTarget atomic.Bool // see [Runner.warnOnce]
 	warnedOfAddress                 atomic.Bool // likewise
-	warnedOfCSP, warnedOfCaching    atomic.Bool // see [Runner.watchRestriction]
+	warnedOfCSP, warnedOfCaching    atomic.Bool // see [Runner.warnIfRestrictionReplaced]
 }
 
 // maxBody is how much of a body a script may buffer.

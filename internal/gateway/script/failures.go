@@ -34,7 +34,7 @@ const (
 // reportLoadFailure logs that a module failed to load, and returns the error of its request.
 func (rt *Runtime) reportLoadFailure(ctx context.Context, names telemetry.Names, err error) *httpmsg.StatusError {
 	rt.logFailure(zapcore.ErrorLevel, "a module failed to load", names, "", err)
-	statusErr := hookFailure(ctx, err)
+	statusErr := statusErrorOf(ctx, err)
 	statusErr.Logged = true
 	return statusErr
 }
@@ -42,10 +42,10 @@ func (rt *Runtime) reportLoadFailure(ctx context.Context, names telemetry.Names,
 // recordFailure records the failure of a hook, unless the client or the upstream has caused it by leaving, or with a
 // body that is too large or broken.
 func (rn *Runner) recordFailure(err error) {
-	tooLarge := errors.Is(err, hook.ErrBodyTooLarge) && rn.hook != hook.ResponseModifier
+	tooLarge := errors.Is(err, hook.ErrBodyTooLarge) && rn.currentHook != hook.ResponseModifier
 	broken := errors.Is(err, hook.ErrRequestBody) || errors.Is(err, hook.ErrUpstreamBody)
 	if rn.req.Context().Err() == nil && !tooLarge && !broken {
-		rn.failures = append(rn.failures, failure{rn.hook, err})
+		rn.failures = append(rn.failures, failure{rn.currentHook, err})
 		rn.noteFailure(err)
 	}
 }
@@ -105,7 +105,7 @@ func (b *Bundle) reportUnawaitedWork(cause *js.Error) {
 // warnOnce logs a warning about the running hook, unless warned, a flag of the program, is set already.
 func (rn *Runner) warnOnce(warned *atomic.Bool, message string, err error) {
 	if !warned.Swap(true) {
-		rn.runtime.logFailure(zapcore.WarnLevel, message, rn.names, hook.Hooks[rn.hook].Name, err)
+		rn.runtime.logFailure(zapcore.WarnLevel, message, rn.names, hook.Hooks[rn.currentHook].Name, err)
 	}
 }
 
@@ -120,7 +120,7 @@ func (rn *Runner) logAbortedResponse(err error) {
 	if js.KindOf(err) != 0 {
 		level = zapcore.ErrorLevel
 	}
-	rn.runtime.logFailure(level, msgResponseAborted, rn.names, hook.Hooks[rn.hook].Name, err)
+	rn.runtime.logFailure(level, msgResponseAborted, rn.names, hook.Hooks[rn.currentHook].Name, err)
 }
 
 // logFailure writes to the logger of a module's console.

@@ -27,7 +27,7 @@ func (rn *Runner) recordHookHeaders() {
 		rn.hasSetHeaders = true
 		replaces := name == "Set-Cookie" || !rn.addsToUpstream(name, before, values)
 		if replaces {
-			rn.watchRestriction(name)
+			rn.warnIfRestrictionReplaced(name)
 		}
 
 		switch framing := slices.Contains(hook.Framing[:], name); {
@@ -49,7 +49,7 @@ func (rn *Runner) addsToUpstream(name string, before, values []string) bool {
 	if len(before) > 0 && hasPrefix(values, before) {
 		return true
 	}
-	return rn.last == nil && (name == "Vary" || slices.Equal(values, rn.scope.Added(name)))
+	return rn.destination == nil && (name == "Vary" || slices.Equal(values, rn.scope.Added(name)))
 }
 
 // KeepHeaders calls next, which may respond without the proxy. It removes any values that next adds to the response

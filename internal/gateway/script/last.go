@@ -15,8 +15,8 @@ import (
 // Destination is what follows the last module of a route. That module is the first in the route's field modules, or a
 // step with origin: true.
 //
-// Other steps wrap arbitrary handlers, and get the response as it is written (see siteWriter). Nothing stands between
-// the last module and the proxy, so it gets the upstream's own response, and can read that at its own pace.
+// Other steps wrap arbitrary handlers, and get the response as it is written (see modifierWriter). Nothing stands
+// between the last module and the proxy, so it gets the upstream's own response, and can read that at its own pace.
 type Destination interface {
 	// Forward proxies the request. hooks gets the response, and may be nil.
 	Forward(w http.ResponseWriter, r *http.Request, hooks *Runner) error
@@ -31,12 +31,12 @@ func (s *Step) ServeLast(
 	w http.ResponseWriter, r *http.Request, info hook.Info, record *Record, dest Destination,
 ) error {
 	info.Record = record
-	runner, err := s.start(w, r, info)
+	runner, err := s.newRunner(w, r, info)
 	if err != nil {
 		return err
 	}
-	runner.last = dest
-	return runner.trackPersonal(record).serve(nil)
+	runner.destination = dest
+	return runner.trackCacheability(record).serve(nil)
 }
 
 // callDestination is like callNext for the last module: it sends the request to its [Destination]. If responseModifier
@@ -44,7 +44,7 @@ func (s *Step) ServeLast(
 func (rn *Runner) callDestination(target hook.Target) error {
 	if target.Service != "" && target.Service != rn.record.Service {
 		rn.record.MarkPersonal() // a cache before the module does not know the service
-		return rn.callNext(rn.last.Detour)
+		return rn.callNext(rn.destination.Detour)
 	}
 
 	modifies := rn.prog.Has(hook.ResponseModifier)
@@ -55,7 +55,7 @@ func (rn *Runner) callDestination(target hook.Target) error {
 		rn.releaseVM()
 	}
 
-	err := rn.last.Forward(rn.w, rn.req, rn)
+	err := rn.destination.Forward(rn.w, rn.req, rn)
 	switch ctx := rn.req.Context(); {
 	// Unlike in callNext, a failure of the upstream drops the hook's headers, such as Cache-Control.
 	case err == nil, rn.modifyErr == nil:
@@ -64,7 +64,7 @@ func (rn *Runner) callDestination(target hook.Target) error {
 	case errors.Is(rn.modifyErr, hook.ErrUpstreamBody) && ctx.Err() == nil:
 		err = httpmsg.UpstreamError(ctx, rn.modifyErr)
 	default:
-		err = hookFailure(ctx, rn.modifyErr)
+		err = statusErrorOf(ctx, rn.modifyErr)
 	}
 	return rn.handleError(err)
 }
@@ -88,7 +88,7 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 		}
 	}
 
-	rn.modifyErr = rn.run(hook.ResponseModifier, func(vm *js.VM) error {
+	rn.modifyErr = rn.runHook(hook.ResponseModifier, func(vm *js.VM) error {
 		run := rn.scope.StartResponseModifier(vm, res, rn.bodies, rn.repeater)
 		if hookHeaders != nil {
 			run.Keep(hookHeaders.addTo)
@@ -137,9 +137,9 @@ func FitsInFront(prog *js.Program) error {
 func (rn *Runner) handleInFront() error {
 	// Like requestModifier, the Worker may reject the next client, so a cache must not respond in its place.
 	rn.record.MarkPersonal()
-	rn.scope.SetOrigin(rn.last.Origin(rn.w, rn.req))
+	rn.scope.SetOrigin(rn.destination.Origin(rn.w, rn.req))
 
-	err := rn.run(hook.RequestHandler, rn.scope.RequestHandler)
+	err := rn.runHook(hook.RequestHandler, rn.scope.RequestHandler)
 	if !rn.scope.PassThrough(err) {
 		return err
 	}
@@ -147,5 +147,5 @@ func (rn *Runner) handleInFront() error {
 	rn.logFailures(zapcore.ErrorLevel, "a Worker failed, and the request was passed to the service")
 	rn.discardHeaders()
 	rn.releaseVM()
-	return rn.last.Forward(rn.w, rn.req, nil)
+	return rn.destination.Forward(rn.w, rn.req, nil)
 }

@@ -8,9 +8,9 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// watchRestriction arranges for one warning if a header that the hooks have set replaces a restriction of the upstream.
-// Hooks set it before there is a response, so their author may not know that some pages have their own.
-func (rn *Runner) watchRestriction(header string) {
+// warnIfRestrictionReplaced arranges for one warning if a header that the hooks have set replaces a restriction of the
+// upstream. Hooks set it before there is a response, so their author may not know that some pages have their own.
+func (rn *Runner) warnIfRestrictionReplaced(header string) {
 	var (
 		warned       *atomic.Bool
 		describeLoss func(kept, dropped []string) string
@@ -18,10 +18,10 @@ func (rn *Runner) watchRestriction(header string) {
 	switch header {
 	case "Content-Security-Policy":
 		warned = &rn.warnedOfCSP
-		describeLoss = lostPolicy
+		describeLoss = describeLostCSP
 	case "Cache-Control":
 		warned = &rn.warnedOfCaching
-		describeLoss = lostDirective
+		describeLoss = describeLostCacheDirective
 	default:
 		return
 	}
@@ -41,23 +41,24 @@ func (rn *Runner) watchRestriction(header string) {
 
 func (rn *Runner) warnOfLoss(what string) {
 	fix := "call ctx.response().headers.add"
-	if rn.last != nil { // there, an added value replaces the upstream's too
+	if rn.destination != nil { // there, an added value replaces the upstream's too
 		fix = "call ctx.upstream().headers.add in responseModifier"
 	}
 	message := "a hook's header has replaced the upstream's " + what + ": to send both, " + fix
 	rn.runtime.logFailure(zapcore.WarnLevel, message, rn.names, "", nil)
 }
 
-// lostPolicy names the header if the client does not get one of the upstream's policies, and otherwise returns "".
-func lostPolicy(kept, dropped []string) string {
+// describeLostCSP names the header if the client does not get one of the upstream's policies, and otherwise returns "".
+func describeLostCSP(kept, dropped []string) string {
 	if slices.ContainsFunc(dropped, func(policy string) bool { return !slices.Contains(kept, policy) }) {
 		return "Content-Security-Policy"
 	}
 	return ""
 }
 
-// lostDirective names the upstream's ban on storing the response, or returns "" if the kept values are as strict.
-func lostDirective(kept, dropped []string) string {
+// describeLostCacheDirective names the upstream's ban on storing the response, or returns "" if the kept values are as
+// strict.
+func describeLostCacheDirective(kept, dropped []string) string {
 	for _, directive := range [...]string{"no-store", "private"} { // the stricter first
 		if hasDirective(kept, directive) {
 			break

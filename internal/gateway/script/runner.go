@@ -35,16 +35,16 @@ type Runner struct {
 
 	modules []*resource.Module // for the reasons of failures
 
-	record *Record // nil for a step, before which no cache stores
-	state  *hook.State
-	traced bool
-	hook   int       // the running hook, as an index into hook.Hooks
-	began  time.Time // when that hook began
-	span   trace.Span
+	record      *Record // nil for a step, before which no cache stores
+	state       *hook.State
+	traced      bool
+	currentHook int       // the running hook, as an index into hook.Hooks
+	began       time.Time // when that hook began
+	span        trace.Span
 
 	failures []failure // not yet logged
 
-	last          Destination    // nil unless the module is the last of its route
+	destination   Destination    // nil unless the module is the last of its route
 	modifyErr     error          // the error of responseModifier, when the proxy has called it
 	repeater      *hook.Repeater // nil unless MayRepeat
 	guard         bool           // the step has guard: true
@@ -74,8 +74,8 @@ func (b *Bundle) newRunner(
 	}
 }
 
-// run runs a hook on the VM of the request.
-func (rn *Runner) run(hook int, call func(*js.VM) error) error {
+// runHook runs a hook on the VM of the request.
+func (rn *Runner) runHook(hook int, call func(*js.VM) error) error {
 	if err := rn.borrowVM(); err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (rn *Runner) run(hook int, call func(*js.VM) error) error {
 
 // beginHook starts timing a hook.
 func (rn *Runner) beginHook(index int) {
-	rn.hook = index
+	rn.currentHook = index
 	rn.began = time.Now()
 	if rn.traced {
 		_, rn.span = telemetry.StartSpan(rn.req.Context(), "dgate.hook", trace.SpanKindInternal,
@@ -95,9 +95,9 @@ func (rn *Runner) beginHook(index int) {
 
 // endHook records the duration and the result of the hook that has run.
 func (rn *Runner) endHook(err error) {
-	stats := &rn.stats.hooks[rn.hook]
+	stats := &rn.stats.hooks[rn.currentHook]
 	stats.Took.Observe(time.Since(rn.began))
-	rn.state.Step(rn.began, rn.names.Module, hook.Hooks[rn.hook].Name)
+	rn.state.Step(rn.began, rn.names.Module, hook.Hooks[rn.currentHook].Name)
 	if err != nil && rn.req.Context().Err() == nil {
 		stats.Failures.Add(1)
 	}
@@ -122,7 +122,7 @@ func (rn *Runner) handleHookResult(err error) error {
 	failure := err
 	if errors.Is(err, hook.ErrRefused) { // any client can cause it, so it must not look like an outage
 		failure = nil
-		rn.warnOnce(&rn.warnedOfRefusal, hook.Hooks[rn.hook].Name+" cannot serve a refused request, "+
+		rn.warnOnce(&rn.warnedOfRefusal, hook.Hooks[rn.currentHook].Name+" cannot serve a refused request, "+
 			"unless its module is a step with servesRefused: true", err)
 	}
 
@@ -170,10 +170,10 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 	// The next hook changes these fields.
 	pool := rn.pool
 	leave := rn.leaveView
-	index := rn.hook
+	index := rn.currentHook
 	alreadyCounted := slices.ContainsFunc(rn.failures, func(f failure) bool { return f.hook == index })
 
-	failed := sync.OnceValue(func() bool {
+	finishOnce := sync.OnceValue(func() bool {
 		defer pool.Put(vm)
 		defer leave()
 
@@ -194,8 +194,8 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 		return true
 	})
 
-	rn.runtime.tasks.start(func() { failed() })
-	rn.state.AddBackground(failed)
+	rn.runtime.tasks.start(func() { finishOnce() })
+	rn.state.AddBackground(finishOnce)
 }
 
 // finish releases the VM and sends the rest of a script's response. If that fails, it aborts the response, so that the

@@ -61,19 +61,19 @@ type Record struct {
 	telemetry.Names
 	Script hook.State
 
-	personal uint32
+	uncacheableCount uint32
 }
 
 // MarkPersonal records that another request for the same URL may get another response, or be rejected.
-func (r *Record) MarkPersonal() { r.personal++ }
+func (r *Record) MarkPersonal() { r.uncacheableCount++ }
 
 // Personal returns the number of calls of MarkPersonal. A cache stores a response only if that has not grown while the
 // response was produced.
-func (r *Record) Personal() uint32 { return r.personal }
+func (r *Record) Personal() uint32 { return r.uncacheableCount }
 
-// trackPersonal makes the hooks of a route or a site mark their response as personal if they can reject the request,
-// or once they have read more of it than its method and URL. A requestHandler is treated like an upstream.
-func (rn *Runner) trackPersonal(record *Record) *Runner {
+// trackCacheability makes the hooks of a route or a site mark their response as personal if they can reject the
+// request, or once they have read more of it than its method and URL. A requestHandler is treated like an upstream.
+func (rn *Runner) trackCacheability(record *Record) *Runner {
 	rn.record = record
 	if rn.prog.Has(hook.RequestModifier) {
 		record.MarkPersonal()

@@ -25,7 +25,7 @@ func (rn *Runner) serve(next Next) error {
 	host := rn.req.Host
 	target, err := rn.fetchUpstream()
 	if err == nil && !rn.scope.Answered() && rn.prog.Has(hook.RequestModifier) {
-		err = rn.run(hook.RequestModifier, func(vm *js.VM) error {
+		err = rn.runHook(hook.RequestModifier, func(vm *js.VM) error {
 			_, err := rn.scope.RequestModifier(vm)
 			return err
 		})
@@ -40,8 +40,8 @@ func (rn *Runner) serve(next Next) error {
 					"responds in place of any upstream: move one of them to another module", nil)
 			}
 			rn.state.Admission.BeginHandler()
-			err = rn.handle()
-		case rn.last != nil:
+			err = rn.runRequestHandler()
+		case rn.destination != nil:
 			rn.recordDecisions(host)
 			return rn.callDestination(target)
 		default:
@@ -56,7 +56,7 @@ func (rn *Runner) serve(next Next) error {
 // usesRequestHandler reports whether requestHandler responds to the request. In a route's last module it yields to the
 // route's service, unless it is a Worker that runs in front of that service.
 func (rn *Runner) usesRequestHandler() bool {
-	yields := rn.last != nil && rn.hasService && !RunsInFront(rn.prog)
+	yields := rn.destination != nil && rn.hasService && !RunsInFront(rn.prog)
 	return rn.prog.Has(hook.RequestHandler) && !yields
 }
 
@@ -70,10 +70,10 @@ var errNoURL = errors.New(
 // In the field modules, the hook needs a service and must choose an upstream, because modules there rely on the failure
 // to keep out unknown tenants.
 func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
-	inModules := rn.last != nil // a step with origin: true cannot have this hook
+	inModules := rn.destination != nil // a step with origin: true cannot have this hook
 	applies := rn.hasService || (!inModules && !rn.usesRequestHandler())
 	if applies && rn.prog.Has(hook.FetchUpstream) {
-		err = rn.run(hook.FetchUpstream, func(vm *js.VM) (err error) {
+		err = rn.runHook(hook.FetchUpstream, func(vm *js.VM) (err error) {
 			target, err = rn.scope.FetchUpstream(vm)
 			undecided := !target.Chosen() && !rn.scope.Answered()
 			if inModules && undecided {
@@ -99,12 +99,12 @@ func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 	return target, err
 }
 
-// handle runs requestHandler.
-func (rn *Runner) handle() error {
-	if rn.last != nil && rn.hasService {
+// runRequestHandler runs requestHandler.
+func (rn *Runner) runRequestHandler() error {
+	if rn.destination != nil && rn.hasService {
 		return rn.handleInFront()
 	}
-	return rn.run(hook.RequestHandler, rn.scope.RequestHandler)
+	return rn.runHook(hook.RequestHandler, rn.scope.RequestHandler)
 }
 
 // recordDecisions records for the proxy what the hooks have changed. host is the request's host before they ran.
@@ -114,7 +114,7 @@ func (rn *Runner) recordDecisions(host string) {
 		d.OwnHost = true
 		d.ClientHost = host
 	}
-	if rn.last != nil && rn.scope.PathChanged() { // after a step, the gateway compares the path with the client's
+	if rn.destination != nil && rn.scope.PathChanged() { // after a step, the gateway compares the path with the client's
 		rn.state.Decide().OwnPath = true
 	}
 	rn.recordHookHeaders()
@@ -139,7 +139,7 @@ func (rn *Runner) callNext(next Next) error {
 	}
 
 	rn.scope.PassBody()
-	w := &siteWriter{runner: rn, w: rn.w, modifies: modifies, earlier: rn.earlierHeaders}
+	w := &modifierWriter{runner: rn, w: rn.w, modifies: modifies, earlier: rn.earlierHeaders}
 	if modifies && rn.hasSetHeaders {
 		w.earlier = saveHeader(rn.w.Header())
 	}
@@ -161,7 +161,7 @@ func (rn *Runner) handleError(cause error) error {
 		return nil
 	}
 
-	statusErr := hookFailure(rn.req.Context(), cause)
+	statusErr := statusErrorOf(rn.req.Context(), cause)
 	notByScript := len(rn.failures) == 0 // the upstream or the gateway has failed
 	if rn.scope.Answered() {
 		if notByScript {
@@ -179,7 +179,7 @@ func (rn *Runner) handleError(cause error) error {
 	}
 
 	var responded bool
-	err := rn.run(hook.ErrorHandler, func(vm *js.VM) (err error) {
+	err := rn.runHook(hook.ErrorHandler, func(vm *js.VM) (err error) {
 		if rn.state.Admission.Refused(statusErr.Status, true) {
 			rn.scope.Refuse(vm, statusErr.Status)
 		}
@@ -194,7 +194,7 @@ func (rn *Runner) handleError(cause error) error {
 		rn.logFailures(zapcore.WarnLevel, msgHookRescued)
 		return nil
 	case err != nil && !errors.Is(err, hook.ErrRefused):
-		statusErr = hookFailure(rn.req.Context(), errors.Join(err, cause))
+		statusErr = statusErrorOf(rn.req.Context(), errors.Join(err, cause))
 	}
 
 	statusErr.Logged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)

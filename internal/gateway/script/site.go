@@ -62,7 +62,7 @@ func (s *Site) Replace(ctx context.Context, modules []*resource.Module) error {
 	}
 
 	next := s.runtime.newBundle(modules, &s.limits)
-	if err := next.check(ctx); err != nil {
+	if err := next.checkForSite(ctx); err != nil {
 		next.close()
 		return err
 	}
@@ -78,8 +78,8 @@ func (s *Site) Replace(ctx context.Context, modules []*resource.Module) error {
 	return nil
 }
 
-// check compiles the modules of a site, and returns an error if they cannot run there.
-func (b *Bundle) check(ctx context.Context) error {
+// checkForSite compiles the modules of a site, and returns an error if they cannot run there.
+func (b *Bundle) checkForSite(ctx context.Context) error {
 	compiled, err := b.ensureCompiled(ctx)
 	if err != nil {
 		return err
@@ -150,7 +150,7 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, reco
 	}
 
 	info := hook.Info{RemoteAddr: client, State: &record.Script, Namespace: s.namespaceResource}
-	return bundle.newRunner(w, r, compiled, record.Names, info).trackPersonal(record).serve(
+	return bundle.newRunner(w, r, compiled, record.Names, info).trackCacheability(record).serve(
 		func(w http.ResponseWriter, r *http.Request) error { return KeepHeaders(w, r, &record.Script, next) },
 	)
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// siteWriter is the writer of the next handler if there is a responseModifier or an errorHandler. responseModifier
+// modifierWriter is the writer of the next handler if there is a responseModifier or an errorHandler. responseModifier
 // starts when the header is written. The body is buffered only if the hook reads it.
-type siteWriter struct {
+type modifierWriter struct {
 	runner   *Runner
 	w        http.ResponseWriter
 	modifies bool // there is a responseModifier
@@ -66,10 +66,10 @@ var errReplaced = errors.New("the response was replaced by responseModifier")
 var errTimeUp = errors.New("responseModifier timed out waiting for the body")
 
 // hasBegun reports whether the response to the client has started.
-func (sw *siteWriter) hasBegun() bool { return sw.state == passing || sw.state == dropping }
+func (sw *modifierWriter) hasBegun() bool { return sw.state == passing || sw.state == dropping }
 
 // serve calls next. The error is that of next, or of the hook.
-func (sw *siteWriter) serve(next Next) error {
+func (sw *modifierWriter) serve(next Next) error {
 	defer func() {
 		if sw.run != nil { // next has failed or panicked: there is no response to modify
 			sw.stopWatchingTimeout()
@@ -81,7 +81,7 @@ func (sw *siteWriter) serve(next Next) error {
 
 	err := sw.callNext(next)
 	if err == nil && sw.state == postponed {
-		err = sw.resume()
+		err = sw.startPostponedHook()
 	}
 
 	switch {
@@ -99,7 +99,7 @@ func (sw *siteWriter) serve(next Next) error {
 
 	if sw.state == holding {
 		sw.run.Deliver(sw.held)
-		sw.finish()
+		sw.finishHookAndSend()
 	}
 	if sw.broken {
 		panic(http.ErrAbortHandler)
@@ -109,14 +109,14 @@ func (sw *siteWriter) serve(next Next) error {
 
 // callNext calls next with a context that ends when the hook times out. The reverse proxy panics if it cannot read or
 // write a whole body. If the hook has discarded that body, the panic must not close the connection.
-func (sw *siteWriter) callNext(next Next) error {
+func (sw *modifierWriter) callNext(next Next) error {
 	ctx, cancel := context.WithCancelCause(sw.runner.req.Context())
 	defer cancel(nil)
 	sw.cancel = cancel
 
 	defer func() {
 		if sw.state == holding && context.Cause(ctx) == errTimeUp { //nolint:errorlint // it is compared as it was given
-			sw.finish()
+			sw.finishHookAndSend()
 		}
 		if sw.state != failed && sw.state != dropping {
 			return
@@ -132,7 +132,7 @@ func (sw *siteWriter) callNext(next Next) error {
 }
 
 // Header implements [http.ResponseWriter].
-func (sw *siteWriter) Header() http.Header {
+func (sw *modifierWriter) Header() http.Header {
 	if sw.lateHeader != nil {
 		return sw.lateHeader
 	}
@@ -140,7 +140,7 @@ func (sw *siteWriter) Header() http.Header {
 }
 
 // WriteHeader implements [http.ResponseWriter].
-func (sw *siteWriter) WriteHeader(status int) {
+func (sw *modifierWriter) WriteHeader(status int) {
 	switch {
 	case sw.state != untouched:
 	case status >= 100 && status <= 199 && status != http.StatusSwitchingProtocols:
@@ -160,14 +160,14 @@ func (sw *siteWriter) WriteHeader(status int) {
 }
 
 // upgrades reports whether the connection switches protocols.
-func (sw *siteWriter) upgrades(status int) bool {
+func (sw *modifierWriter) upgrades(status int) bool {
 	successful := status >= 200 && status <= 299
 	return status == http.StatusSwitchingProtocols || (sw.runner.req.Method == http.MethodConnect && successful)
 }
 
 // startHook starts responseModifier for a response with the given status. If the hook waits for the body, the writer
 // goes into the state holding.
-func (sw *siteWriter) startHook(status int) {
+func (sw *modifierWriter) startHook(status int) {
 	runner := sw.runner
 	header := sw.w.Header()
 	sw.status = status
@@ -199,10 +199,10 @@ func (sw *siteWriter) startHook(status int) {
 
 	switch {
 	case sw.run.Done():
-		sw.finish()
+		sw.finishHookAndSend()
 	case isEventStream(header):
 		sw.run.Refuse(errEventStream)
-		sw.finish()
+		sw.finishHookAndSend()
 	default:
 		sw.state = holding
 		sw.lateHeader = http.Header{}
@@ -211,14 +211,14 @@ func (sw *siteWriter) startHook(status int) {
 }
 
 // stopWatchingTimeout stops the hook's timeout from canceling next, and reports whether that was in time.
-func (sw *siteWriter) stopWatchingTimeout() bool {
+func (sw *modifierWriter) stopWatchingTimeout() bool {
 	stop := sw.stopTimeout
 	sw.stopTimeout = nil
 	return stop == nil || stop()
 }
 
-// finish waits for the hook, and sends the modified response.
-func (sw *siteWriter) finish() {
+// finishHookAndSend waits for the hook, and sends the modified response.
+func (sw *modifierWriter) finishHookAndSend() {
 	run := sw.run
 	inTime := sw.stopWatchingTimeout()
 	sw.run = nil
@@ -273,7 +273,7 @@ func (sw *siteWriter) finish() {
 }
 
 // send writes a body to the client. flush is for one of unknown length, which may be a stream of events.
-func (sw *siteWriter) send(body io.ReadCloser, flush bool) {
+func (sw *modifierWriter) send(body io.ReadCloser, flush bool) {
 	defer body.Close() //nolint:errcheck // reading reports the errors that matter
 	to := io.Writer(sw.w)
 	if flush {
@@ -285,7 +285,7 @@ func (sw *siteWriter) send(body io.ReadCloser, flush bool) {
 }
 
 // fail records the failure of the hook. Nothing has been sent.
-func (sw *siteWriter) fail(err error) {
+func (sw *modifierWriter) fail(err error) {
 	if errors.Is(err, hook.ErrBodyTooLarge) { // the response's body, so the status is not 413
 		err = &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: err}
 	}
@@ -296,7 +296,7 @@ func (sw *siteWriter) fail(err error) {
 }
 
 // Write implements [http.ResponseWriter].
-func (sw *siteWriter) Write(p []byte) (int, error) {
+func (sw *modifierWriter) Write(p []byte) (int, error) {
 	if sw.state == untouched {
 		sw.WriteHeader(http.StatusOK)
 	}
@@ -305,7 +305,7 @@ func (sw *siteWriter) Write(p []byte) (int, error) {
 	case postponed:
 		sw.held = append(sw.held, p...)
 		if len(sw.held) > maxPostponed {
-			return len(p), sw.resume()
+			return len(p), sw.startPostponedHook()
 		}
 	case holding:
 		sw.hold(p)
@@ -327,9 +327,9 @@ func (sw *siteWriter) Write(p []byte) (int, error) {
 // maxPostponed is how much of an opaque response is buffered before the hook starts anyway.
 const maxPostponed = 64 << 10
 
-// resume starts the hook on a postponed response. It is postponed because the hook may repeat the request as soon as it
-// reads a header, and by then next should have returned and released its locks and connections.
-func (sw *siteWriter) resume() (err error) {
+// startPostponedHook starts the hook on a postponed response. It is postponed because the hook may repeat the request
+// as soon as it reads a header, and by then next should have returned and released its locks and connections.
+func (sw *modifierWriter) startPostponedHook() (err error) {
 	body := sw.held
 	trailers := sw.lateHeader
 	sw.held = nil
@@ -345,7 +345,7 @@ func (sw *siteWriter) resume() (err error) {
 
 // hold buffers a part of the body for the hook. Beyond the limit the hook's read fails; if it handles that, the body
 // goes to the client unchanged.
-func (sw *siteWriter) hold(p []byte) {
+func (sw *modifierWriter) hold(p []byte) {
 	limit := sw.runner.maxBody()
 	if sw.held == nil {
 		sw.held = make([]byte, 0, min(max(sw.res.ContentLength, int64(len(p))), limit, 1<<20))
@@ -356,14 +356,14 @@ func (sw *siteWriter) hold(p []byte) {
 	switch {
 	case int64(len(sw.held)) > limit:
 		sw.run.Deliver(sw.held)
-		sw.finish()
+		sw.finishHookAndSend()
 	case sw.run.Resume():
-		sw.finish()
+		sw.finishHookAndSend()
 	}
 }
 
 // ReadFrom implements [io.ReaderFrom], so that the server can send files without copying them.
-func (sw *siteWriter) ReadFrom(r io.Reader) (int64, error) {
+func (sw *modifierWriter) ReadFrom(r io.Reader) (int64, error) {
 	if sw.state == untouched {
 		sw.WriteHeader(http.StatusOK)
 	}
@@ -374,7 +374,7 @@ func (sw *siteWriter) ReadFrom(r io.Reader) (int64, error) {
 }
 
 // FlushError is for [http.ResponseController].
-func (sw *siteWriter) FlushError() error {
+func (sw *modifierWriter) FlushError() error {
 	if sw.state == untouched {
 		sw.WriteHeader(http.StatusOK)
 	}
@@ -385,10 +385,10 @@ func (sw *siteWriter) FlushError() error {
 }
 
 // Flush implements [http.Flusher].
-func (sw *siteWriter) Flush() { _ = sw.FlushError() } // Flush cannot return an error
+func (sw *modifierWriter) Flush() { _ = sw.FlushError() } // Flush cannot return an error
 
 // Hijack implements [http.Hijacker].
-func (sw *siteWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+func (sw *modifierWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, buf, err := http.NewResponseController(sw.w).Hijack()
 	if err == nil && sw.state == untouched {
 		sw.state = passing
@@ -398,7 +398,7 @@ func (sw *siteWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 }
 
 // Unwrap is for [http.ResponseController].
-func (sw *siteWriter) Unwrap() http.ResponseWriter { return sw.w }
+func (sw *modifierWriter) Unwrap() http.ResponseWriter { return sw.w }
 
 // isEventStream reports whether a response has server-sent events.
 func isEventStream(h http.Header) bool {
@@ -407,8 +407,8 @@ func isEventStream(h http.Header) bool {
 }
 
 var (
-	_ http.ResponseWriter = (*siteWriter)(nil)
-	_ io.ReaderFrom       = (*siteWriter)(nil)
-	_ http.Flusher        = (*siteWriter)(nil)
-	_ http.Hijacker       = (*siteWriter)(nil)
+	_ http.ResponseWriter = (*modifierWriter)(nil)
+	_ io.ReaderFrom       = (*modifierWriter)(nil)
+	_ http.Flusher        = (*modifierWriter)(nil)
+	_ http.Hijacker       = (*modifierWriter)(nil)
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// hookFailure adds the status to the error of a hook.
-func hookFailure(ctx context.Context, err error) *httpmsg.StatusError {
+// statusErrorOf adds the status to the error of a hook.
+func statusErrorOf(ctx context.Context, err error) *httpmsg.StatusError {
 	if timeout := httpmsg.BodyTimeout(err); timeout != nil && errors.Is(err, hook.ErrRequestBody) {
 		return timeout
 	}

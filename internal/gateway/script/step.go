@@ -31,7 +31,7 @@ func (s *Step) With(b Bundles) *Step { return b.NewStep(s.Modules, s.Names, s.op
 // Serve runs the hooks around next, as [Site.Serve] does. If denied is not nil, it is returned in place of running a
 // module with a requestHandler.
 func (s *Step) Serve(w http.ResponseWriter, r *http.Request, info hook.Info, denied error, next Next) error {
-	runner, err := s.start(w, r, info)
+	runner, err := s.newRunner(w, r, info)
 	switch {
 	case err != nil:
 		return err
@@ -41,8 +41,8 @@ func (s *Step) Serve(w http.ResponseWriter, r *http.Request, info hook.Info, den
 	return runner.serve(next)
 }
 
-// start prepares the hooks of the step for a request. An error is a *StatusError.
-func (s *Step) start(w http.ResponseWriter, r *http.Request, info hook.Info) (*Runner, error) {
+// newRunner prepares the hooks of the step for a request. An error is a *StatusError.
+func (s *Step) newRunner(w http.ResponseWriter, r *http.Request, info hook.Info) (*Runner, error) {
 	compiled, err := s.Bundle.ensureCompiled(r.Context())
 	if err == nil {
 		info.Options, err = s.optionsFor(compiled)
