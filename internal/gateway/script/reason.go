@@ -37,6 +37,7 @@ var (
 // Reason describes the failure of one of the modules without revealing data of the request. A script can put anything
 // into an exception, so only those parts of its message are kept that appear in the source or come from the gateway.
 func Reason(scriptErr *js.Error, modules []*resource.Module) string {
+	// Only exceptions carry text from a script. Other errors, such as timeouts, are safe as they are.
 	if !slices.Contains([]js.Kind{js.Throw, js.Reject, js.Panic, js.Refused}, scriptErr.Kind) {
 		return scriptErr.Error()
 	}
@@ -44,6 +45,9 @@ func Reason(scriptErr *js.Error, modules []*resource.Module) string {
 	name := errorName.FindString(scriptErr.Message)
 	message := scriptErr.Message[len(name):]
 	safeText := prefixInSource(message, modules)
+	// Use the first that applies: a known message of the gateway; its message without the script's values; a known
+	// message of the engine, whose identifier must be in the source; or the longest safe beginning, followed by a safe
+	// cause.
 	if strings.HasSuffix(message, errEventStream.Error()) {
 		safeText = errEventStream.Error()
 	} else if fromHost := hostMessage(scriptErr.Err, modules); fromHost != "" && !failedService.MatchString(message) {
@@ -94,6 +98,7 @@ func prefixInSource(text string, modules []*resource.Module) string {
 	for _, module := range modules {
 		source := module.Payload
 		for end := longest + 1; end <= len(text); end++ {
+			// Try only the prefixes that end at a word boundary.
 			if end < len(text) && text[end-1] != ' ' && text[end] != ' ' {
 				continue
 			}
@@ -103,7 +108,7 @@ func prefixInSource(text string, modules []*resource.Module) string {
 				break
 			}
 			longest = end
-			source = source[at:]
+			source = source[at:] // a longer prefix cannot begin earlier
 		}
 	}
 	return text[:longest]

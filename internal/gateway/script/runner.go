@@ -35,7 +35,7 @@ type Runner struct {
 
 	modules []*resource.Module // for the reasons of failures
 
-	record      *Record // nil for a step, before which no cache stores
+	record      *Record // nil for a step, whose effect on caches the chain knows
 	state       *hook.State
 	traced      bool
 	currentHook int       // the running hook, as an index into hook.Hooks
@@ -116,10 +116,11 @@ func (rn *Runner) borrowVM() (err error) {
 	return err
 }
 
-// handleHookResult handles the result of a hook. After an exception the VM is kept, so that errorHandler can see the
-// thrown value. After other failures it may be unusable.
+// handleHookResult records the result of a hook, and returns err. After an exception the VM is kept, so that
+// errorHandler can see the thrown value. After other failures it may be unusable, and is released.
 func (rn *Runner) handleHookResult(err error) error {
 	failure := err
+	// ErrRefused means that the hook has tried to serve a request that a guard has refused.
 	if errors.Is(err, hook.ErrRefused) { // any client can cause it, so it must not look like an outage
 		failure = nil
 		rn.warnOnce(&rn.warnedOfRefusal, hook.Hooks[rn.currentHook].Name+" cannot serve a refused request, "+
@@ -135,7 +136,7 @@ func (rn *Runner) handleHookResult(err error) error {
 	}
 
 	switch js.KindOf(err) {
-	case 0, js.Throw, js.Reject:
+	case 0, js.Throw, js.Reject: // 0: no error, or none from the script
 		rn.releaseVMIfBusy()
 	default:
 		rn.releaseVM()
@@ -150,7 +151,7 @@ func (rn *Runner) releaseVMIfBusy() {
 	}
 }
 
-// releaseVM returns the VM to its pool.
+// releaseVM returns the VM to its pool, at once or, if ctx.waitUntil tasks remain, when they have ended.
 func (rn *Runner) releaseVM() {
 	if vm := rn.vm; vm != nil {
 		rn.vm = nil
@@ -164,8 +165,8 @@ func (rn *Runner) releaseVM() {
 	}
 }
 
-// finishInBackground completes the ctx.waitUntil work of the last hook in the background, records its outcome, and
-// returns vm.
+// finishInBackground completes the ctx.waitUntil work of the last hook in the background, records its outcome, and then
+// returns vm to its pool.
 func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 	// The next hook changes these fields.
 	pool := rn.pool
@@ -173,6 +174,7 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 	index := rn.currentHook
 	alreadyCounted := slices.ContainsFunc(rn.failures, func(f failure) bool { return f.hook == index })
 
+	// finishOnce reports whether the work has failed. A canary calls it too, to wait for that result.
 	finishOnce := sync.OnceValue(func() bool {
 		defer pool.Put(vm)
 		defer leave()

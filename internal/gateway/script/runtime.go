@@ -1,9 +1,17 @@
 // Package script runs the hooks of modules for routes, steps, sites and schedules.
 //
 // A [Runtime] (runtime.go) compiles lists of modules into a [Bundle] (bundle.go), which keeps its VMs in pools.go.
-// step.go, last.go, site.go, authenticate.go and scheduled.go are the ways to run one. For a request they create a
-// [Runner] (runner.go), whose order of hooks is in sequence.go. sitewriter.go, headers.go, framing.go and
-// restrictions.go pass responses through the hooks. failures.go, status.go, reason.go and hostreason.go report errors.
+//
+//   - The ways to run one: step.go in a `use` list, last.go as the last module of a route or a Worker, site.go for
+//     dgate_js, authenticate.go for that policy, and scheduled.go on a schedule.
+//   - For a request they create a [Runner] (runner.go). The order of the hooks, and errorHandler, are in sequence.go.
+//   - responseModifier gets a response through modifierwriter.go. headers.go and framing.go decide which headers of
+//     hooks replace the upstream's, and restrictions.go warns if that drops a CSP or a Cache-Control.
+//   - Failures: status.go picks the status, failures.go logs them, and reason.go and hostreason.go remove request data
+//     from their messages.
+//   - options.go validates ctx.options, limits.go caps a module's limits, and console.go routes its log.
+//
+// The objects that hooks see are in package hook, and the VMs themselves in package js.
 package script
 
 import (
@@ -61,17 +69,17 @@ type Record struct {
 	telemetry.Names
 	Script hook.State
 
-	uncacheableCount uint32
+	uncacheableCount uint32 // see MarkUncacheable
 }
 
 // MarkPersonal records that another request for the same URL may get another response, or be rejected.
 func (r *Record) MarkPersonal() { r.uncacheableCount++ }
 
-// Personal returns the number of calls of MarkPersonal. A cache stores a response only if that has not grown while the
-// response was produced.
+// Personal returns how often the request has been marked as uncacheable. A cache stores a response only if that has not
+// grown while the response was produced.
 func (r *Record) Personal() uint32 { return r.uncacheableCount }
 
-// trackCacheability makes the hooks of a route or a site mark their response as personal if they can reject the
+// trackCacheability makes the hooks of a route or a site mark their response as uncacheable if they can reject the
 // request, or once they have read more of it than its method and URL. A requestHandler is treated like an upstream.
 func (rn *Runner) trackCacheability(record *Record) *Runner {
 	rn.record = record

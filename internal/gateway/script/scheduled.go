@@ -32,7 +32,7 @@ func (b *Bundle) RunScheduled(
 		return fmt.Errorf("compile: %w", err)
 	}
 
-	pool := compiled.pools.poolFor(nil)
+	pool := compiled.pools.poolFor(nil) // nil: no candidate's view
 	vm, err := pool.Get(ctx)
 	if err != nil {
 		return err

@@ -67,8 +67,8 @@ var errNoURL = errors.New(
 // fetchUpstream runs the hook of that name, if there is one. It is skipped where only requestHandler can respond, so a
 // module that serves routes with and without a service can rely on ctx.service() in it.
 //
-// In the field modules, the hook needs a service and must choose an upstream, because modules there rely on the failure
-// to keep out unknown tenants.
+// A module in the route's field `modules`, unlike one in `use`, runs the hook only with a service, and fails unless it
+// chooses an upstream. Modules there rely on that failure to keep out unknown tenants.
 func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 	inModules := rn.destination != nil // a step with origin: true cannot have this hook
 	applies := rn.hasService || (!inModules && !rn.usesRequestHandler())
@@ -154,8 +154,8 @@ func (rn *Runner) callNext(next Next) error {
 	return rn.handleError(err)
 }
 
-// handleError runs errorHandler if the request has failed with cause, which may be nil. If errorHandler does not
-// respond, the result has the status of the *StatusError in cause, if any.
+// handleError runs errorHandler if the request has failed with cause, which may be nil. It returns nil if a hook has
+// responded. Otherwise, the result has the status of the *StatusError in cause, if any.
 func (rn *Runner) handleError(cause error) error {
 	if cause == nil {
 		return nil
@@ -172,6 +172,7 @@ func (rn *Runner) handleError(cause error) error {
 	}
 
 	rn.discardHeaders()
+	// errorHandler is skipped if the client has left, and for the 501 of a route that has nothing to respond with.
 	if !rn.prog.Has(hook.ErrorHandler) || rn.req.Context().Err() != nil ||
 		statusErr.Status == http.StatusNotImplemented {
 		statusErr.Logged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)
@@ -180,6 +181,8 @@ func (rn *Runner) handleError(cause error) error {
 
 	var responded bool
 	err := rn.runHook(hook.ErrorHandler, func(vm *js.VM) (err error) {
+		// The error may be a guard's refusal, which the hook may reword, but not replace with content. true: it is an
+		// error, not a response.
 		if rn.state.Admission.Refused(statusErr.Status, true) {
 			rn.scope.Refuse(vm, statusErr.Status)
 		}

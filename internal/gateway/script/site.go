@@ -86,7 +86,7 @@ func (b *Bundle) checkForSite(ctx context.Context) error {
 	}
 
 	var errs []error
-	for _, m := range b.Modules[1:] { // load has compiled the entry and its imports
+	for _, m := range b.Modules[1:] { // the entry and its imports are compiled already
 		_, err := b.runtime.Engine.Check(ctx, Source(m), *b.siteLimits) // Check logs its own warning
 		errs = append(errs, err)
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// modifierWriter is the writer of the next handler if there is a responseModifier or an errorHandler. responseModifier
-// starts when the header is written. The body is buffered only if the hook reads it.
+// modifierWriter is the response writer of the next handler if there is a responseModifier or an errorHandler.
+// responseModifier starts when the header is written. The body is buffered only if the hook reads it.
 type modifierWriter struct {
 	runner   *Runner
 	w        http.ResponseWriter
@@ -27,7 +27,7 @@ type modifierWriter struct {
 	state   writerState
 	status  int         // the status that next has written
 	earlier savedHeader // the headers before next, which a Response of the hook keeps
-	refusal http.Header // a copy of the header if the response is a refusal, or nil
+	refusal http.Header // a copy of the header if a guard has refused the request, or nil
 
 	nextRequest *http.Request
 	run         *hook.ResponseRun       // the unfinished run of responseModifier, or nil
@@ -68,7 +68,8 @@ var errTimeUp = errors.New("responseModifier timed out waiting for the body")
 // hasBegun reports whether the response to the client has started.
 func (sw *modifierWriter) hasBegun() bool { return sw.state == passing || sw.state == dropping }
 
-// serve calls next. The error is that of next, or of the hook.
+// serve calls next, and completes responseModifier once the body has ended. The error is that of next, or of the hook.
+// If the client has got only a part of the response, it aborts the connection.
 func (sw *modifierWriter) serve(next Next) error {
 	defer func() {
 		if sw.run != nil { // next has failed or panicked: there is no response to modify
@@ -139,7 +140,8 @@ func (sw *modifierWriter) Header() http.Header {
 	return sw.w.Header()
 }
 
-// WriteHeader implements [http.ResponseWriter].
+// WriteHeader implements [http.ResponseWriter]. It starts responseModifier, unless there is none, the connection is
+// upgraded, or the client has left.
 func (sw *modifierWriter) WriteHeader(status int) {
 	switch {
 	case sw.state != untouched:
@@ -150,7 +152,7 @@ func (sw *modifierWriter) WriteHeader(status int) {
 		sw.state = passing
 		sw.runner.releaseVM() // the rest can take long
 		sw.w.WriteHeader(status)
-	case sw.runner.repeater.Opaque(status, sw.w.Header()):
+	case sw.runner.repeater.Opaque(status, sw.w.Header()): // the headers do not describe the whole body
 		sw.state = postponed
 		sw.status = status
 		sw.lateHeader = http.Header{}
@@ -187,6 +189,8 @@ func (sw *modifierWriter) startHook(status int) {
 		sw.fail(err)
 		return
 	}
+	// The response may be a guard's refusal, which the hook may reword, but not replace with content. false: it is no
+	// error.
 	if runner.state.Admission.Refused(status, false) {
 		sw.refusal = header.Clone()
 		runner.scope.Refuse(runner.vm, status)
@@ -228,6 +232,7 @@ func (sw *modifierWriter) finishHookAndSend() {
 	}
 
 	err = sw.runner.handleHookResult(err)
+	// A hook that has tried to turn a refusal into content is overruled, and does not fail.
 	overruled := sw.refusal != nil && errors.Is(err, hook.ErrRefused)
 	if err != nil && !overruled {
 		sw.fail(err)
@@ -257,7 +262,7 @@ func (sw *modifierWriter) finishHookAndSend() {
 	case res.Body != nil:
 		sw.send(res.Body, replaced && res.ContentLength < 0)
 	case !replaced && len(sw.held) > 0: // the hook has finished without reading the body
-		sw.send(io.NopCloser(bytes.NewReader(sw.held)), false)
+		sw.send(io.NopCloser(bytes.NewReader(sw.held)), false) // false: no flushing
 	}
 
 	if replaced {
@@ -295,7 +300,7 @@ func (sw *modifierWriter) fail(err error) {
 	sw.held = nil
 }
 
-// Write implements [http.ResponseWriter].
+// Write implements [http.ResponseWriter]. The state decides whether p is sent, buffered for the hook, or dropped.
 func (sw *modifierWriter) Write(p []byte) (int, error) {
 	if sw.state == untouched {
 		sw.WriteHeader(http.StatusOK)
@@ -310,7 +315,7 @@ func (sw *modifierWriter) Write(p []byte) (int, error) {
 	case holding:
 		sw.hold(p)
 	case dropping:
-		if isEventStream(sw.w.Header()) {
+		if isEventStream(sw.w.Header()) { // the stream would otherwise never end
 			return 0, errReplaced
 		}
 	case failed:
@@ -324,7 +329,7 @@ func (sw *modifierWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// maxPostponed is how much of an opaque response is buffered before the hook starts anyway.
+// maxPostponed is how much of a postponed response is buffered before the hook starts anyway.
 const maxPostponed = 64 << 10
 
 // startPostponedHook starts the hook on a postponed response. It is postponed because the hook may repeat the request
@@ -357,7 +362,7 @@ func (sw *modifierWriter) hold(p []byte) {
 	case int64(len(sw.held)) > limit:
 		sw.run.Deliver(sw.held)
 		sw.finishHookAndSend()
-	case sw.run.Resume():
+	case sw.run.Resume(): // the hook has finished without the rest of the body
 		sw.finishHookAndSend()
 	}
 }

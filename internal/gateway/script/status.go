@@ -12,7 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// statusErrorOf adds the status to the error of a hook.
+// statusErrorOf adds the status to the error of a hook: 499 if the client has left, 4xx for a fault of the request's
+// body, 503 if the gateway is too busy, and otherwise 500. An error that has a status keeps it, unless the client has
+// left.
 func statusErrorOf(ctx context.Context, err error) *httpmsg.StatusError {
 	if timeout := httpmsg.BodyTimeout(err); timeout != nil && errors.Is(err, hook.ErrRequestBody) {
 		return timeout
