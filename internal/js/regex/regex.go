@@ -61,12 +61,12 @@ func Translate(w Written) (source, flags string, err error) {
 		return "", "", fmt.Errorf("invalid flags %q", w.Flags)
 	}
 
-	repaired, _ := repair(w)
+	repaired, _ := repairLegacySyntax(w)
 	t := translator{src: repaired, unicode: w.Has('u') || w.Has('v'), unicodeSets: w.Has('v')}
 	if !t.unicode && tellsSurrogatesApart(w.Source) {
 		t.tags = map[string]int{}
 	}
-	if err := t.pattern(); err != nil {
+	if err := t.translatePattern(); err != nil {
 		return "", "", err
 	}
 
@@ -114,7 +114,7 @@ type translator struct {
 	out           strings.Builder
 	unicode       bool // flag u or v
 	unicodeSets   bool // flag v
-	sawLookaround bool // or a backreference; see atExtension
+	sawLookaround bool // or a backreference; see atNonstandardGroup
 
 	names             map[string]int // number of groups with each name
 	hasDuplicateNames bool
@@ -132,19 +132,19 @@ func (t *translator) copyBytes(n int) {
 	t.pos += n
 }
 
-// pattern translates the whole expression.
-func (t *translator) pattern() error {
-	t.countNames()
-	seen := map[string]int{}
+// translatePattern translates the whole expression.
+func (t *translator) translatePattern() error {
+	t.countGroups()
+	groupsSoFar := map[string]int{}
 	for t.pos < len(t.src) {
 		switch {
-		case t.atExtension():
+		case t.atNonstandardGroup():
 			t.copyBytes(len("(?"))
 		case t.translateSurrogates():
 		case t.lookingAt(`\k<`) && t.hasDuplicateNames:
-			t.reference()
+			t.translateNamedReference()
 		case t.lookingAt(`\`):
-			if err := t.escape(); err != nil {
+			if err := t.translateEscape(); err != nil {
 				return err
 			}
 		case t.lookingAt("["):
@@ -153,8 +153,8 @@ func (t *translator) pattern() error {
 			}
 		case t.hasDuplicateNames && opensNamedGroup(t.src[t.pos:]):
 			name := t.readName(len("(?<"))
-			t.out.WriteString("(?<" + numbered(name, seen[name]) + ">")
-			seen[name]++
+			t.out.WriteString("(?<" + uniqueGroupName(name, groupsSoFar[name]) + ">")
+			groupsSoFar[name]++
 		case t.lookingAt("(?") && !t.lookingAt("(?:") && !t.lookingAt("(?=") && !t.lookingAt("(?!") && !t.lookingAt("(?<"): // a modifier group
 			end := strings.IndexByte(t.src[t.pos:], ':')
 			if end < 0 || !validModifiers(t.src[t.pos+2:t.pos+end]) {
@@ -184,8 +184,8 @@ func validModifiers(s string) bool {
 	return s != "-"
 }
 
-// countNames sets t.names and t.hasDuplicateNames, and returns the number of capturing groups.
-func (t *translator) countNames() (groups int) {
+// countGroups sets t.names and t.hasDuplicateNames, and returns the number of capturing groups.
+func (t *translator) countGroups() (groups int) {
 	t.names = map[string]int{}
 
 	inClass := false
@@ -217,27 +217,27 @@ func (t *translator) readName(skip int) string {
 	return name
 }
 
-// numbered returns the unique name of the n-th group with a name, counting from 0.
-func numbered(name string, n int) string {
+// uniqueGroupName returns the unique name of the n-th group with a name, counting from 0.
+func uniqueGroupName(name string, n int) string {
 	if n == 0 {
 		return name
 	}
 	return fmt.Sprint(name, duplicateSeparator, n)
 }
 
-// reference translates a named backreference into a sequence of references, one for each group of that name. This works
-// because a reference to an unmatched group matches the empty string.
-func (t *translator) reference() {
+// translateNamedReference translates a named backreference into a sequence of references, one for each group of that
+// name. This works because a reference to an unmatched group matches the empty string.
+func (t *translator) translateNamedReference() {
 	name := t.readName(len(`\k<`))
 	t.out.WriteString("(?:")
 	for i := range max(t.names[name], 1) {
-		t.out.WriteString(`\k<` + numbered(name, i) + ">")
+		t.out.WriteString(`\k<` + uniqueGroupName(name, i) + ">")
 	}
 	t.out.WriteString(")")
 }
 
-// escape translates an escape outside of a class.
-func (t *translator) escape() error {
+// translateEscape translates an escape outside of a class.
+func (t *translator) translateEscape() error {
 	if !t.unicode {
 		t.copyBytes(2)
 		return nil

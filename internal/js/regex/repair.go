@@ -25,15 +25,16 @@ var (
 // Warning returns a warning if a pattern is not valid JavaScript or had a different meaning in earlier releases.
 // Otherwise it returns "".
 func Warning(w Written) string {
-	if _, problem := repair(w); problem != "" {
+	if _, problem := repairLegacySyntax(w); problem != "" {
 		return "regular expression: " + problem
 	}
 	return ""
 }
 
-// repair rewrites invalid syntax so that the pattern keeps the meaning that it had in earlier releases. problem
-// describes the first construct that is invalid in JavaScript or has changed its meaning, or is "" if there is none.
-func repair(w Written) (source, problem string) {
+// repairLegacySyntax rewrites invalid syntax so that the pattern keeps the meaning that it had in earlier releases.
+// problem describes the first construct that is invalid in JavaScript or has changed its meaning, or is "" if there is
+// none.
+func repairLegacySyntax(w Written) (source, problem string) {
 	source, problem = rewriteInvalid(w, false)
 
 	if problem != "" && strings.Contains(source, ":]") && len(source) <= maxTestedLen {
@@ -44,8 +45,8 @@ func repair(w Written) (source, problem string) {
 	return source, problem
 }
 
-// maxTestedLen is the length of the longest pattern that [repair] compiles as a test. If the compilation fails, repair
-// tries again with text such as [:digit:] read as a POSIX class.
+// maxTestedLen is the length of the longest pattern that [repairLegacySyntax] compiles as a test. If the compilation
+// fails, repair tries again with text such as [:digit:] read as a POSIX class.
 const maxTestedLen = 1000
 
 // goClass converts a character class in Go's syntax, such as [[:digit:]], to ranges of UTF-16 code units.
@@ -62,10 +63,10 @@ func goClass(class string) string {
 // hyphens lists the characters with the Unicode property Hyphen.
 const hyphens = `\x2d\xad\u058a\u1806\u2010\u2011\u2e17\u30fb\ufe63\uff0d\uff65`
 
-// rewriteInvalid makes one pass of [repair]. With posix, it reads text such as [:digit:] as a POSIX class.
+// rewriteInvalid makes one pass of [repairLegacySyntax]. With posix, it reads text such as [:digit:] as a POSIX class.
 func rewriteInvalid(w Written, posix bool) (source, problem string) {
 	t := translator{src: w.Source, unicode: w.Has('u') || w.Has('v')}
-	groups := t.countNames()
+	groups := t.countGroups()
 
 	pieces := make([]string, 0, len(t.src))
 	// open has one entry per open group. If the group is a lookaround on which JavaScript forbids a quantifier, the
@@ -77,7 +78,7 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 	for t.pos < len(t.src) {
 		rest := t.src[t.pos:]
 		assertion := -1 // the index in pieces of an assertion that ends here
-		if classDepth == 0 && t.atExtension() {
+		if classDepth == 0 && t.atNonstandardGroup() {
 			problem = cmp.Or(
 				problem, "the group "+rest[:3]+"…) is not valid JavaScript; rewrite the pattern without it",
 			)
@@ -150,10 +151,10 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 	return strings.Join(pieces, ""), problem
 }
 
-// atExtension reports whether supported nonstandard syntax begins at the current position: a comment, an atomic group
-// or a conditional. As in earlier releases, these are accepted only if a lookaround or \1 occurs earlier. To track
-// that, it must be called at every position outside a character class.
-func (t *translator) atExtension() bool {
+// atNonstandardGroup reports whether supported nonstandard syntax begins at the current position: a comment, an atomic
+// group or a conditional. As in earlier releases, these are accepted only if a lookaround or \1 occurs earlier. To
+// track that, it must be called at every position outside a character class.
+func (t *translator) atNonstandardGroup() bool {
 	t.sawLookaround = t.sawLookaround ||
 		t.lookingAt("(?=") || t.lookingAt("(?!") || t.lookingAt("(?<=") || t.lookingAt("(?<!") || t.lookingAt(`\1`)
 	return t.sawLookaround && (t.lookingAt("(?#") || t.lookingAt("(?>") || t.lookingAt("(?("))

@@ -29,8 +29,9 @@ func tellsSurrogatesApart(source string) bool {
 	return surrogate.MatchString(strings.ReplaceAll(strings.ToLower(source), `\ud800-\udfff`, ""))
 }
 
-// tag returns the unique character range that is added to class, so that regexp2 can distinguish it from other classes.
-func (t *translator) tag(class string) string {
+// tagFor returns the unique character range that is added to class, so that regexp2 can distinguish it from other
+// classes.
+func (t *translator) tagFor(class string) string {
 	n, ok := t.tags[class]
 	if !ok {
 		n = len(t.tags)
@@ -49,7 +50,7 @@ func (t *translator) rewriteSurrogateClass(class string) string {
 	if strings.HasPrefix(class, "[^") {
 		open = "[^"
 	}
-	return "(?:(?!" + notSurrogate + ")" + open + t.tag(class) + class[len(open):] + "|(?=" + notSurrogate + ")" +
+	return "(?:(?!" + notSurrogate + ")" + open + t.tagFor(class) + class[len(open):] + "|(?=" + notSurrogate + ")" +
 		class + ")"
 }
 
@@ -77,7 +78,7 @@ func (t *translator) translateSurrogates() bool {
 	}
 
 	for _, unit := range units {
-		t.out.WriteString("(?:(?!" + notSurrogate + ")[" + t.tag(unit) + unit + "])")
+		t.out.WriteString("(?:(?!" + notSurrogate + ")[" + t.tagFor(unit) + unit + "])")
 	}
 	t.pos += at[1]
 	return true
