@@ -242,7 +242,7 @@ func (t *translator) translateEscape() error {
 		t.copyBytes(2)
 		return nil
 	}
-	c, err := t.readCharacter(false)
+	c, err := t.readCharacter(false /* inClass */)
 	t.out.WriteString(c)
 	return err
 }

@@ -35,11 +35,11 @@ func Warning(w Written) string {
 // problem describes the first construct that is invalid in JavaScript or has changed its meaning, or is "" if there is
 // none.
 func repairLegacySyntax(w Written) (source, problem string) {
-	source, problem = rewriteInvalid(w, false)
+	source, problem = rewriteInvalid(w, false /* posix */)
 
 	if problem != "" && strings.Contains(source, ":]") && len(source) <= maxTestedLen {
 		if _, err := NewMatcher(source, ""); err != nil {
-			return rewriteInvalid(w, true)
+			return rewriteInvalid(w, true /* posix */)
 		}
 	}
 	return source, problem
