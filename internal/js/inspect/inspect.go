@@ -106,7 +106,8 @@ func quote(s string) string {
 	return "'" + s + "'"
 }
 
-// writeObject writes an object in the form that suits its type. It may throw.
+// writeObject writes an object in the form that suits its type: as the host class says, by its Go type, or by its
+// JavaScript class. It may throw.
 func (in *inspector) writeObject(o *goja.Object, depth int) {
 	for _, ancestor := range in.stack {
 		if ancestor.SameAs(o) {

@@ -3,6 +3,14 @@
 //
 // A translated pattern ends with a marker: a lookahead that always succeeds. An unused branch of the lookahead encodes
 // the original pattern and flags, so that the source and flags properties of the RegExp can report them.
+//
+// # Where to find what
+//
+//   - Translating a pattern, and duplicate group names: regex.go. Character classes: class.go. Escapes: escape.go
+//   - Patterns that only earlier releases accepted, and the warnings about them: repair.go
+//   - Protection against exponential backtracking: linear.go
+//   - The positions of groups, for the flag d: indices.go
+//   - Emoji and other surrogate pairs without the flag u: surrogate.go
 package regex
 
 import (
@@ -64,13 +72,14 @@ func Translate(w Written) (source, flags string, err error) {
 	repaired, _ := repairLegacySyntax(w)
 	t := translator{src: repaired, unicode: w.Has('u') || w.Has('v'), unicodeSets: w.Has('v')}
 	if !t.unicode && tellsSurrogatesApart(w.Source) {
-		t.tags = map[string]int{}
+		t.tags = map[string]int{} // turns on the rewriting of surrogates
 	}
 	if err := t.translatePattern(); err != nil {
 		return "", "", err
 	}
 
 	flags = strings.ReplaceAll(strings.ReplaceAll(w.Flags, "d", ""), "v", "u")
+	// A pattern that has a linear-time equivalent gets the marker even if it is unchanged.
 	if t.out.String() == w.Source && flags == w.Flags && linearSource(w) == "" {
 		return w.Source, w.Flags, nil
 	}
@@ -119,7 +128,7 @@ type translator struct {
 	names             map[string]int // number of groups with each name
 	hasDuplicateNames bool
 
-	// tags numbers the surrogate classes for translator.tag. It is nil if surrogates need no rewriting.
+	// tags numbers the surrogate classes for translator.tagFor. It is nil if surrogates need no rewriting.
 	tags map[string]int
 }
 
@@ -132,15 +141,15 @@ func (t *translator) copyBytes(n int) {
 	t.pos += n
 }
 
-// translatePattern translates the whole expression.
+// translatePattern writes the translation of the whole expression to t.out.
 func (t *translator) translatePattern() error {
 	t.countGroups()
-	groupsSoFar := map[string]int{}
+	groupsSoFar := map[string]int{} // by name
 	for t.pos < len(t.src) {
 		switch {
 		case t.atNonstandardGroup():
 			t.copyBytes(len("(?"))
-		case t.translateSurrogates():
+		case t.translateSurrogates(): // it has written them
 		case t.lookingAt(`\k<`) && t.hasDuplicateNames:
 			t.translateNamedReference()
 		case t.lookingAt(`\`):
@@ -155,7 +164,8 @@ func (t *translator) translatePattern() error {
 			name := t.readName(len("(?<"))
 			t.out.WriteString("(?<" + uniqueGroupName(name, groupsSoFar[name]) + ">")
 			groupsSoFar[name]++
-		case t.lookingAt("(?") && !t.lookingAt("(?:") && !t.lookingAt("(?=") && !t.lookingAt("(?!") && !t.lookingAt("(?<"): // a modifier group
+			// A modifier group, such as (?i:…).
+		case t.lookingAt("(?") && !t.lookingAt("(?:") && !t.lookingAt("(?=") && !t.lookingAt("(?!") && !t.lookingAt("(?<"):
 			end := strings.IndexByte(t.src[t.pos:], ':')
 			if end < 0 || !validModifiers(t.src[t.pos+2:t.pos+end]) {
 				return fmt.Errorf("invalid group at %q: modifiers are written (?i:…)", shorten(t.src[t.pos:]))
@@ -163,7 +173,7 @@ func (t *translator) translatePattern() error {
 			t.copyBytes(end + 1)
 		case t.lookingAt("{") && quantifierLength(t.src[t.pos:]) > 0:
 			t.copyBytes(quantifierLength(t.src[t.pos:]))
-		case t.unicode && (t.lookingAt("{") || t.lookingAt("}") || t.lookingAt("]")):
+		case t.unicode && (t.lookingAt("{") || t.lookingAt("}") || t.lookingAt("]")): // stray brackets are escaped, which the flag u requires
 			t.out.WriteByte('\\')
 			t.copyBytes(1)
 		default:

@@ -46,7 +46,7 @@ func repairLegacySyntax(w Written) (source, problem string) {
 }
 
 // maxTestedLen is the length of the longest pattern that [repairLegacySyntax] compiles as a test. If the compilation
-// fails, repair tries again with text such as [:digit:] read as a POSIX class.
+// fails, it tries again with text such as [:digit:] read as a POSIX class.
 const maxTestedLen = 1000
 
 // goClass converts a character class in Go's syntax, such as [[:digit:]], to ranges of UTF-16 code units.
@@ -168,11 +168,12 @@ func invalidEscape(s string, inClass bool, groups int, hasNamedGroups bool) (mea
 	isBackreference := digits != "" && digits[0] != '0' && number <= groups
 
 	switch c := s[1]; {
-	case digits == "0", isBackreference && !inClass:
+	case digits == "0", isBackreference && !inClass: // valid: NUL, or a backreference
 	case octalEscape.MatchString(s):
 		n = len(octalEscape.FindString(s))
 		code, _ := strconv.ParseUint(s[1:n], 8, 8) // octalEscape has validated the digits
 		return fmt.Sprintf(`\x%02x`, code), n
+		// The backslash is dropped, and the character stands for itself.
 	case digits != "", c == 'B' && inClass, c == 'k' && (inClass || !hasNamedGroups),
 		strings.IndexByte("xukc", c) >= 0 && !wholeEscape.MatchString(s):
 		return fmt.Sprintf(`\x%02x`, c), 2
