@@ -30,10 +30,10 @@ type Findings struct {
 func (s *Script) Lint(src Source, o Options) Findings {
 	s.lintOnce.Do(func() {
 		s.fullFindings = s.Findings
-		omitted := func(name string) bool {
+		isTreeShaken := func(name string) bool {
 			return name != "default" && !slices.Contains(o.Data, name) && !slices.Contains(o.Hooks, name)
 		}
-		if !slices.ContainsFunc(exportsOf(string(src.Code)), omitted) {
+		if !slices.ContainsFunc(exportsOf(string(src.Code)), isTreeShaken) {
 			return
 		}
 

@@ -28,11 +28,11 @@ func Precheck(src Source) error {
 	}
 
 	text := string(src.Code)
-	todo := []*branch{{scanner: &scanner{src: text}, frames: []frame{{sequence: true}}}}
+	todo := []*tokenization{{scanner: &scanner{src: text}, frames: []frame{{sequence: true}}}}
 	for forks := 1; len(todo) > 0; {
 		current := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
-		addFork := func(other *branch) bool {
+		addFork := func(other *tokenization) bool {
 			todo = append(todo, other)
 			forks++
 			return forks <= maxForks
@@ -56,9 +56,9 @@ type frame struct {
 	cases    int // case clauses of a switch
 }
 
-// branch is one possible tokenization of a source. There are several if a slash could be either a division or a regular
-// expression. depth, squares and cubes are the running totals that maxDepth, maxSquares and maxCubes limit.
-type branch struct {
+// tokenization is one possible tokenization of a source. There are several if a slash could be either a division or a
+// regular expression. depth, squares and cubes are the running totals that maxDepth, maxSquares and maxCubes limit.
+type tokenization struct {
 	*scanner
 	frames  []frame
 	depth   int
@@ -66,11 +66,11 @@ type branch struct {
 	cubes   int
 }
 
-func (b *branch) top() *frame { return &b.frames[len(b.frames)-1] }
+func (b *tokenization) top() *frame { return &b.frames[len(b.frames)-1] }
 
 // scan reads the source to its end. If a slash could be either a division or a regular expression, scan follows one
 // interpretation and passes the other to fork.
-func (b *branch) scan(src *Source, fork func(*branch) bool) error {
+func (b *tokenization) scan(src *Source, fork func(*tokenization) bool) error {
 	for {
 		prev := previousToken{
 			operand: b.operand,
@@ -91,7 +91,7 @@ func (b *branch) scan(src *Source, fork func(*branch) bool) error {
 					"too many slashes that could be a division or a regular expression; parenthesize regular expressions that begin a statement",
 				)
 			}
-			if err := other.step(src, prev); err != nil {
+			if err := other.countAndCheck(src, prev); err != nil {
 				return err
 			}
 		}
@@ -99,7 +99,7 @@ func (b *branch) scan(src *Source, fork func(*branch) bool) error {
 		if b.tok == tokEOF {
 			return nil
 		}
-		if err := b.step(src, prev); err != nil {
+		if err := b.countAndCheck(src, prev); err != nil {
 			return err
 		}
 	}
@@ -112,8 +112,8 @@ type previousToken struct {
 	control bool // the token was the ) of if, while, for or with
 }
 
-// step counts one token and checks the limits.
-func (b *branch) step(src *Source, prev previousToken) error {
+// countAndCheck counts one token and checks the limits.
+func (b *tokenization) countAndCheck(src *Source, prev previousToken) error {
 	f := b.top()
 	if prev.ended && b.text != "else" && !prev.control {
 		b.depth -= f.elses
@@ -135,7 +135,7 @@ func (b *branch) step(src *Source, prev previousToken) error {
 		}
 	}
 
-	b.count(prev)
+	b.countToken(prev)
 	if msg := b.exceededLimit(); msg != "" {
 		return src.errorAt(TooLarge, b.start, msg)
 	}
@@ -149,8 +149,8 @@ func (b *branch) step(src *Source, prev previousToken) error {
 	return nil
 }
 
-// count updates the complexity counters for the current token.
-func (b *branch) count(prev previousToken) {
+// countToken updates the complexity counters for the current token.
+func (b *tokenization) countToken(prev previousToken) {
 	f := b.top()
 	switch b.tok {
 	case tokOperand:
@@ -193,19 +193,19 @@ func (b *branch) count(prev previousToken) {
 	case tokSemicolon:
 		b.endStatement(f)
 	case tokOpen:
-		b.open(prev)
+		b.openBracket(prev)
 	case tokClose:
 		b.closeBracket()
 	}
 }
 
-// open pushes a frame for an opening bracket or a template's "${". The text between two substitutions, "}...${", is a
-// single token, so in that case open first pops the frame of the previous substitution.
-func (b *branch) open(prev previousToken) {
+// openBracket pushes a frame for an opening bracket or a template's "${". The text between two substitutions, "}...${",
+// is a single token, so in that case open first pops the frame of the previous substitution.
+func (b *tokenization) openBracket(prev previousToken) {
 	c := b.src[b.pos-1]
-	if b.last == '}' {
+	if b.firstByte == '}' {
 		b.closeBracket()
-	} else if prev.operand && (c != '{' || b.last == '`') {
+	} else if prev.operand && (c != '{' || b.firstByte == '`') {
 		b.countOperator(b.top()) // a call, an index or a tagged template counts as an operator
 	}
 
@@ -216,7 +216,7 @@ func (b *branch) open(prev previousToken) {
 }
 
 // closeBracket pops the innermost frame and adds its cost to the totals. An unmatched bracket is ignored.
-func (b *branch) closeBracket() {
+func (b *tokenization) closeBracket() {
 	if len(b.frames) == 1 {
 		return
 	}
@@ -229,10 +229,10 @@ func (b *branch) closeBracket() {
 }
 
 // isTemplate reports whether the token is a template literal. After an operand, it forms a tagged template.
-func (b *branch) isTemplate() bool { return b.src[b.start] == '`' }
+func (b *tokenization) isTemplate() bool { return b.src[b.start] == '`' }
 
 // startsStatement reports whether a keyword after an operand begins a new statement.
-func (b *branch) startsStatement() bool {
+func (b *tokenization) startsStatement() bool {
 	switch b.text {
 	case "in", "instanceof", "of", "as", "satisfies", "is", "extends", "else", "infer", "keyof", "asserts", "readonly",
 		"unique":
@@ -243,13 +243,13 @@ func (b *branch) startsStatement() bool {
 	return true
 }
 
-func (b *branch) countOperator(f *frame) {
+func (b *tokenization) countOperator(f *frame) {
 	f.ops++
 	b.depth++
 }
 
 // endExpression adds the cost of the frame's current expression to the totals, and resets its counters.
-func (b *branch) endExpression(f *frame) {
+func (b *tokenization) endExpression(f *frame) {
 	b.depth -= f.ops + f.arrows
 	b.squares += f.ops * f.ops
 	b.cubes += f.arrows * f.arrows * f.arrows
@@ -260,14 +260,14 @@ func (b *branch) endExpression(f *frame) {
 }
 
 // endStatement is like endExpression, but also ends a sequence of comma operators.
-func (b *branch) endStatement(f *frame) {
+func (b *tokenization) endStatement(f *frame) {
 	b.endExpression(f)
 	b.squares += f.commas * f.commas
 	f.commas = 0
 }
 
 // exceededLimit returns the message for an exceeded limit, or "".
-func (b *branch) exceededLimit() string {
+func (b *tokenization) exceededLimit() string {
 	f := b.top()
 	switch {
 	case len(b.frames) > maxNesting:

@@ -37,7 +37,7 @@ var (
 // usage records how a bundle uses each identifier, ignoring scopes.
 type usage struct {
 	whole, partial map[string]int     // uses of each name on its own (whole) and as name.member (partial)
-	members        map[[2]string]bool // has a key {object, member} per access; true if the member is called
+	memberAccesses map[[2]string]bool // has a key {object, member} per access; true if the member is called
 	thisFree       map[string]bool    // the top-level functions that do not use the this keyword
 	calls          []int              // offsets of the top-level calls of __export and __name
 }
@@ -45,7 +45,7 @@ type usage struct {
 // usageOf scans code for uses of identifiers. It returns nil if the code can be tokenized in several ways.
 func usageOf(code string) *usage {
 	u := &usage{
-		whole: map[string]int{}, partial: map[string]int{}, members: map[[2]string]bool{}, thisFree: map[string]bool{},
+		whole: map[string]int{}, partial: map[string]int{}, memberAccesses: map[[2]string]bool{}, thisFree: map[string]bool{},
 	}
 
 	var tracker functionTracker
@@ -68,13 +68,13 @@ func usageOf(code string) *usage {
 			after := strings.TrimPrefix(rest[member.pos:], "?.")
 			called := !constructs && strings.HasPrefix(after, "(")
 			tagsTemplate := strings.HasPrefix(after, "`")
-			u.members[key] = u.members[key] || called || tagsTemplate
+			u.memberAccesses[key] = u.memberAccesses[key] || called || tagsTemplate
 			u.partial[name]++
 			continue
 		}
 
 		u.whole[name]++
-		startsTopLevelLine := len(s.control) == 0 && strings.HasSuffix(code[:s.start], "\n")
+		startsTopLevelLine := len(s.controlOpens) == 0 && strings.HasSuffix(code[:s.start], "\n")
 		if startsTopLevelLine && (name == "__export" || name == "__name") {
 			u.calls = append(u.calls, s.start)
 		}
@@ -95,7 +95,7 @@ type functionTracker struct {
 // "this".
 func (t *functionTracker) follow(s *scanner, thisFree map[string]bool) {
 	text := s.src[s.start:s.pos]
-	depth := len(s.control)
+	depth := len(s.controlOpens)
 	switch {
 	case depth < t.nested:
 		t.nested = 0
@@ -185,7 +185,7 @@ func (u *usage) unusedMembers(object, code string, at int) map[int]string {
 		if m == nil {
 			return nil
 		}
-		if called, read := u.members[[2]string{object, m[1]}]; !read {
+		if called, read := u.memberAccesses[[2]string{object, m[1]}]; !read {
 			values[at] = m[2]
 		} else if called && !u.thisFree[m[2]] {
 			return nil
@@ -201,6 +201,6 @@ func (u *usage) isInspected(object string) bool {
 	return slices.ContainsFunc([]string{
 		"hasOwnProperty", "propertyIsEnumerable", "valueOf", "__lookupGetter__",
 	}, func(method string) bool {
-		return u.members[[2]string{object, method}]
+		return u.memberAccesses[[2]string{object, method}]
 	})
 }

@@ -11,7 +11,7 @@ func (s *scanner) scanSlash() {
 	end, risky := regexEnd(s.src[s.pos:])
 	divide := s.operand
 	mayStartStatement := s.operand && s.newline
-	mayFollowOperand := s.last == '>' || s.last == '+' || s.last == '-' || s.tok == tokPostfix // as in f<T> or i++
+	mayFollowOperand := s.firstByte == '>' || s.firstByte == '+' || s.firstByte == '-' || s.tok == tokPostfix // as in f<T> or i++
 	couldBeEither := s.ambiguous || mayStartStatement || mayFollowOperand
 
 	if end > 0 && risky && couldBeEither {
@@ -36,7 +36,7 @@ func (s *scanner) takeDivision() {
 	if s.pos < len(s.src) && s.src[s.pos] == '=' {
 		s.pos++
 	}
-	s.set(tokOperator, false, false)
+	s.setToken(tokOperator, false, false)
 }
 
 // takeRegex consumes a regular expression literal of length end, and its flags.
@@ -45,7 +45,7 @@ func (s *scanner) takeRegex(end int) {
 	for s.pos < len(s.src) && isWordByte(s.src[s.pos]) && s.src[s.pos] < utf8.RuneSelf {
 		s.pos++
 	}
-	s.set(tokOperand, true, false)
+	s.setToken(tokOperand, true, false)
 	s.regex = true
 	s.text = s.src[s.start:s.pos]
 }
@@ -99,7 +99,7 @@ func (s *scanner) scanPunctuator(c byte) {
 		s.take(tokArrow, 2)
 	case strings.HasPrefix(rest, "?."):
 		s.take(tokOperator, 2)
-		s.member = true
+		s.afterDot = true
 	case strings.HasPrefix(rest, "??="):
 		s.take(tokOperator, 3)
 	case strings.HasPrefix(rest, "??"):
@@ -121,7 +121,7 @@ func (s *scanner) scanPunctuator(c byte) {
 			n = 3
 		}
 		s.take(tokOperator, n)
-		s.member = n == 1
+		s.afterDot = n == 1
 	default:
 		s.take(tokOperator, operatorLen(rest))
 	}
@@ -150,5 +150,5 @@ func operatorLen(s string) int {
 // take consumes a token of n bytes that does not end an operand.
 func (s *scanner) take(tok token, n int) {
 	s.pos += n
-	s.set(tok, false, false)
+	s.setToken(tok, false, false)
 }

@@ -57,21 +57,21 @@ type scanner struct {
 	newline bool   // a line ended before the token
 	regex   bool   // the operand is a regular expression
 
-	operand   bool // the previous token ended an operand
-	ambiguous bool // it is unknown whether the previous token ended an operand
-	member    bool // the previous token is . or ?.
-	last      byte // first byte of the previous token
-	lastWord  string
-	control   []bool // for each open bracket, whether it is the ( of if, while, for or with
-	tmpl      []bool // for each open bracket, whether it is the ${ of a template
+	operand       bool // the previous token ended an operand
+	ambiguous     bool // it is unknown whether the previous token ended an operand
+	afterDot      bool // the previous token is . or ?.
+	firstByte     byte // first byte of the previous token
+	lastWord      string
+	controlOpens  []bool // for each open bracket, whether it is the ( of if, while, for or with
+	templateOpens []bool // for each open bracket, whether it is the ${ of a template
 
 	fork *scanner // set if a slash may be a division or a regular expression: a copy that made the other choice
 }
 
 func (s *scanner) clone() *scanner {
 	c := *s
-	c.control = append([]bool(nil), s.control...)
-	c.tmpl = append([]bool(nil), s.tmpl...)
+	c.controlOpens = append([]bool(nil), s.controlOpens...)
+	c.templateOpens = append([]bool(nil), s.templateOpens...)
 	c.fork = nil
 	return &c
 }
@@ -112,13 +112,13 @@ func (s *scanner) next() token {
 	return s.tok
 }
 
-// set records the current token, and the state needed to interpret the next token.
-func (s *scanner) set(tok token, operand, ambiguous bool) {
+// setToken records the current token, and the state needed to interpret the next token.
+func (s *scanner) setToken(tok token, operand, ambiguous bool) {
 	s.tok = tok
 	s.operand = operand
 	s.ambiguous = ambiguous
-	s.last = s.src[s.start]
-	s.member = false
+	s.firstByte = s.src[s.start]
+	s.afterDot = false
 	s.lastWord = ""
 }
 
@@ -190,10 +190,10 @@ func (s *scanner) scanWord() {
 
 	word := s.src[s.start:s.pos]
 	previousWord := s.lastWord
-	if reserved, ok := keywords[word]; ok && !s.member {
-		s.set(tokKeyword, false, !reserved)
+	if reserved, ok := keywords[word]; ok && !s.afterDot {
+		s.setToken(tokKeyword, false, !reserved)
 	} else {
-		s.set(tokOperand, true, false)
+		s.setToken(tokOperand, true, false)
 	}
 
 	s.text = word
@@ -224,7 +224,7 @@ func (s *scanner) scanNumber() {
 			s.skipAlnum()
 		}
 	}
-	s.set(tokOperand, true, false)
+	s.setToken(tokOperand, true, false)
 }
 
 // skipAlnum skips letters and digits, and the sign of an exponent.
@@ -253,15 +253,15 @@ func (s *scanner) scanString(quote byte) {
 			}
 		case quote:
 			s.pos++
-			s.set(tokOperand, true, false)
+			s.setToken(tokOperand, true, false)
 			return
 		case '\n', '\r':
-			s.set(tokOperand, true, false)
+			s.setToken(tokOperand, true, false)
 			return
 		}
 	}
 	s.pos = len(s.src)
-	s.set(tokOperand, true, false)
+	s.setToken(tokOperand, true, false)
 }
 
 // scanTemplate skips the text of a template up to its end or to a substitution.
@@ -272,7 +272,7 @@ func (s *scanner) scanTemplate() {
 			s.pos++
 		case '`':
 			s.pos++
-			s.set(tokOperand, true, false)
+			s.setToken(tokOperand, true, false)
 			return
 		case '$':
 			if s.pos+1 < len(s.src) && s.src[s.pos+1] == '{' {
@@ -283,7 +283,7 @@ func (s *scanner) scanTemplate() {
 		}
 	}
 	s.pos = len(s.src)
-	s.set(tokOperand, true, false)
+	s.setToken(tokOperand, true, false)
 }
 
 // isControl reports whether a "(" at the current position follows if, while, for or with. If so, a slash after the
@@ -300,20 +300,20 @@ func (s *scanner) isControl() bool {
 // for or with.
 func (s *scanner) scanOpen(c byte, control bool) {
 	s.pos++
-	s.control = append(s.control, control)
-	s.tmpl = append(s.tmpl, c == '$')
-	s.set(tokOpen, false, false)
+	s.controlOpens = append(s.controlOpens, control)
+	s.templateOpens = append(s.templateOpens, c == '$')
+	s.setToken(tokOpen, false, false)
 }
 
 // scanClose reads a closing bracket. If it ends a substitution, the rest of the template is read too.
 func (s *scanner) scanClose(c byte) {
 	s.pos++
 	control := false
-	if n := len(s.control) - 1; n >= 0 {
-		tmpl := s.tmpl[n]
-		control = s.control[n]
-		s.control = s.control[:n]
-		s.tmpl = s.tmpl[:n]
+	if n := len(s.controlOpens) - 1; n >= 0 {
+		tmpl := s.templateOpens[n]
+		control = s.controlOpens[n]
+		s.controlOpens = s.controlOpens[:n]
+		s.templateOpens = s.templateOpens[:n]
 		if tmpl && c == '}' {
 			s.scanTemplate()
 			if s.tok == tokOperand {
@@ -325,5 +325,5 @@ func (s *scanner) scanClose(c byte) {
 
 	// The ")" of a control statement ends no operand. A "}" may end either a block or an object literal.
 	endsControl := c == ')' && control
-	s.set(tokClose, !endsControl, c == '}')
+	s.setToken(tokClose, !endsControl, c == '}')
 }
