@@ -112,7 +112,15 @@ func (s *scanner) next() token {
 	return s.tok
 }
 
-// setToken records the current token, and the state needed to interpret the next token.
+// Arguments of [scanner.setToken].
+const (
+	endsOperand   = true
+	endsNoOperand = false
+	unambiguous   = false
+)
+
+// setToken records the current token, and the state needed to interpret the next token: whether this one ends an
+// operand, and whether that is uncertain.
 func (s *scanner) setToken(tok token, operand, ambiguous bool) {
 	s.tok = tok
 	s.operand = operand
