@@ -50,18 +50,18 @@ func (s *Script) Lint(src Source, o Options) Findings {
 	return s.fullFindings
 }
 
-// lint returns the findings for a parsed bundle.
+// lint returns the findings for a parsed bundle. It walks the tree once, and shows each node to every check.
 func (t *tree) lint(entry Source, o Options) (found Findings) {
 	g := &globals{
 		tree:    t,
 		exists:  o.HasGlobal,
-		defined: map[string]bool{"arguments": true, "require": true, "module": true, "exports": true},
+		defined: map[string]bool{"arguments": true, "require": true, "module": true, "exports": true}, // CommonJS and built-in names
 	}
 	worker := newWorkerChecker(t)
 
 	add := func(rule lint.Rule, node ast.Node, warning string) {
 		if len(found.Patterns) < MaxFindings {
-			if at := t.editablePosition(node.Idx0()); at != "" {
+			if at := t.editablePosition(node.Idx0()); at != "" { // empty in a third-party package
 				found.Patterns.Add(rule, "", "%s: %s", at, warning)
 			}
 		}

@@ -34,12 +34,13 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	}
 
 	comment := noSourceMap
+	// The source is itself a bundle, with an inline source map.
 	if src.inline != nil {
 		code = pruneNamespaces(code)
 		comment = "\n" + src.inline.Comment()
 	}
 
-	code += jsx.Runtime(code)
+	code += jsx.Runtime(code) // JSX needs a runtime import
 	if args.Path == b.entry.Name {
 		code += b.declaredHooksCode(src)
 	}

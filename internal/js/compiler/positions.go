@@ -51,7 +51,7 @@ func FindName(src Source, name string) (line, column int) {
 	if pos < 0 {
 		return 0, 0
 	}
-	at := src.errorAt(0, pos, "")
+	at := src.errorAt(0, pos, "") // only for its position
 	return at.Line, at.Column
 }
 

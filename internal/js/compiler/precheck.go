@@ -28,6 +28,7 @@ func Precheck(src Source) error {
 	}
 
 	text := string(src.Code)
+	// Scan every possible tokenization. scan adds one to todo whenever it meets an ambiguous slash.
 	todo := []*tokenization{{scanner: &scanner{src: text}, frames: []frame{{sequence: true}}}}
 	for forks := 1; len(todo) > 0; {
 		current := todo[len(todo)-1]
@@ -79,6 +80,7 @@ func (b *tokenization) scan(src *Source, fork func(*tokenization) bool) error {
 		}
 		b.next()
 
+		// The scanner has met such a slash. Continue the other interpretation with its own copy of the counters.
 		if b.fork != nil {
 			other := *b
 			other.scanner = b.fork
@@ -115,6 +117,7 @@ type previousToken struct {
 // countAndCheck counts one token and checks the limits.
 func (b *tokenization) countAndCheck(src *Source, prev previousToken) error {
 	f := b.top()
+	// A chain of else branches ends with the first statement that no else follows.
 	if prev.ended && b.text != "else" && !prev.control {
 		b.depth -= f.elses
 		f.elses = 0
@@ -200,7 +203,7 @@ func (b *tokenization) countToken(prev previousToken) {
 }
 
 // openBracket pushes a frame for an opening bracket or a template's "${". The text between two substitutions, "}...${",
-// is a single token, so in that case open first pops the frame of the previous substitution.
+// is a single token, so in that case it first pops the frame of the previous substitution.
 func (b *tokenization) openBracket(prev previousToken) {
 	c := b.src[b.pos-1]
 	if b.firstByte == '}' {

@@ -74,7 +74,7 @@ func usageOf(code string) *usage {
 		}
 
 		u.whole[name]++
-		startsTopLevelLine := len(s.controlOpens) == 0 && strings.HasSuffix(code[:s.start], "\n")
+		startsTopLevelLine := len(s.controlOpens) == 0 && strings.HasSuffix(code[:s.start], "\n") // no bracket is open
 		if startsTopLevelLine && (name == "__export" || name == "__name") {
 			u.calls = append(u.calls, s.start)
 		}
@@ -95,18 +95,18 @@ type functionTracker struct {
 // "this".
 func (t *functionTracker) follow(s *scanner, thisFree map[string]bool) {
 	text := s.src[s.start:s.pos]
-	depth := len(s.controlOpens)
+	depth := len(s.controlOpens) // the number of open brackets
 	switch {
-	case depth < t.nested:
+	case depth < t.nested: // the nested function has ended
 		t.nested = 0
-	case depth == 0 && s.newline && isWordByte(text[0]):
+	case depth == 0 && s.newline && isWordByte(text[0]): // a new top-level statement
 		line, _, _ := strings.Cut(s.src[s.start:], "\n")
 		t.function = ""
 		if m := topFunction.FindStringSubmatch(line); m != nil {
 			t.function = m[1] + m[2]
 			thisFree[t.function] = true
 		}
-	case t.nested > 0:
+	case t.nested > 0: // its this is not that of the top-level function
 	case text == "this":
 		delete(thisFree, t.function)
 	case text == "(":
@@ -114,7 +114,7 @@ func (t *functionTracker) follow(s *scanner, thisFree map[string]bool) {
 	case text == ")" && len(t.heads) > 0:
 		t.head = t.heads[len(t.heads)-1]
 		t.heads = t.heads[:len(t.heads)-1]
-	case text == "{" && depth > 1 && t.previous == ")":
+	case text == "{" && depth > 1 && t.previous == ")": // a nested function or method, unless it is a control statement
 		if !slices.Contains([]string{"if", "for", "await", "while", "with", "switch", "catch"}, t.head) {
 			t.nested = depth
 		}
@@ -188,7 +188,7 @@ func (u *usage) unusedMembers(object, code string, at int) map[int]string {
 		if called, read := u.memberAccesses[[2]string{object, m[1]}]; !read {
 			values[at] = m[2]
 		} else if called && !u.thisFree[m[2]] {
-			return nil
+			return nil // it could reach other members through this
 		}
 		at += len(line)
 	}

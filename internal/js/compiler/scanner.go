@@ -199,7 +199,7 @@ func (s *scanner) scanWord() {
 	word := s.src[s.start:s.pos]
 	previousWord := s.lastWord
 	if reserved, ok := keywords[word]; ok && !s.afterDot {
-		s.setToken(tokKeyword, false, !reserved)
+		s.setToken(tokKeyword, false, !reserved) // a word that is not reserved may be an identifier
 	} else {
 		s.setToken(tokOperand, true, false)
 	}
@@ -324,7 +324,7 @@ func (s *scanner) scanClose(c byte) {
 		s.templateOpens = s.templateOpens[:n]
 		if tmpl && c == '}' {
 			s.scanTemplate()
-			if s.tok == tokOperand {
+			if s.tok == tokOperand { // the template has ended, without another substitution
 				s.tok = tokClose
 			}
 			return
