@@ -74,8 +74,8 @@ func New(rt *goja.Runtime, host Host) *Codec {
 	}
 }
 
-// recentFor returns the cache slot for a literal.
-func (c *Codec) recentFor(literal string) *recentValue {
+// recentSlotFor returns the cache slot for a literal.
+func (c *Codec) recentSlotFor(literal string) *recentValue {
 	if c.recent == nil {
 		c.recent = new([128]recentValue)
 	}
@@ -91,8 +91,8 @@ func shortHash(s string) uint32 {
 	return h ^ h>>16
 }
 
-// work calls fn. If exempt is true, the time that fn takes does not count against the CPU limit.
-func (c *Codec) work(exempt bool, fn func()) {
+// runExemptIf calls fn. If exempt is true, the time that fn takes does not count against the CPU limit.
+func (c *Codec) runExemptIf(exempt bool, fn func()) {
 	if exempt {
 		// The inner call runs now, and the deferred one restores the previous setting.
 		defer c.host.SetExempt(c.host.SetExempt(true))

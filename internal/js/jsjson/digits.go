@@ -53,8 +53,8 @@ func (t *digitTable) remember(v goja.Value, literal string) goja.Value {
 	return v
 }
 
-// literal returns the original JSON text that remember recorded for the number v, or "" if there is none.
-func (t *digitTable) literal(v goja.Value) string {
+// originalText returns the original JSON text that remember recorded for the number v, or "" if there is none.
+func (t *digitTable) originalText(v goja.Value) string {
 	if len(t.byBox) == 0 {
 		return ""
 	}
@@ -84,5 +84,5 @@ func (t *digitTable) sweep() {
 // HasDigits reports whether v is a number from Parse that JavaScript would format differently from its original
 // literal.
 func (c *Codec) HasDigits(v goja.Value) bool {
-	return goja.IsNumber(v) && c.digits.literal(v) != ""
+	return goja.IsNumber(v) && c.digits.originalText(v) != ""
 }

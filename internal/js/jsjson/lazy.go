@@ -23,13 +23,13 @@ type lazyValue struct {
 	traps   goja.ProxyTrapConfig
 
 	// The following fields are set by [lazyValue.locateEntries]. An entry is an array element or an object member.
-	values     []goja.Value     // value of each entry: nil if not yet parsed, or [absent] if deleted
-	elements   []uint32         // offset in src.text of each array element
-	members    []member         // the input's members in property order, then added ones
-	indexByKey map[string]int32 // maps a key to its index in members; nil for small objects
-	unsorted   bool             // whether an integer key was added, so that members may be out of order
-	dropped    int              // bytes of text whose entries were replaced or deleted
-	filled     bool             // whether fill has moved all entries to target
+	values       []goja.Value     // value of each entry: nil if not yet parsed, or [absent] if deleted
+	elements     []uint32         // offset in src.text of each array element
+	members      []member         // the input's members in property order, then added ones
+	indexByKey   map[string]int32 // maps a key to its index in members; nil for small objects
+	unsorted     bool             // whether an integer key was added, so that members may be out of order
+	droppedBytes int              // bytes of text whose entries were replaced or deleted
+	materialized bool             // whether fill has moved all entries to target
 }
 
 // absent is the value of an entry that was deleted.
@@ -63,7 +63,7 @@ func (lv *lazyValue) locateEntries() {
 		return
 	}
 
-	lv.codec.work(lv.src.exempt, func() {
+	lv.codec.runExemptIf(lv.src.exempt, func() {
 		p := lv.parserAt(lv.start())
 		const spare = 4 // extra capacity, so that adding an entry does not copy a huge slice
 		if lv.span.elements != nil {
@@ -74,7 +74,7 @@ func (lv *lazyValue) locateEntries() {
 			}
 		} else if lv.isArray {
 			lv.elements = make([]uint32, 0, lv.span.count)
-			for more := p.enter(']'); more; more = p.next(']') {
+			for more := p.enterContainer(']'); more; more = p.nextEntry(']') {
 				lv.elements = append(lv.elements, uint32(p.pos))
 				p.pos = p.valueEnd(p.pos)
 			}
@@ -143,13 +143,13 @@ func (lv *lazyValue) position(i int) int {
 // value returns entry i, and parses it on first access.
 func (lv *lazyValue) value(i int) goja.Value {
 	if lv.values[i] == nil {
-		lv.codec.work(lv.src.exempt, func() {
+		lv.codec.runExemptIf(lv.src.exempt, func() {
 			p := lv.parserAt(lv.position(i))
 			if lv.isArray {
 				p.records = recordOptions{levels: recordLevels, quirks: lv.span.quirks}
 				lv.values[i] = p.value()
 			} else {
-				lv.values[i] = p.member(lv.members[i].key)
+				lv.values[i] = p.memberValue(lv.members[i].key)
 			}
 		})
 	}
@@ -158,24 +158,24 @@ func (lv *lazyValue) value(i int) goja.Value {
 
 // replace sets entry i to v. If v is the sentinel [absent], the entry is deleted.
 func (lv *lazyValue) replace(i int, v goja.Value) {
-	lv.drop(i)
+	lv.dropSourceOf(i)
 	lv.values[i] = v
 	lv.releaseIfMostlyDropped()
 }
 
-// drop marks the source text of entry i as unused: it adds the text's size to lv.dropped and clears the entry's
+// dropSourceOf marks the source text of entry i as unused: it adds the text's size to lv.dropped and clears the entry's
 // position.
-func (lv *lazyValue) drop(i int) {
+func (lv *lazyValue) dropSourceOf(i int) {
 	pos := lv.position(i)
 	if pos == 0 {
 		return
 	}
 
-	lv.dropped += lv.src.valueEnd(pos) - pos + len(",")
+	lv.droppedBytes += lv.src.valueEnd(pos) - pos + len(",")
 	if lv.isArray {
 		lv.elements[i] = 0
 	} else {
-		lv.dropped += len(lv.members[i].key) + len(`"":`)
+		lv.droppedBytes += len(lv.members[i].key) + len(`"":`)
 		lv.members[i].pos = 0
 	}
 }
@@ -183,8 +183,8 @@ func (lv *lazyValue) drop(i int) {
 // releaseIfMostlyDropped parses the remaining entries and frees the source text once three quarters of that text have
 // been replaced or deleted.
 func (lv *lazyValue) releaseIfMostlyDropped() {
-	if lv.dropped > lv.span.size/4*3 {
-		lv.fill()
+	if lv.droppedBytes > lv.span.size/4*3 {
+		lv.materialize()
 	}
 }
 
@@ -207,9 +207,9 @@ func (lv *lazyValue) add(key string, v goja.Value) {
 // truncate shortens an array.
 func (lv *lazyValue) truncate(length int) {
 	lv.locateEntries()
-	lv.codec.work(lv.src.exempt, func() {
+	lv.codec.runExemptIf(lv.src.exempt, func() {
 		for i := length; i < len(lv.elements); i++ {
-			lv.drop(i)
+			lv.dropSourceOf(i)
 		}
 	})
 
@@ -222,12 +222,12 @@ func (lv *lazyValue) truncate(length int) {
 // propertyOrder returns the indexes of an object's remaining members, in property order.
 func (lv *lazyValue) propertyOrder() []int32 {
 	list := make([]int32, 0, len(lv.values))
-	var named []int32
+	var nonIndexKeys []int32
 	for i, v := range lv.values {
 		switch {
 		case v == absent:
 		case lv.unsorted && arrayIndex(lv.members[i].key) < 0:
-			named = append(named, int32(i))
+			nonIndexKeys = append(nonIndexKeys, int32(i))
 		default:
 			list = append(list, int32(i))
 		}
@@ -236,38 +236,38 @@ func (lv *lazyValue) propertyOrder() []int32 {
 	if lv.unsorted {
 		slices.SortFunc(list, func(a, b int32) int { return compareIndexes(lv.members[a].key, lv.members[b].key) })
 	}
-	return append(list, named...)
+	return append(list, nonIndexKeys...)
 }
 
-// fill parses all remaining entries into lv.target, and releases the source text. It also removes the proxy's traps, so
-// that operations go straight to lv.target. Only the Apply trap stays, because lazyOf needs it.
-func (lv *lazyValue) fill() {
+// materialize parses all remaining entries into lv.target, and releases the source text. It also removes the proxy's
+// traps, so that operations go straight to lv.target. Only the Apply trap stays, because lazyOf needs it.
+func (lv *lazyValue) materialize() {
 	lv.locateEntries()
-	lv.codec.work(lv.src.exempt, func() {
+	lv.codec.runExemptIf(lv.src.exempt, func() {
 		prototype := lv.target.Prototype()
 		_ = lv.target.SetPrototype(nil) // put needs an object without a prototype
 		if lv.isArray {
 			for i, v := range lv.values {
 				lv.codec.host.Checkpoint()
 				if v != absent {
-					lv.codec.put(lv.target, strconv.Itoa(i), lv.value(i))
+					lv.codec.putWithoutPrototype(lv.target, strconv.Itoa(i), lv.value(i))
 				}
 			}
 			_ = lv.target.Set("length", len(lv.values))
 		} else {
 			for _, i := range lv.propertyOrder() {
-				lv.codec.put(lv.target, lv.codec.intern(lv.members[i].key), lv.value(int(i)))
+				lv.codec.putWithoutPrototype(lv.target, lv.codec.intern(lv.members[i].key), lv.value(int(i)))
 			}
 		}
 		_ = lv.target.SetPrototype(prototype)
 	})
 
 	*lv = lazyValue{
-		codec:   lv.codec,
-		isArray: lv.isArray,
-		proxy:   lv.proxy,
-		target:  lv.target,
-		filled:  true,
-		traps:   goja.ProxyTrapConfig{Apply: lv.traps.Apply},
+		codec:        lv.codec,
+		isArray:      lv.isArray,
+		proxy:        lv.proxy,
+		target:       lv.target,
+		materialized: true,
+		traps:        goja.ProxyTrapConfig{Apply: lv.traps.Apply},
 	}
 }

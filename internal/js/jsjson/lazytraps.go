@@ -20,11 +20,11 @@ func (lv *lazyValue) setTraps() {
 		GetOwnPropertyDescriptor: lv.describe,
 		DefineProperty:           lv.define,
 		OwnKeys: func(target *goja.Object) *goja.Object {
-			lv.fill()
+			lv.materialize()
 			return lv.codec.reflector().ownKeys.Call(target).ToObject(lv.codec.rt)
 		},
 		PreventExtensions: func(target *goja.Object) bool {
-			lv.fill()
+			lv.materialize()
 			return lv.codec.reflector().preventExtensions.Call(target).ToBoolean()
 		},
 		// goja never calls Apply, because the target is not a function. lazyOf calls it to get lv from the proxy.
@@ -66,15 +66,15 @@ func (lv *lazyValue) has(target *goja.Object, key string) bool {
 }
 
 func (lv *lazyValue) set(target *goja.Object, key string, v, receiver goja.Value) bool {
-	if receiver == lv.proxy && lv.assign(key, v) {
+	if receiver == lv.proxy && lv.tryAssign(key, v) {
 		return true
 	}
-	lv.fill()
+	lv.materialize()
 	return lv.codec.reflector().set.Call(target, lv.codec.rt.ToValue(key), v, receiver).ToBoolean()
 }
 
-// assign tries to set a property without parsing the other entries, and reports whether it succeeded.
-func (lv *lazyValue) assign(key string, v goja.Value) bool {
+// tryAssign tries to set a property without parsing the other entries, and reports whether it succeeded.
+func (lv *lazyValue) tryAssign(key string, v goja.Value) bool {
 	if lv.isLength(key) {
 		if !goja.IsNumber(v) {
 			return false
@@ -124,7 +124,7 @@ func (lv *lazyValue) describe(_ *goja.Object, key string) goja.PropertyDescripto
 }
 
 func (lv *lazyValue) define(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
-	lv.fill()
+	lv.materialize()
 	return lv.codec.define(target, lv.codec.rt.ToValue(key), d)
 }
 
@@ -243,11 +243,11 @@ func (c *Codec) Elements(obj *goja.Object, fill bool) *goja.Object {
 		return nil
 	}
 
-	if !lv.filled {
+	if !lv.materialized {
 		if !fill {
 			return nil
 		}
-		lv.fill()
+		lv.materialize()
 	}
 	return lv.target
 }

@@ -15,8 +15,8 @@ func isDigit(c byte) bool { return c-'0' <= 9 }
 
 // number parses a JSON number into a JavaScript value.
 func (p *parser) number() goja.Value {
-	literal, plain := p.numberLiteral()
-	if plain {
+	literal, isPlain := p.numberLiteral()
+	if isPlain {
 		return plainNumber(p.codec.rt, literal)
 	}
 	if !p.keepDigits {
@@ -24,7 +24,7 @@ func (p *parser) number() goja.Value {
 	}
 
 	codec := p.codec
-	recent := codec.recentFor(literal)
+	recent := codec.recentSlotFor(literal)
 	if recent.literal == literal {
 		return recent.value
 	}
@@ -47,7 +47,7 @@ func (p *parser) number() goja.Value {
 
 // numberLiteral consumes a number and returns its text. plain is true if the text has no exponent, has at most
 // exactDigits digits, and is exactly how JavaScript would format the number.
-func (p *parser) numberLiteral() (literal string, plain bool) {
+func (p *parser) numberLiteral() (literal string, isPlain bool) {
 	start := p.pos
 	if p.peek() == '-' {
 		p.pos++
@@ -56,10 +56,10 @@ func (p *parser) numberLiteral() (literal string, plain bool) {
 	first := p.pos
 	if p.peek() == '0' {
 		p.pos++
-		plain = first == start // JavaScript formats -0 as 0
+		isPlain = first == start // JavaScript formats -0 as 0
 	} else {
 		p.skipDigits("in numeric literal")
-		plain = p.pos-first <= exactDigits
+		isPlain = p.pos-first <= exactDigits
 	}
 
 	if p.peek() == '.' {
@@ -67,18 +67,18 @@ func (p *parser) numberLiteral() (literal string, plain bool) {
 		p.skipDigits("after decimal point in numeric literal")
 
 		// JavaScript drops trailing zeros, and writes a number below 1e-6 with an exponent.
-		plain = p.pos-first <= exactDigits+1 && p.text[p.pos-1] != '0' && !strings.HasPrefix(p.text[first:], "0.000000")
+		isPlain = p.pos-first <= exactDigits+1 && p.text[p.pos-1] != '0' && !strings.HasPrefix(p.text[first:], "0.000000")
 	}
 
 	if c := p.peek(); c == 'e' || c == 'E' {
-		plain = false
+		isPlain = false
 		p.pos++
 		if c := p.peek(); c == '+' || c == '-' {
 			p.pos++
 		}
 		p.skipDigits("in exponent of numeric literal")
 	}
-	return p.text[start:p.pos], plain
+	return p.text[start:p.pos], isPlain
 }
 
 // skipDigits consumes one or more digits. where describes the position for the error message.

@@ -33,7 +33,7 @@ func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
 	p.borrowed = borrowed
 	p.exempt = c.host.Grant(len(data))
 
-	c.work(p.exempt, func() {
+	c.runExemptIf(p.exempt, func() {
 		defer catchSyntax(&err)
 		if len(data) >= c.LazyFrom && uint64(len(data)) <= math.MaxUint32 && c.reflector() != nil {
 			p.spans = scanJSON(c, p.text, c.LazyFrom)
@@ -45,7 +45,7 @@ func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
 
 // ParseText is JSON.parse without a reviver. It parses everything at once.
 func (c *Codec) ParseText(text string) (v goja.Value, err error) {
-	c.work(c.host.Grant(len(text)), func() {
+	c.runExemptIf(c.host.Grant(len(text)), func() {
 		defer catchSyntax(&err)
 		p := parser{codec: c}
 		p.text = text
@@ -68,13 +68,13 @@ func catchSyntax(err *error) {
 // parser is a recursive-descent parser. Errors are panics with a *SyntaxError.
 type parser struct {
 	source
-	codec      *Codec
-	pos        int
-	depth      int
-	keepDigits bool
-	records    recordOptions
-	surrogate  bool  // a string contained a lone surrogate
-	items      []any // elements of the arrays that are being parsed, innermost last
+	codec        *Codec
+	pos          int
+	depth        int
+	keepDigits   bool
+	records      recordOptions
+	sawSurrogate bool  // a string contained a lone surrogate
+	items        []any // elements of the arrays that are being parsed, innermost last
 }
 
 // document parses the entire input, which must be exactly one value.
@@ -120,7 +120,7 @@ func (p *parser) peek() byte {
 // value parses the next value, as a record or a lazy value where that applies.
 func (p *parser) value() goja.Value {
 	if p.records.levels > 0 && p.peek() == '{' {
-		if v := p.record(); v != nil {
+		if v := p.tryRecord(); v != nil {
 			return v
 		}
 		// This attempt has scanned the object too, so it counts as a level.
@@ -132,25 +132,25 @@ func (p *parser) value() goja.Value {
 		if span := p.spanAt(p.pos); span != nil && !span.eager {
 			start := p.pos
 			p.pos += span.size
-			return newLazyValue(p.codec, p.part(start, span.size), span)
+			return newLazyValue(p.codec, p.subSource(start, span.size), span)
 		}
 	}
-	return p.ordinary()
+	return p.ordinaryValue()
 }
 
-// member parses the value of a property. The value of __proto__ is always parsed eagerly, because a lazy value is a
-// proxy. A script that copies the properties by assignment would make that proxy the prototype of the copy, and goja
+// memberValue parses the value of a property. The value of __proto__ is always parsed eagerly, because a lazy value is
+// a proxy. A script that copies the properties by assignment would make that proxy the prototype of the copy, and goja
 // does not detect prototype cycles that pass through a proxy; see checkPrototype.
-func (p *parser) member(key string) goja.Value {
+func (p *parser) memberValue(key string) goja.Value {
 	if key == "__proto__" {
-		return p.ordinary()
+		return p.ordinaryValue()
 	}
 	return p.value()
 }
 
-// ordinary parses the next value now, without wrapping it in a lazyValue proxy. Large arrays and objects nested in it
-// may still be parsed on demand.
-func (p *parser) ordinary() goja.Value {
+// ordinaryValue parses the next value now, without wrapping it in a lazyValue proxy. Large arrays and objects nested in
+// it may still be parsed on demand.
+func (p *parser) ordinaryValue() goja.Value {
 	p.codec.host.Checkpoint()
 	switch c := p.peek(); {
 	case c == '{':
@@ -201,9 +201,9 @@ func (p *parser) descend() {
 	}
 }
 
-// enter consumes an opening bracket, and reports whether the array or object has entries. If it has none, enter also
-// consumes the closing bracket.
-func (p *parser) enter(closing byte) bool {
+// enterContainer consumes an opening bracket, and reports whether the array or object has entries. If it has none,
+// enter also consumes the closing bracket.
+func (p *parser) enterContainer(closing byte) bool {
 	p.descend()
 	p.skipSpace()
 	if p.peek() != closing {
@@ -214,8 +214,8 @@ func (p *parser) enter(closing byte) bool {
 	return false
 }
 
-// next consumes the comma or closing bracket after an element or member. It reports whether more entries follow.
-func (p *parser) next(closing byte) bool {
+// nextEntry consumes the comma or closing bracket after an element or member. It reports whether more entries follow.
+func (p *parser) nextEntry(closing byte) bool {
 	p.skipSpace()
 	switch c := p.peek(); {
 	case c == ',':
@@ -252,7 +252,7 @@ func (p *parser) expectColon() {
 
 func (p *parser) array() goja.Value {
 	first := len(p.items)
-	for more := p.enter(']'); more; more = p.next(']') {
+	for more := p.enterContainer(']'); more; more = p.nextEntry(']') {
 		v := p.value()
 		p.items = append(p.items, v)
 	}
@@ -267,13 +267,13 @@ func (p *parser) object() goja.Value {
 	obj := p.codec.rt.CreateObject(nil)
 	// Properties with integer keys are set aside, because JavaScript lists them first; see withIndexed.
 	var indexed []property
-	for more := p.enter('}'); more; more = p.next('}') {
+	for more := p.enterContainer('}'); more; more = p.nextEntry('}') {
 		p.expectKey()
 		key, _ := p.parseString()
 		key = p.codec.intern(key)
 		p.expectColon()
-		if v := p.member(key); arrayIndex(key) < 0 {
-			p.codec.put(obj, key, v)
+		if v := p.memberValue(key); arrayIndex(key) < 0 {
+			p.codec.putWithoutPrototype(obj, key, v)
 		} else {
 			indexed = append(indexed, property{key, v})
 		}
@@ -286,9 +286,9 @@ func (p *parser) object() goja.Value {
 	return obj
 }
 
-// put adds a property to obj by assignment, which is faster than defining the property. obj must not have a prototype
-// yet, so that no inherited setter runs.
-func (c *Codec) put(obj *goja.Object, key string, v goja.Value) {
+// putWithoutPrototype adds a property to obj by assignment, which is faster than defining the property. obj must not
+// have a prototype yet, so that no inherited setter runs.
+func (c *Codec) putWithoutPrototype(obj *goja.Object, key string, v goja.Value) {
 	if hasSurrogate(key) {
 		c.defineWTF8(obj, key, v)
 		return

@@ -19,11 +19,11 @@ func (c *Codec) withIndexed(rest *goja.Object, indexed []property) *goja.Object 
 	obj := c.rt.CreateObject(nil)
 	for _, prop := range indexed {
 		c.host.Checkpoint()
-		c.put(obj, prop.key, prop.value)
+		c.putWithoutPrototype(obj, prop.key, prop.value)
 	}
 
 	for _, key := range c.keysWTF8(rest) {
-		c.put(obj, key, c.getWTF8(rest, key))
+		c.putWithoutPrototype(obj, key, c.getWTF8(rest, key))
 	}
 	return obj
 }

@@ -32,7 +32,7 @@ type recordText struct {
 	text       string
 	offsets    string       // start and end of each value in text, as two little-endian bytes each
 	parsed     []goja.Value // values that have been read; nil until one has to be kept
-	reads      int          // how many values have been parsed
+	parseCount int          // how many values have been parsed
 	hasObjects bool         // whether parsed holds an array or object, which the script may have changed
 	exempt     bool         // whether parsing is exempt from the CPU limit
 	nested     recordOptions
@@ -50,8 +50,8 @@ func (t *recordText) literal(slot int) string {
 	return t.text[int(bounds[0])|int(bounds[1])<<8 : int(bounds[2])|int(bounds[3])<<8]
 }
 
-// record parses the object at p.pos into a record. If the object is unsuitable, it returns nil and consumes nothing.
-func (p *parser) record() goja.Value {
+// tryRecord parses the object at p.pos into a record. If the object is unsuitable, it returns nil and consumes nothing.
+func (p *parser) tryRecord() goja.Value {
 	p.codec.host.Checkpoint()
 	codec := p.codec
 	text := p.text
@@ -105,9 +105,9 @@ func (p *parser) record() goja.Value {
 
 	p.pos = i + 1
 	// Copy the text, so that an item that the script keeps does not retain the whole body.
-	both := text[start:p.pos] + string(offsets)
+	textAndOffsets := text[start:p.pos] + string(offsets)
 	size := p.pos - start
-	src := &recordText{text: both[:size], offsets: both[size:], exempt: p.exempt, nested: p.records}
+	src := &recordText{text: textAndOffsets[:size], offsets: textAndOffsets[size:], exempt: p.exempt, nested: p.records}
 	src.nested.levels--
 	return (&record{codec: p.codec, shape: shape, src: src}).newProxy()
 }
@@ -127,18 +127,18 @@ func (r *record) value(i int) goja.Value {
 	p := parser{codec: r.codec, keepDigits: true}
 	p.text = t.literal(slot)
 	p.exempt = t.exempt
-	large := len(p.text) >= r.codec.RecordFrom
-	if large {
+	isLarge := len(p.text) >= r.codec.RecordFrom
+	if isLarge {
 		p.records = t.nested
 	}
 	var v goja.Value
-	r.codec.work(t.exempt && large, func() { v = p.value() })
+	r.codec.runExemptIf(t.exempt && isLarge, func() { v = p.value() })
 
 	// An object must keep its identity. Short primitives are only worth keeping if the script reads many.
 	const fewReads = 4
 	t.hasObjects = t.hasObjects || jsval.IsObject(v)
-	t.reads++
-	if t.hasObjects || large || t.reads > fewReads {
+	t.parseCount++
+	if t.hasObjects || isLarge || t.parseCount > fewReads {
 		if t.parsed == nil {
 			t.parsed = make([]goja.Value, len(t.offsets)/4)
 		}
@@ -197,7 +197,7 @@ func (r *record) Delete(key string) bool {
 
 // reshape moves r to the shape that results from an edit; see [shapeChange].
 func (r *record) reshape(edit shapeEdit, key string, slot int) {
-	r.shape = r.codec.shapes.after(shapeChange{from: r.shape, key: key, slot: slot, edit: edit})
+	r.shape = r.codec.shapes.derive(shapeChange{from: r.shape, key: key, slot: slot, edit: edit})
 }
 
 // clone returns a shallow copy.

@@ -56,7 +56,7 @@ func makeOrdinary(target *goja.Object) *Codec {
 	obj := c.rt.CreateObject(nil)
 
 	// A script can make any number of copies, so only the first conversion of a text is exempt from the CPU limit.
-	c.work(r.src.exempt, func() { r.copyTo(obj) })
+	c.runExemptIf(r.src.exempt, func() { r.copyTo(obj) })
 	r.src.exempt = false
 
 	_ = obj.SetPrototype(c.objectPrototype)

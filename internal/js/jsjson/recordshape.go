@@ -16,7 +16,7 @@ type shape struct {
 	keys       []string
 	slots      []int          // for each key, its index in the text, or the complement of its index in assigned
 	indexByKey map[string]int // index of each key plus one; nil for few keys
-	pristine   bool           // whether the keys and values are exactly those of the text
+	unchanged  bool           // whether the keys and values are exactly those of the text
 }
 
 // isShapeKey reports whether a record can have key. Such a key needs no escaping and has no special meaning or order.
@@ -86,7 +86,7 @@ func (c *shapeCache) forSignature(signature []byte) *shape {
 	text := string(signature)
 	keys := strings.Split(text, `"`)[1:]
 	s := c.newShape(keys, make([]int, len(keys)))
-	s.pristine = true
+	s.unchanged = true
 	for i, key := range keys {
 		s.slots[i] = i
 		if !isShapeKey(key) || s.find(key) != i {
@@ -98,8 +98,8 @@ func (c *shapeCache) forSignature(signature []byte) *shape {
 	return s
 }
 
-// after returns the shape that results from a change.
-func (c *shapeCache) after(change shapeChange) *shape {
+// derive returns the shape that results from a change.
+func (c *shapeCache) derive(change shapeChange) *shape {
 	if s := c.derived[change]; s != nil {
 		return s
 	}

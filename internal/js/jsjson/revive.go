@@ -22,7 +22,7 @@ func (c *Codec) reviveProperty(reviver goja.Callable, holder *goja.Object, key s
 	v := jsval.OrUndefined(c.getWTF8(holder, key))
 
 	if obj, ok := v.(*goja.Object); ok {
-		c.nest("JSON.parse")
+		c.enterNested("JSON.parse")
 		reviveMember := func(key string) {
 			if v := c.reviveProperty(reviver, obj, key); goja.IsUndefined(v) {
 				c.deleteWTF8(obj, key)
@@ -49,8 +49,8 @@ func (c *Codec) reviveProperty(reviver goja.Callable, holder *goja.Object, key s
 // restoreDepth, when deferred, undoes the calls of nest that an exception has unwound.
 func (c *Codec) restoreDepth(depth int) { c.depth = depth }
 
-// nest increments depth, and throws at the limit. function names the JavaScript function for the error message.
-func (c *Codec) nest(function string) {
+// enterNested increments depth, and throws at the limit. function names the JavaScript function for the error message.
+func (c *Codec) enterNested(function string) {
 	if c.depth >= maxDepth {
 		c.host.ThrowRange(function + ": nested too deep")
 	}

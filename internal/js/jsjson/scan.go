@@ -169,7 +169,7 @@ func (s *scanner) scanArray(span *jsonSpan) int {
 func (s *scanner) expectClosing(i int, closing byte) {
 	if byteAt(s.text, i) != closing {
 		s.pos = i
-		s.next(closing) // reports the syntax error
+		s.nextEntry(closing) // reports the syntax error
 	}
 }
 

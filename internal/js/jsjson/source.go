@@ -41,10 +41,10 @@ func (s *source) spanAt(pos int) *jsonSpan {
 	return nil
 }
 
-// part returns a source for the value at pos. If the value is less than a quarter of the text, it is copied, so
+// subSource returns a source for the value at pos. If the value is less than a quarter of the text, it is copied, so
 // that it does not keep the whole text in memory. Each copy shrinks the text at least fourfold, so even deeply nested
 // bytes are copied only a few times. Borrowed text is always copied.
-func (s *source) part(pos, size int) source {
+func (s *source) subSource(pos, size int) source {
 	if !s.borrowed && size >= len(s.text)/4 {
 		return *s
 	}
@@ -101,7 +101,7 @@ type member struct {
 // members consumes the object at p.pos, and appends each member's key and value offset to list. It skips the values
 // without parsing them.
 func (p *parser) members(list []member) []member {
-	for more := p.enter('}'); more; more = p.next('}') {
+	for more := p.enterContainer('}'); more; more = p.nextEntry('}') {
 		p.codec.host.Checkpoint()
 		key, _ := p.parseString()
 		p.expectColon()

@@ -61,7 +61,7 @@ func (p *parser) stringValue() goja.Value {
 	start := p.pos
 	s, inText := p.parseString()
 	switch {
-	case !inText && p.surrogate:
+	case !inText && p.sawSurrogate:
 		return p.codec.fromWTF8(s)
 	case !inText:
 		return p.codec.rt.ToValue(s)
@@ -70,7 +70,7 @@ func (p *parser) stringValue() goja.Value {
 	}
 
 	literal := p.text[start:p.pos]
-	recent := p.codec.recentFor(literal)
+	recent := p.codec.recentSlotFor(literal)
 	if recent.literal != literal {
 		literal = strings.Clone(literal)
 		*recent = recentValue{literal, p.codec.rt.ToValue(literal[1 : len(literal)-1])}
@@ -112,7 +112,7 @@ func (p *parser) parseString() (s string, inText bool) {
 // writeRune appends r to b as WTF-8, and notes whether it is a lone surrogate.
 func (p *parser) writeRune(b *strings.Builder, r rune) {
 	if utf16.IsSurrogate(r) {
-		p.surrogate = true
+		p.sawSurrogate = true
 		writeSurrogate(b, r)
 		return
 	}

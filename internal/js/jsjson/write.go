@@ -186,7 +186,7 @@ func (w *writer) primitive(v goja.Value) bool {
 
 // number writes a number, using its original text where it was parsed and that matters.
 func (w *writer) number(v goja.Value) {
-	literal := w.codec.digits.literal(v)
+	literal := w.codec.digits.originalText(v)
 	switch {
 	case literal != "" && w.literals:
 		w.buf = append(w.buf, literal...)
@@ -248,7 +248,7 @@ func (w *writer) object(obj *goja.Object, lazy *lazyValue) bool {
 	w.enter(obj)
 	outerIndent := w.indent
 	w.indent += w.gap
-	switch copying := lazy != nil && !lazy.filled && w.canCopy(); {
+	switch copying := lazy != nil && !lazy.materialized && w.canCopy(); {
 	case copying && lazy.isArray:
 		w.lazyElements(lazy)
 	case copying:
@@ -270,7 +270,7 @@ func (w *writer) enter(obj *goja.Object) {
 		w.codec.host.ThrowType(Circular)
 	}
 
-	w.codec.nest("JSON.stringify")
+	w.codec.enterNested("JSON.stringify")
 	switch {
 	case len(w.open) < shallowDepth:
 		w.open = append(w.open, obj)

@@ -30,7 +30,7 @@ func (c *Codec) hasToJSON(obj *goja.Object) bool {
 // has accessed lv or if serializing lv could give different output.
 func (w *writer) copyIfUntouched(lv *lazyValue) bool {
 	w.plainProtos = false // make canCopy check again
-	accessed := lv.filled || lv.values != nil
+	accessed := lv.materialized || lv.values != nil
 	if accessed || !w.canCopy() || w.codec.inherits(lv.target, "toJSON") {
 		return false
 	}
@@ -41,7 +41,7 @@ func (w *writer) copyIfUntouched(lv *lazyValue) bool {
 // lazyElements writes a lazy array, copying the elements that have not been parsed.
 func (w *writer) lazyElements(lv *lazyValue) {
 	lv.locateEntries()
-	w.reserve(lv.span.size - lv.dropped)
+	w.reserve(lv.span.size - lv.droppedBytes)
 
 	w.buf = append(w.buf, '[')
 	for i := range len(lv.values) {
@@ -58,7 +58,7 @@ func (w *writer) lazyElements(lv *lazyValue) {
 // lazyMembers writes a lazy object, copying the members that have not been parsed.
 func (w *writer) lazyMembers(lv *lazyValue) {
 	lv.locateEntries()
-	w.reserve(lv.span.size - lv.dropped)
+	w.reserve(lv.span.size - lv.droppedBytes)
 
 	w.buf = append(w.buf, '{')
 	first := len(w.buf)
@@ -98,7 +98,7 @@ func (w *writer) record(obj *goja.Object, r *record) bool {
 	shape := r.shape
 	src := r.src
 	w.reserve(len(src.text))
-	if shape.pristine && !src.hasObjects {
+	if shape.unchanged && !src.hasObjects {
 		w.copyText(src.text, src.nested.quirks)
 		return true
 	}
@@ -172,9 +172,9 @@ func (w *writer) copyValue(p *parser, quirks jsonQuirks) {
 		w.copyTokens(p, p.valueEnd(p.pos), quirks)
 	case c == '[':
 		w.buf = append(w.buf, '[')
-		for more := p.enter(']'); more; {
+		for more := p.enterContainer(']'); more; {
 			w.copyValue(p, quirks)
-			more = p.next(']')
+			more = p.nextEntry(']')
 			if more {
 				w.buf = append(w.buf, ',')
 			}
