@@ -51,7 +51,7 @@ type Codec struct {
 	propertyOps     *properties // nil until a key has a lone surrogate
 
 	shapes             shapeCache
-	signature, offsets []byte        // scratch space of parser.record
+	signature, offsets []byte        // scratch space of parser.tryRecord
 	toJSON             [2]goja.Value // arguments of hasToJSON
 }
 
@@ -70,7 +70,7 @@ func New(rt *goja.Runtime, host Host) *Codec {
 		host:            host,
 		objectPrototype: rt.NewObject().Prototype(),
 		arrayPrototype:  rt.NewArray().Prototype(),
-		toJSON:          [2]goja.Value{1: rt.ToValue("toJSON")},
+		toJSON:          [2]goja.Value{1: rt.ToValue("toJSON")}, // the first argument is set for each call
 	}
 }
 

@@ -12,7 +12,8 @@ import (
 //
 // Scripts see a proxy with an empty target. The traps in lazytraps.go read, assign, add and delete single entries in
 // the lazyValue. Any other operation moves all entries to the target and removes the traps. The proxy then behaves like
-// an ordinary array or object. The objects in a lazy array become records where they can; see [record].
+// an ordinary array or object. The objects in a lazy array become records where they can: cheap objects that keep their
+// text; see [record].
 type lazyValue struct {
 	codec   *Codec
 	src     source
@@ -29,7 +30,7 @@ type lazyValue struct {
 	indexByKey   map[string]int32 // maps a key to its index in members; nil for small objects
 	unsorted     bool             // whether an integer key was added, so that members may be out of order
 	droppedBytes int              // bytes of text whose entries were replaced or deleted
-	materialized bool             // whether fill has moved all entries to target
+	materialized bool             // whether materialize has moved all entries to target
 }
 
 // absent is the value of an entry that was deleted.
@@ -80,6 +81,7 @@ func (lv *lazyValue) locateEntries() {
 			}
 		} else {
 			lv.members = p.members(make([]member, 0, lv.span.count+spare))
+			// The keys may be repeated or be integers, so bring the members into the form that JavaScript gives them.
 			if lv.span.quirks&quirkKeys != 0 {
 				lv.members = asProperties(lv.members)
 			}
@@ -87,7 +89,7 @@ func (lv *lazyValue) locateEntries() {
 
 		count := len(lv.elements) + len(lv.members)
 		lv.values = make([]goja.Value, count, count+spare)
-		if len(lv.members) > maxCheckedKeys {
+		if len(lv.members) > maxCheckedKeys { // few keys are searched in order
 			lv.buildKeyIndex()
 		}
 	})
@@ -219,7 +221,8 @@ func (lv *lazyValue) truncate(length int) {
 	lv.releaseIfMostlyDropped()
 }
 
-// propertyOrder returns the indexes of an object's remaining members, in property order.
+// propertyOrder returns the indexes of an object's remaining members, in JavaScript's property order: integer keys in
+// ascending order, and then the others as they were added.
 func (lv *lazyValue) propertyOrder() []int32 {
 	list := make([]int32, 0, len(lv.values))
 	var nonIndexKeys []int32
@@ -245,7 +248,7 @@ func (lv *lazyValue) materialize() {
 	lv.locateEntries()
 	lv.codec.runExemptIf(lv.src.exempt, func() {
 		prototype := lv.target.Prototype()
-		_ = lv.target.SetPrototype(nil) // put needs an object without a prototype
+		_ = lv.target.SetPrototype(nil) // see putWithoutPrototype
 		if lv.isArray {
 			for i, v := range lv.values {
 				lv.codec.host.Checkpoint()

@@ -73,7 +73,8 @@ func (lv *lazyValue) set(target *goja.Object, key string, v, receiver goja.Value
 	return lv.codec.reflector().set.Call(target, lv.codec.rt.ToValue(key), v, receiver).ToBoolean()
 }
 
-// tryAssign tries to set a property without parsing the other entries, and reports whether it succeeded.
+// tryAssign tries to set a property without parsing the other entries, and reports whether it succeeded. The length of
+// an array can only be reduced that way.
 func (lv *lazyValue) tryAssign(key string, v goja.Value) bool {
 	if lv.isLength(key) {
 		if !goja.IsNumber(v) {

@@ -13,7 +13,8 @@ const exactDigits = 15
 
 func isDigit(c byte) bool { return c-'0' <= 9 }
 
-// number parses a JSON number into a JavaScript value.
+// number parses a JSON number into a JavaScript value. If p.keepDigits is set, it remembers the text of a number that
+// JavaScript would format differently, so that it can be written back unchanged.
 func (p *parser) number() goja.Value {
 	literal, isPlain := p.numberLiteral()
 	if isPlain {
@@ -45,7 +46,7 @@ func (p *parser) number() goja.Value {
 	return v
 }
 
-// numberLiteral consumes a number and returns its text. plain is true if the text has no exponent, has at most
+// numberLiteral consumes a number and returns its text. isPlain is true if the text has no exponent, has at most
 // exactDigits digits, and is exactly how JavaScript would format the number.
 func (p *parser) numberLiteral() (literal string, isPlain bool) {
 	start := p.pos

@@ -31,10 +31,12 @@ func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
 	// Avoid copying the whole input. Parsed strings and lazy values make their own copies where necessary.
 	p.text = unsafe.String(unsafe.SliceData(data), len(data))
 	p.borrowed = borrowed
-	p.exempt = c.host.Grant(len(data))
+	p.exempt = c.host.Grant(len(data)) // whether parsing is exempt from the CPU limit
 
 	c.runExemptIf(p.exempt, func() {
 		defer catchSyntax(&err)
+		// Lazy values store offsets in 32 bits, and need the built-in Reflect. Without spans, everything is parsed at
+		// once.
 		if len(data) >= c.LazyFrom && uint64(len(data)) <= math.MaxUint32 && c.reflector() != nil {
 			p.spans = scanJSON(c, p.text, c.LazyFrom)
 		}
@@ -117,7 +119,7 @@ func (p *parser) peek() byte {
 	return byteAt(p.text, p.pos)
 }
 
-// value parses the next value, as a record or a lazy value where that applies.
+// value parses the next value, as a record or a lazy value where that applies. The package comment explains both.
 func (p *parser) value() goja.Value {
 	if p.records.levels > 0 && p.peek() == '{' {
 		if v := p.tryRecord(); v != nil {
@@ -129,6 +131,7 @@ func (p *parser) value() goja.Value {
 	}
 
 	if c := p.peek(); c == '{' || c == '[' {
+		// The scanner has noted a span for each large array and object. An eager one must be parsed now all the same.
 		if span := p.spanAt(p.pos); span != nil && !span.eager {
 			start := p.pos
 			p.pos += span.size
@@ -201,8 +204,8 @@ func (p *parser) descend() {
 	}
 }
 
-// enterContainer consumes an opening bracket, and reports whether the array or object has entries. If it has none,
-// enter also consumes the closing bracket.
+// enterContainer consumes an opening bracket, and reports whether the array or object has entries. If it has none, it
+// also consumes the closing bracket.
 func (p *parser) enterContainer(closing byte) bool {
 	p.descend()
 	p.skipSpace()
@@ -263,6 +266,7 @@ func (p *parser) array() goja.Value {
 	return a
 }
 
+// object parses an ordinary object. It gets its prototype last; see [Codec.putWithoutPrototype].
 func (p *parser) object() goja.Value {
 	obj := p.codec.rt.CreateObject(nil)
 	// Properties with integer keys are set aside, because JavaScript lists them first; see withIndexed.
@@ -289,7 +293,7 @@ func (p *parser) object() goja.Value {
 // putWithoutPrototype adds a property to obj by assignment, which is faster than defining the property. obj must not
 // have a prototype yet, so that no inherited setter runs.
 func (c *Codec) putWithoutPrototype(obj *goja.Object, key string, v goja.Value) {
-	if hasSurrogate(key) {
+	if hasSurrogate(key) { // the key cannot be passed to goja as UTF-8
 		c.defineWTF8(obj, key, v)
 		return
 	}

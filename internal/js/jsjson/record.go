@@ -16,7 +16,8 @@ const (
 )
 
 // record is an item of a lazy JSON array, or a copy of one. Instead of a property map, it has the item's text and a
-// shape. Values are parsed when the script reads them, and the others are copied to the output.
+// shape, which is a list of keys that similar records share. Values are parsed when the script reads them, and the
+// others are copied to the output.
 //
 // It implements goja.DynamicObject. Scripts see it through a proxy; see recordproxy.go.
 type record struct {
@@ -41,10 +42,10 @@ type recordText struct {
 // recordOptions tell a parser to parse objects into records. Its text must have been validated.
 type recordOptions struct {
 	levels uint8      // levels of nesting that may still become records; 0 for none
-	quirks jsonQuirks // quirks of the text
+	quirks jsonQuirks // unusual features that the scanner has found in the text
 }
 
-// literal returns the JSON text of the value in a slot.
+// literal returns the JSON text of the value in a slot, which is the value's index in the text.
 func (t *recordText) literal(slot int) string {
 	bounds := t.offsets[4*slot:][:4]
 	return t.text[int(bounds[0])|int(bounds[1])<<8 : int(bounds[2])|int(bounds[3])<<8]
@@ -57,8 +58,10 @@ func (p *parser) tryRecord() goja.Value {
 	text := p.text
 	start := p.pos
 	limit := maxRecordSize
+	// Keys may be repeated or be integers somewhere in the text. Writing such an object (copyObject) scans its nested
+	// values again and again unless the scanner's spans say where they end. A record has no spans, so it must be small.
 	if p.records.quirks&quirkKeys != 0 {
-		limit = lazySize // a record has no spans, without which copyObject scans nested values again and again
+		limit = lazySize
 	}
 
 	skipSpace := func(i int) int {
@@ -75,6 +78,8 @@ func (p *parser) tryRecord() goja.Value {
 	i := skipSpace(start + 1)
 	for text[i] != '}' {
 		keyEnd := asciiEnd(text, i+1)
+		// Give up on a key that is not plain ASCII or is too long, and on too many keys. Each value has 4 bytes of
+		// offsets.
 		if text[keyEnd] != '"' || keyEnd-i > maxShapeKey || len(offsets) >= 4*maxCheckedKeys {
 			return nil
 		}
@@ -95,7 +100,7 @@ func (p *parser) tryRecord() goja.Value {
 
 	codec.signature = signature
 	codec.offsets = offsets
-	if len(offsets) == 0 || i-start < codec.RecordFrom {
+	if len(offsets) == 0 || i-start < codec.RecordFrom { // empty, or too small to be worth it
 		return nil
 	}
 	shape := codec.shapes.forSignature(signature)
@@ -112,7 +117,7 @@ func (p *parser) tryRecord() goja.Value {
 	return (&record{codec: p.codec, shape: shape, src: src}).newProxy()
 }
 
-// value returns the value of the key with index i.
+// value returns the value of the key with index i, and parses it unless it was assigned or has been kept.
 func (r *record) value(i int) goja.Value {
 	r.codec.host.FieldRead()
 	slot := r.shape.slots[i]
@@ -171,7 +176,7 @@ func (r *record) prepend(key string, v goja.Value) bool {
 	if !r.Has(key) {
 		return r.add(prependKey, key, v)
 	}
-	r.reshape(prependKey, key, 0)
+	r.reshape(prependKey, key, 0) // 0 keeps the key's value
 	return true
 }
 
@@ -190,7 +195,7 @@ func (r *record) Delete(key string) bool {
 		if slot := r.shape.slots[i]; slot < 0 {
 			r.assigned[^slot] = nil
 		}
-		r.reshape(deleteKey, key, 0)
+		r.reshape(deleteKey, key, 0) // the slot is unused
 	}
 	return true
 }

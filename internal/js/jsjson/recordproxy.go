@@ -68,6 +68,7 @@ func makeOrdinary(target *goja.Object) *Codec {
 // defineInRecord is the DefineProperty trap of a record. A plain assignment is stored in the record if it fits.
 // Anything else turns the record into an ordinary object.
 func defineInRecord(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
+	// An assignment has all three flags true for a new property, and none of them set for an existing one.
 	if d.Value != nil && d.Writable == d.Enumerable && d.Writable == d.Configurable {
 		r := target.Export().(*record)
 		assigns := d.Writable == goja.FLAG_TRUE || (d.Writable == goja.FLAG_NOT_SET && r.Has(key))
@@ -77,7 +78,7 @@ func defineInRecord(target *goja.Object, key string, d goja.PropertyDescriptor) 
 	}
 
 	c := makeOrdinary(target)
-	if strings.ContainsRune(key, utf8.RuneError) {
+	if strings.ContainsRune(key, utf8.RuneError) { // the key may have had a lone surrogate
 		c.defineOnLookup(target, d)
 		return true
 	}

@@ -114,7 +114,7 @@ func (c *shapeCache) derive(change shapeChange) *shape {
 	if pos < 0 {
 		pos = len(keys)
 	} else {
-		if slot == 0 {
+		if slot == 0 { // keep the key's value
 			slot = slots[pos]
 		}
 		keys = slices.Delete(keys, pos, pos+1)

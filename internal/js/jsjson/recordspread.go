@@ -35,7 +35,8 @@ func (c *Codec) Copiers() map[string]jsval.Func {
 	return map[string]jsval.Func{"spread": copier.spread, "finish": copier.finish, "rest": copier.rest}
 }
 
-// spread implements spread(draft, key, value, ..., source).
+// spread implements spread(draft, key, value, ..., source): it adds the pairs and then the properties of source to the
+// draft, and returns the new draft. That is a record where possible, so that the values of a record stay unparsed.
 func (c *objectCopier) spread(call goja.FunctionCall) goja.Value {
 	last := len(call.Arguments) - 1
 	draft := call.Arguments[0]
@@ -48,6 +49,7 @@ func (c *objectCopier) spread(call goja.FunctionCall) goja.Value {
 		}
 	}
 
+	// If the draft is a record, add the source's properties to it as long as they fit.
 	draft = c.extend(draft, pairs)
 	if r := recordOf(draft); r != nil {
 		sourceProps := c.assign.Call(c.codec.rt.CreateObject(nil), source).(*goja.Object)
@@ -57,6 +59,7 @@ func (c *objectCopier) spread(call goja.FunctionCall) goja.Value {
 		return c.assign.Call(c.toOrdinary(draft), sourceProps)
 	}
 
+	// The draft is ordinary. If the source is a record, try to put the draft's properties in front of a copy of it.
 	obj := c.toOrdinary(draft)
 	if sourceRecord == nil {
 		return c.assign.Call(obj, source)
@@ -119,7 +122,7 @@ func (c *objectCopier) toOrdinary(draft goja.Value) *goja.Object {
 	return c.codec.rt.CreateObject(nil)
 }
 
-// rest implements rest(source, ...omittedKeys).
+// rest implements rest(source, ...omittedKeys), which returns a copy of source without those keys.
 func (c *objectCopier) rest(call goja.FunctionCall) goja.Value {
 	source := call.Arguments[0].ToObject(c.codec.rt)
 	omitted := call.Arguments[1:]

@@ -46,7 +46,7 @@ func (c *Codec) reviveProperty(reviver goja.Callable, holder *goja.Object, key s
 	return jsval.OrUndefined(jsval.Must(reviver(holder, c.fromWTF8(key), v)))
 }
 
-// restoreDepth, when deferred, undoes the calls of nest that an exception has unwound.
+// restoreDepth, when deferred, undoes the calls of enterNested that an exception has unwound.
 func (c *Codec) restoreDepth(depth int) { c.depth = depth }
 
 // enterNested increments depth, and throws at the limit. function names the JavaScript function for the error message.
