@@ -16,9 +16,9 @@ const (
 
 // identity says how the steps after authentication can find out who the consumer is.
 type identity struct {
-	placeholder string    // has the consumer's name; empty if there is none
-	unknown     bool      // whether there is a consumer, but no placeholder for it
-	rejected    *consumer // an anonymous consumer that no admitted request has
+	namePlaceholder  string    // has the consumer's name; empty if there is none
+	lacksPlaceholder bool      // whether there is a consumer, but no placeholder for it
+	rejected         *consumer // an anonymous consumer that no admitted request has
 }
 
 // isOneOf returns a condition that holds for the requests of the given consumers.
@@ -26,14 +26,14 @@ func (id identity) isOneOf(consumers []*consumer) string {
 	names := make([]string, len(consumers))
 	for i, cons := range consumers {
 		names[i] = cons.name
-		if id.placeholder == headerPlaceholder {
+		if id.namePlaceholder == headerPlaceholder {
 			names[i] = cons.headerValue
 		}
 	}
 	if len(names) == 1 {
-		return compare(id.placeholder, "==", names[0])
+		return compare(id.namePlaceholder, "==", names[0])
 	}
-	return id.placeholder + " in [" + quoteAll(names) + "]"
+	return id.namePlaceholder + " in [" + quoteAll(names) + "]"
 }
 
 // acl is the configuration of the plugin acl, with groups as tags. The zero value admits everyone.
@@ -75,10 +75,10 @@ func (ch *chain) readACL() (a acl) {
 
 // authMethod is a converted authentication plugin.
 type authMethod struct {
-	verify   []step // alternatives; without any, it admits nobody
-	after    []step // run after a successful verification
-	identify []step // like after; they set identityHeader
-	unknown  bool   // whether identityHeader stays unset
+	verify              []step // alternatives; without any, it admits nobody
+	after               []step // run after a successful verification
+	identify            []step // like after; they set identityHeader
+	lacksIdentityHeader bool   // whether identityHeader stays unset
 }
 
 // convertAuthentication converts the authentication plugins together with acl. Kong requires every plugin that lacks
@@ -118,7 +118,7 @@ func (ch *chain) convertAuthentication() {
 		ch.requireMethod(required[len(required)-1], rules, true)
 	case optional != nil && anonymous != nil:
 		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentity})
-		ch.acceptAny(optional, rules, anonymous)
+		ch.convertWithAnonymous(optional, rules, anonymous)
 	case ch.generalPlugins["acl"] != nil:
 		ch.route.conv.report(
 			Differs,
@@ -186,16 +186,16 @@ func (ch *chain) convertAuthPlugin(p *plugin, rules acl, sole bool) (m authMetho
 }
 
 // requireMethod adds the steps of a plugin that every request must pass. If it is the last, it identifies the consumer.
-func (ch *chain) requireMethod(p *plugin, rules acl, last bool) {
+func (ch *chain) requireMethod(p *plugin, rules acl, isLast bool) {
 	m := ch.convertAuthPlugin(p, rules, true)
 	steps := append([]step{anyOf(m.verify, false)}, m.after...)
-	if last && m.verify != nil {
+	if isLast && m.verify != nil {
 		steps = append(steps, m.identify...)
-		ch.identity = identity{placeholder: headerPlaceholder}
+		ch.identity = identity{namePlaceholder: headerPlaceholder}
 		if p.name == "key-auth" {
-			ch.identity.placeholder = userPlaceholder
-		} else if m.unknown {
-			ch.identity = identity{unknown: true}
+			ch.identity.namePlaceholder = userPlaceholder
+		} else if m.lacksIdentityHeader {
+			ch.identity = identity{lacksPlaceholder: true}
 		}
 	}
 
@@ -220,9 +220,9 @@ func anyOf(steps []step, optional bool) step {
 	return step{policy: "auth", options: options{{"any", steps}}.with("optional", optional), guard: !optional}
 }
 
-// acceptAny converts plugins that fall back to an anonymous consumer.
-func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
-	ch.identity = identity{placeholder: headerPlaceholder}
+// convertWithAnonymous converts plugins that fall back to an anonymous consumer.
+func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *consumer) {
+	ch.identity = identity{namePlaceholder: headerPlaceholder}
 	terminatesAnonymous := func(p *plugin) bool {
 		return p.consumer == anonymous && !p.config.has("trigger") && p.config.integer("status_code", 503) >= 400
 	}
@@ -232,8 +232,8 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 	var bearer, basic authMethod
 	for _, p := range plugins {
 		m := ch.convertAuthPlugin(p, rules, false)
-		if m.unknown {
-			ch.block(p.start, "%s: anonymous with a key_claim_name other than iss has no equivalent", p.label)
+		if m.lacksIdentityHeader {
+			ch.closeRoute(p.start, "%s: anonymous with a key_claim_name other than iss has no equivalent", p.label)
 		}
 		if !admitsGuests && !p.config.flag("run_on_preflight", true) && ch.generalPlugins["acl"] == nil {
 			p.conv.report(

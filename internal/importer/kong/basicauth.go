@@ -40,12 +40,12 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 		if quoted, ok := caddyfileToken(realm); ok {
 			lines[0] = "basic_auth bcrypt " + quoted + " {"
 		} else {
-			p.unsupported(result, false, "realm")
+			p.reportUnsupported(result, false, "realm")
 		}
 	}
 
 	var logins []login
-	for _, cons := range p.conv.owners[basicList] {
+	for _, cons := range p.conv.consumersByList[basicList] {
 		for _, cred := range cons.credentials[basicList] {
 			if !rules.admits(cons) {
 				continue
@@ -95,7 +95,7 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 		problem = "has a user name that basic_auth cannot take"
 	case password == "" || len(password) > 72:
 		problem = "needs a password of 1 to 72 bytes"
-	case c.hashed || kongHash.MatchString(password): // as in a dump; it must not become the password
+	case c.passwordsAreHashed || kongHash.MatchString(password): // as in a dump; it must not become the password
 		problem = "has Kong's hash in place of the password; put the password there"
 	}
 	if problem != "" {

@@ -28,7 +28,7 @@ type template struct {
 type chain struct {
 	conversion
 	route          *route
-	strips         bool
+	stripsPath     bool
 	concatenates   bool // path_handling v1
 	guarded        bool
 	authenticates  bool // whether it has an authentication plugin, and so the step clearIdentity
@@ -39,8 +39,8 @@ type chain struct {
 	identity        identity
 }
 
-// beforeIdentity lists the plugins that run before the consumer is known, or that determine it.
-var beforeIdentity = []string{"correlation-id", "cors", "jwt", "key-auth", "basic-auth", "acl"}
+// pluginsBeforeIdentity lists the plugins that run before the consumer is known, or that determine it.
+var pluginsBeforeIdentity = []string{"correlation-id", "cors", "jwt", "key-auth", "basic-auth", "acl"}
 
 // converters has the plugins that become steps, in the order in which Kong runs them. The entry without a name stands
 // for authentication and acl.
@@ -84,7 +84,7 @@ func (c *converter) newChain(r *route) *chain {
 
 	ch := &chain{
 		route:        r,
-		strips:       r.flag("strip_path", !onlyGRPC),
+		stripsPath:   r.flag("strip_path", !onlyGRPC),
 		concatenates: r.choice("path_handling", "v0", "v1") == "v1",
 	}
 
@@ -102,7 +102,7 @@ func (c *converter) newChain(r *route) *chain {
 	generalNames := slices.Collect(maps.Keys(ch.generalPlugins))
 	consumerNames := slices.Collect(maps.Keys(ch.consumerPlugins))
 	for _, name := range slices.Concat(generalNames, consumerNames) {
-		unconverted[name] = !slices.Contains(beforeIdentity, name)
+		unconverted[name] = !slices.Contains(pluginsBeforeIdentity, name)
 	}
 
 	for _, entry := range converters {
@@ -127,7 +127,7 @@ func (c *converter) newChain(r *route) *chain {
 
 	for _, name := range slices.Sorted(maps.Keys(unconverted)) {
 		if unconverted[name] {
-			ch.addPlugins(name, convertOther)
+			ch.addPlugins(name, reportUnconverted)
 		}
 	}
 
@@ -194,8 +194,8 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	steps := map[string][]step{}
 	for _, p := range ch.consumerPlugins[name] {
 		p.used = p.used || ch.identity != identity{} || ch.blocks != nil
-		indistinguishable := ch.identity.unknown || name == "pre-function" // no condition can select the consumer
-		anonymous := ch.identity.placeholder == "" && !indistinguishable
+		indistinguishable := ch.identity.lacksPlaceholder || name == "pre-function" // no condition can select the consumer
+		anonymous := ch.identity.namePlaceholder == "" && !indistinguishable
 		if anonymous || p.consumer == ch.identity.rejected {
 			continue // no request has this consumer
 		}
@@ -204,7 +204,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		ch.blocks = append(ch.blocks, result.blocks...)
 		changesRoute := result.uri != nil || result.preserveHost
 		if (len(result.steps) > 0 && indistinguishable) || changesRoute {
-			ch.block(p.start, "%s cannot be limited to one consumer on this route", p.label)
+			ch.closeRoute(p.start, "%s cannot be limited to one consumer on this route", p.label)
 			continue
 		}
 
@@ -216,12 +216,12 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		consumers[key] = append(consumers[key], p.consumer)
 		overriding = append(overriding, p.consumer)
 		ch.changesIdentity = ch.changesIdentity || result.changesIdentity
-		if ch.changesIdentity && ch.identity.placeholder == headerPlaceholder {
-			ch.block(p.start, "%s depends on the header %s, which a transformer changes", p.label, identityHeader)
+		if ch.changesIdentity && ch.identity.namePlaceholder == headerPlaceholder {
+			ch.closeRoute(p.start, "%s depends on the header %s, which a transformer changes", p.label, identityHeader)
 		}
 	}
 
-	if ch.identity.placeholder == "" {
+	if ch.identity.namePlaceholder == "" {
 		overriding = nil
 		order = nil
 	}
@@ -242,7 +242,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	if overriding != nil {
 		others = not(ch.identity.isOneOf(overriding))
 		if result.uri != nil || result.preserveHost {
-			ch.block(p.start, "%s changes the path or the host, but not for all consumers", p.label)
+			ch.closeRoute(p.start, "%s changes the path or the host, but not for all consumers", p.label)
 		}
 	}
 
@@ -264,8 +264,8 @@ func (ch *chain) addSteps(steps []step, condition string, local bool) {
 	}
 }
 
-// block reports a problem for which the route must be closed.
-func (ch *chain) block(line int, format string, args ...any) {
+// closeRoute reports a problem for which the route must be closed.
+func (ch *chain) closeRoute(line int, format string, args ...any) {
 	ch.blocks = append(ch.blocks, ch.route.conv.report(Blocked, line, format, args...))
 }
 
@@ -281,11 +281,11 @@ func (p *plugin) convert(convert func(*plugin, *conversion)) *conversion {
 	return result
 }
 
-// unsupported reports that the value of an option has no equivalent. If guard is true, the option may restrict
+// reportUnsupported reports that the value of an option has no equivalent. If guard is true, the option may restrict
 // requests, so the route is closed.
-func (p *plugin) unsupported(result *conversion, guard bool, name string) {
+func (p *plugin) reportUnsupported(result *conversion, mayRestrict bool, name string) {
 	o := p.config
-	if guard {
+	if mayRestrict {
 		result.blocks = append(result.blocks, p.conv.report(
 			Blocked, o.line(name), "%s: %.64s has no equivalent and may restrict requests or responses", o.label, name,
 		))
@@ -310,8 +310,8 @@ var serverPlugins = map[string]string{
 	"acme":          "name the hosts in the site address, and Caddy obtains their certificates",
 }
 
-// convertOther reports a plugin that has no converter.
-func convertOther(p *plugin) *conversion {
+// reportUnconverted reports a plugin that has no converter.
+func reportUnconverted(p *plugin) *conversion {
 	result := &conversion{blocks: p.blocks}
 	if advice, ok := serverPlugins[p.name]; ok {
 		p.conv.report(Differs, p.start, "%s belongs in the Caddyfile; %s", p.label, advice)

@@ -71,7 +71,7 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 			))
 		case f.record:
 			o.checkRecordFields(kind, record.child(key.Value), path+".")
-		case f.class < omitted || slices.Contains(f.covered, o.conv.canonical(value)):
+		case f.class < omitted || slices.Contains(f.covered, o.conv.canonicalValue(value)):
 		case f.class == omitted:
 			o.conv.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.label, path, advice)
 			o.omitted = append(o.omitted, path)
@@ -95,8 +95,9 @@ func didYouMean(name string, known []string) string {
 // booleans has the other spellings of YAML 1.1, which Kong and decK read.
 var booleans = map[string]string{"yes": "true", "on": "true", "no": "false", "off": "false"}
 
-// canonical returns a value in lower case and with + for spaces. Lists and mappings are sorted, and joined by commas.
-func (c *converter) canonical(node *yaml.Node) string {
+// canonicalValue returns a value in lower case and with + for spaces. Lists and mappings are sorted, and joined by
+// commas.
+func (c *converter) canonicalValue(node *yaml.Node) string {
 	var parts []string
 	node = resolve(node)
 	switch {
@@ -107,12 +108,12 @@ func (c *converter) canonical(node *yaml.Node) string {
 		return cmp.Or(e.unset, booleans[text], text)
 	case node.Kind == yaml.SequenceNode:
 		for _, item := range node.Content {
-			parts = append(parts, c.canonical(item))
+			parts = append(parts, c.canonicalValue(item))
 		}
 	default:
 		for name, value := range c.object("", node).values {
 			if !isEmpty(value) {
-				parts = append(parts, name+":"+c.canonical(value))
+				parts = append(parts, name+":"+c.canonicalValue(value))
 			}
 		}
 	}

@@ -31,7 +31,7 @@ var credentialLists = []string{aclList, keyList, jwtList, basicList}
 
 // loadConsumers reads the consumers and their credentials, whether those are nested or at the top level.
 func (c *converter) loadConsumers(file *object) {
-	c.owners = map[string][]*consumer{}
+	c.consumersByList = map[string][]*consumer{}
 	c.Usernames = map[string]string{}
 	for _, o := range file.children("consumers", "consumer") {
 		wanted := cmp.Or(o.text("username"), o.text("custom_id"))
@@ -65,7 +65,7 @@ func (c *converter) loadConsumers(file *object) {
 		cons.checkCredentialFields()
 	}
 	for _, list := range credentialLists {
-		c.owners[list] = slices.DeleteFunc(slices.Clone(c.consumers), func(cons *consumer) bool {
+		c.consumersByList[list] = slices.DeleteFunc(slices.Clone(c.consumers), func(cons *consumer) bool {
 			return cons.credentials[list] == nil
 		})
 	}
@@ -109,7 +109,7 @@ func (c *converter) convertConsumers() {
 	}
 
 	// A key of the form "Bearer TOKEN" also needs an API key for TOKEN alone.
-	for _, cons := range c.owners[keyList] {
+	for _, cons := range c.consumersByList[keyList] {
 		for _, o := range cons.credentials[keyList] {
 			// Kong compares all of Authorization with a key, and key-auth only the token.
 			switch scheme, token, _ := strings.Cut(o.credential("key").text, " "); {

@@ -11,24 +11,24 @@ import (
 
 // entities are the contents of a file, with nested and top-level forms unified and references resolved.
 type entities struct {
-	legacyPaths bool // before format 3.0, a regular expression has no prefix
-	hashed      bool // whether passwords are hashes
+	legacyPaths        bool // before format 3.0, a regular expression has no prefix
+	passwordsAreHashed bool // whether passwords are hashes
 
 	identifiesByHeader bool // whether a plugin identifies consumers only in identityHeader
 	bearerKeys         bool // whether a key-auth reads Authorization
 	groupsDiffer       bool // whether the tags of a consumer differ from Kong's X-Consumer-Groups
 
-	services  []*service
-	routes    []*route
-	consumers []*consumer
-	owners    map[string][]*consumer // by each of the credentialLists, those with entries in it
-	upstreams map[string]*upstream
-	enabled   []*plugin
-	plugins   map[scope][]*plugin // by route and service; they may also have a consumer
+	services        []*service
+	routes          []*route
+	consumers       []*consumer
+	consumersByList map[string][]*consumer // by each of the credentialLists, those with entries in it
+	upstreams       map[string]*upstream
+	enabled         []*plugin
+	plugins         map[scope][]*plugin // by route and service; they may also have a consumer
 
-	byName   map[[2]string]any // by kind, and name or ID
-	defaults *object
-	shared   *object // decK's _plugin_configs
+	byName        map[[2]string]any // by kind, and name or ID
+	defaults      *object
+	sharedConfigs *object // decK's _plugin_configs
 }
 
 // route is a Kong route.
@@ -70,9 +70,9 @@ func (c *converter) load(file *object) {
 		file.invalid("_format_version", `must be "1.1", "2.1" or "3.0"`)
 	}
 
-	c.hashed = !file.flag("_transform", true)
+	c.passwordsAreHashed = !file.flag("_transform", true)
 	c.defaults = file.child("_info").child("defaults")
-	c.shared = file.child("_plugin_configs")
+	c.sharedConfigs = file.child("_plugin_configs")
 	if tags := file.child("_info").node("select_tags"); tags != nil && len(tags.Content) > 0 {
 		c.Team = validName("kong", c.expand(tags.Content[0]).text)
 	}
@@ -118,7 +118,7 @@ func (c *converter) load(file *object) {
 
 	if file.has("filter_chains") {
 		file.start = file.line("filter_chains")
-		c.attach(&plugin{object: file, name: "filter_chains", config: c.object("", nil)})
+		c.attachPlugin(&plugin{object: file, name: "filter_chains", config: c.object("", nil)})
 		file.blocks = []*Finding{
 			c.report(Blocked, file.start, "WebAssembly filters have no equivalent and may be guards"),
 		}
@@ -214,10 +214,10 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 		p.config = o.child("config")
 		p.config.label = o.label
 		if name := o.text("_config"); name != "" {
-			if !c.shared.has(name) {
+			if !c.sharedConfigs.has(name) {
 				o.invalid("_config", "is not in _plugin_configs")
 			}
-			p.config.inherit(c.shared.node(name))
+			p.config.inherit(c.sharedConfigs.node(name))
 		}
 
 		p.resolveScope()
@@ -239,7 +239,7 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 		if o.has("consumer_group") || owner.label == "consumer group" {
 			p.name += " for a consumer group" // it overrides no other plugin
 		}
-		c.attach(p)
+		c.attachPlugin(p)
 	}
 }
 
@@ -256,10 +256,10 @@ func (p *plugin) resolveScope() {
 	}
 }
 
-// attach indexes an enabled plugin by its scope. It rejects a second plugin with the same name and scope, unless
+// attachPlugin indexes an enabled plugin by its scope. It rejects a second plugin with the same name and scope, unless
 // neither has a configuration.
-func (c *converter) attach(p *plugin) {
-	if p.consumer != nil && slices.Contains(beforeIdentity, p.name) {
+func (c *converter) attachPlugin(p *plugin) {
+	if p.consumer != nil && slices.Contains(pluginsBeforeIdentity, p.name) {
 		const problem = "%s cannot be applied to a consumer, also in Kong"
 		if p.route == nil && p.service == nil {
 			c.report(Omitted, p.start, problem, p.label)

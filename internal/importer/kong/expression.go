@@ -28,32 +28,32 @@ type exprParser struct {
 
 const maxNesting = 32
 
-func (t *exprParser) next() string {
-	if len(t.rest) == 0 {
-		t.failed = true
+func (ps *exprParser) next() string {
+	if len(ps.rest) == 0 {
+		ps.failed = true
 		return ""
 	}
-	token := t.rest[0]
-	t.rest = t.rest[1:]
+	token := ps.rest[0]
+	ps.rest = ps.rest[1:]
 	return token
 }
 
 // accept consumes the next token if it is the given one, and reports whether it was.
-func (t *exprParser) accept(token string) bool {
-	if t.failed || len(t.rest) == 0 || t.rest[0] != token {
+func (ps *exprParser) accept(token string) bool {
+	if ps.failed || len(ps.rest) == 0 || ps.rest[0] != token {
 		return false
 	}
-	t.rest = t.rest[1:]
+	ps.rest = ps.rest[1:]
 	return true
 }
 
-func (t *exprParser) expect(token string) { t.failed = !t.accept(token) }
+func (ps *exprParser) expect(token string) { ps.failed = !ps.accept(token) }
 
-// nest counts a level of recursion until the result is called.
-func (t *exprParser) nest() func() {
-	t.depth++
-	t.failed = t.failed || t.depth > maxNesting
-	return func() { t.depth-- }
+// enterNesting counts a level of recursion until the result is called.
+func (ps *exprParser) enterNesting() func() {
+	ps.depth++
+	ps.failed = ps.failed || ps.depth > maxNesting
+	return func() { ps.depth-- }
 }
 
 var expressionToken = regexp.MustCompile(`r#"(?s:.*?)"#|"(?:[^"\\]|\\.)*"|&&|\|\||[!=^<>]=|=\^|not in\b|[\w.:/-]+|\S`)
@@ -61,9 +61,9 @@ var expressionToken = regexp.MustCompile(`r#"(?s:.*?)"#|"(?:[^"\\]|\\.)*"|&&|\|\
 // expressionMatches converts a route of Kong's expressions router, which ranks above all other routes.
 func (c *converter) expressionMatches(ch *chain) (all []*match) {
 	r := ch.route
-	t := &exprParser{rest: expressionToken.FindAllString(r.text("expression"), -1)}
-	parsed := t.expression()
-	if t.failed || len(t.rest) > 0 {
+	parser := &exprParser{rest: expressionToken.FindAllString(r.text("expression"), -1)}
+	parsed := parser.expression()
+	if parser.failed || len(parser.rest) > 0 {
 		r.invalid("expression", "cannot be parsed")
 		return nil
 	}
@@ -71,7 +71,7 @@ func (c *converter) expressionMatches(ch *chain) (all []*match) {
 	for _, predicates := range parsed {
 		m := &match{chain: ch, path: prefixRule("/"), rank: rank{expression: 1, priority: r.integer("priority", 0)}}
 		for _, p := range predicates {
-			if !m.require(p) {
+			if !m.addPredicate(p) {
 				m.inexact = c.report(
 					Blocked, r.line("expression"), "%s: a part of the expression has no equivalent", r.label,
 				)
@@ -82,9 +82,9 @@ func (c *converter) expressionMatches(ch *chain) (all []*match) {
 	return all
 }
 
-// require adds a predicate to the match, as a field of the route if possible, and otherwise as a condition. It returns
-// false if the match is then not exact.
-func (m *match) require(p predicate) (ok bool) {
+// addPredicate adds a predicate to the match, as a field of the route if possible, and otherwise as a condition. It
+// returns false if the match is then not exact.
+func (m *match) addPredicate(p predicate) (ok bool) {
 	firstPath := p.field == "http.path" && m.path.test == ""
 	setsMethod := p.field == "http.method" && p.operator == "==" && m.methods == nil
 	setsHost := p.field == "http.host" && p.operator == "==" && m.hosts == nil
@@ -106,24 +106,24 @@ func (m *match) require(p predicate) (ok bool) {
 		return false
 	default:
 		m.conditions = append(m.conditions, p.condition)
-		return p.field != "http.path" || p.operator == "!=" || !m.strips // what Kong would strip is unknown
+		return p.field != "http.path" || p.operator == "!=" || !m.stripsPath // what Kong would strip is unknown
 	}
 	return true
 }
 
 // expression parses terms that are joined by && or ||. What cannot be converted becomes one empty predicate.
-func (t *exprParser) expression() alternatives {
-	defer t.nest()()
-	result := t.term()
+func (ps *exprParser) expression() alternatives {
+	defer ps.enterNesting()()
+	result := ps.term()
 	operators := map[string]bool{}
 	for {
 		switch {
-		case t.accept("||"):
-			result = append(result, t.term()...)
+		case ps.accept("||"):
+			result = append(result, ps.term()...)
 			operators["||"] = true
-		case t.accept("&&"):
+		case ps.accept("&&"):
 			var product alternatives
-			for _, right := range t.term() {
+			for _, right := range ps.term() {
 				for _, left := range result {
 					product = append(product, slices.Concat(left, right))
 				}
@@ -140,15 +140,15 @@ func (t *exprParser) expression() alternatives {
 }
 
 // term parses a predicate, or an expression in parentheses, which may be negated.
-func (t *exprParser) term() alternatives {
-	negated := t.accept("!")
-	if !t.accept("(") {
-		t.failed = t.failed || negated
-		return alternatives{{t.predicate()}}
+func (ps *exprParser) term() alternatives {
+	negated := ps.accept("!")
+	if !ps.accept("(") {
+		ps.failed = ps.failed || negated
+		return alternatives{{ps.predicate()}}
 	}
 
-	inner := t.expression()
-	t.expect(")")
+	inner := ps.expression()
+	ps.expect(")")
 	if !negated {
 		return inner
 	}
@@ -168,26 +168,26 @@ func (t *exprParser) term() alternatives {
 }
 
 // predicate parses a comparison such as lower(http.path) == "/a".
-func (t *exprParser) predicate() (p predicate) {
+func (ps *exprParser) predicate() (p predicate) {
 	var functions []string
-	for p.field = t.next(); t.accept("("); p.field = t.next() {
+	for p.field = ps.next(); ps.accept("("); p.field = ps.next() {
 		functions = append(functions, p.field)
 	}
 	for range functions {
-		t.expect(")")
+		ps.expect(")")
 	}
 
-	p.operator = t.next()
-	p.value = t.next()
+	p.operator = ps.next()
+	p.value = ps.next()
 	if raw, ok := strings.CutPrefix(p.value, `r#"`); ok {
 		p.value = strings.TrimSuffix(raw, `"#`)
 	} else if strings.HasPrefix(p.value, `"`) {
 		var err error
 		p.value, err = strconv.Unquote(p.value)
-		t.failed = t.failed || err != nil
+		ps.failed = ps.failed || err != nil
 	}
 
-	p.condition = p.convert(slices.Contains(functions, "lower"))
+	p.condition = p.toCondition(slices.Contains(functions, "lower"))
 	if functions != nil {
 		p.operator = "" // it cannot become a field of the route
 	}
@@ -203,8 +203,8 @@ var (
 	}
 )
 
-// convert returns the predicate as a condition, or "".
-func (p predicate) convert(lower bool) string {
+// toCondition returns the predicate as a condition, or "".
+func (p predicate) toCondition(lower bool) string {
 	header, isHeader := strings.CutPrefix(p.field, "http.headers.")
 	comparison := comparisons[p.operator]
 	placeholder := placeholders[p.field]
@@ -220,8 +220,8 @@ func (p predicate) convert(lower bool) string {
 		}
 	}
 
-	fold := lower || p.field == "http.host"
-	if fold {
+	ignoreCase := lower || p.field == "http.host"
+	if ignoreCase {
 		expr = "(?i)" + expr
 	}
 	expr, ok := withoutRegexpBraces(expr)
@@ -238,7 +238,7 @@ func (p predicate) convert(lower bool) string {
 		condition = "header_regexp(" + quoteAll([]string{strings.ReplaceAll(header, "_", "-"), expr}) + ")"
 	case placeholder == "":
 		return ""
-	case fold || p.operator == "~":
+	case ignoreCase || p.operator == "~":
 		condition = placeholder + ".matches(" + quote(expr) + ")"
 	default:
 		condition = compare(placeholder, comparison, p.value)

@@ -16,7 +16,7 @@ const (
 
 // fieldRow classifies the fields in names, which are separated by spaces. A dot leads into a nested record. A name may
 // be followed by = and the values that need no conversion, such as Kong's default. Those are separated by |, and are in
-// the form of [converter.canonical]. advice is appended to the finding for such a field.
+// the form of [converter.canonicalValue]. advice is appended to the finding for such a field.
 type fieldRow struct {
 	class  fieldClass
 	names  string

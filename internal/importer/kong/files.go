@@ -68,12 +68,12 @@ func (c *converter) read(files []File) (*object, error) {
 				earlier.Content = append(slices.Clip(earlier.Content), file.items(name)...)
 			case earlier.Kind == yaml.MappingNode && name != "_konnect":
 				all.values[name] = c.inherited(earlier, value)
-			case name == "_workspace" && c.canonical(earlier) != c.canonical(value):
+			case name == "_workspace" && c.canonicalValue(earlier) != c.canonicalValue(value):
 				file.invalid(
 					name,
 					"differs from that at "+c.where(all.line(name))+"; import each workspace into its own namespace",
 				)
-			case c.canonical(earlier) != c.canonical(value):
+			case c.canonicalValue(earlier) != c.canonicalValue(value):
 				file.invalid(
 					name,
 					"differs from that at "+c.where(all.line(name))+"; make them equal, or import the files separately",

@@ -43,7 +43,7 @@ type consumerHeaders struct{ ids, groups, username []step }
 // describeConsumer adds the steps of [consumerHeaders] to the chain. They are built once for all routes.
 func (ch *chain) describeConsumer(rules acl) {
 	c := ch.route.conv
-	if ch.identity.placeholder == "" {
+	if ch.identity.namePlaceholder == "" {
 		return
 	}
 
@@ -55,7 +55,7 @@ func (ch *chain) describeConsumer(rules acl) {
 	}
 
 	// In the remaining case, key-auth itself sends the tags as the groups.
-	if rules.sendGroups && (c.groupsDiffer || ch.identity.placeholder != userPlaceholder) {
+	if rules.sendGroups && (c.groupsDiffer || ch.identity.namePlaceholder != userPlaceholder) {
 		if c.headers.groups == nil {
 			c.headers.groups = c.mapHeader("X-Consumer-Groups", aclList, func(u *consumer) string {
 				return unescape(strings.Join(u.groups, ", "))

@@ -46,7 +46,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 	encoded := config.flag("secret_is_base64", false)
 	var logins []login
 	var unusable []*Finding
-	for _, cons := range c.owners[jwtList] {
+	for _, cons := range c.consumersByList[jwtList] {
 		for _, cred := range cons.credentials[jwtList] {
 			if !rules.admits(cons) {
 				continue
@@ -99,7 +99,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 		(sole && !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer })):
 		m.identify = []step{identifyBy("{http.auth.user.iss}", logins)}
 	default:
-		m.unknown = true
+		m.lacksIdentityHeader = true
 		c.report(
 			Omitted, config.line("key_claim_name"), "%s: %s is not sent, and limits count by the claim sub", p.label,
 			identityHeader,

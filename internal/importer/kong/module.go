@@ -194,7 +194,7 @@ func (l *luaCompiler) binary(level int) string {
 
 // operand compiles a value with its method calls, or its negation.
 func (l *luaCompiler) operand() (code string) {
-	defer l.nest()()
+	defer l.enterNesting()()
 	switch first := l.next(); {
 	case l.failed:
 		return ""

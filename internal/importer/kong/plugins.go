@@ -16,7 +16,7 @@ func convertCorrelationID(p *plugin, result *conversion) {
 	name := cmp.Or(p.config.text("header_name"), "Kong-Request-ID")
 	echo := p.config.flag("echo_downstream", false)
 	if !headerName.MatchString(name) {
-		p.unsupported(result, false, "header_name")
+		p.reportUnsupported(result, false, "header_name")
 		return
 	}
 
@@ -54,7 +54,7 @@ func convertSizeLimit(p *plugin, result *conversion) {
 	unit := map[string]string{"megabytes": "MiB", "kilobytes": "KiB"}[kongUnit]
 	size := p.config.integer("allowed_payload_size", 128)
 	if size <= 0 { // Caddy would take that for no limit
-		p.unsupported(result, true, "allowed_payload_size")
+		p.reportUnsupported(result, true, "allowed_payload_size")
 		return
 	}
 	result.steps = []step{directives("request_body {", "  max_size "+strconv.Itoa(size)+unit, "}")}
@@ -87,15 +87,15 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 	case kind == "header" && headerName.MatchString(config.text("header_name")):
 		config.reportDropped("header_name", config.text("header_name"))
 		by = "{header." + config.text("header_name") + "}"
-	case kind == "credential" && ch.identity.placeholder == userPlaceholder:
+	case kind == "credential" && ch.identity.namePlaceholder == userPlaceholder:
 		by = "{http.auth.user.key}"
 	case kind != "consumer" && kind != "credential":
 		by = "{client_ip}"
 		p.conv.report(
 			Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.label, kind,
 		)
-	case ch.identity.placeholder == headerPlaceholder,
-		ch.identity.placeholder != "" && p.route == nil && p.conv.identifiesByHeader:
+	case ch.identity.namePlaceholder == headerPlaceholder,
+		ch.identity.namePlaceholder != "" && p.route == nil && p.conv.identifiesByHeader:
 		by = headerPlaceholder
 		if kind == "credential" {
 			p.conv.report(
@@ -121,7 +121,7 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 	}
 
 	if result.steps == nil && config.has("year") {
-		p.unsupported(result, true, "year")
+		p.reportUnsupported(result, true, "year")
 	} else if result.steps == nil {
 		config.invalid("minute", "or another period is required")
 	}
@@ -174,7 +174,7 @@ func convertTermination(p *plugin, result *conversion) {
 		config.reportDropped("trigger", trigger)
 		s.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
 	default:
-		p.unsupported(result, true, "trigger")
+		p.reportUnsupported(result, true, "trigger")
 	}
 	result.steps = []step{s}
 }
@@ -196,7 +196,7 @@ func convertRedirect(p *plugin, result *conversion) {
 	}
 
 	if quoted, _ := caddyfileToken(location); quoted != location || status/100 != 3 {
-		p.unsupported(result, true, "location")
+		p.reportUnsupported(result, true, "location")
 		return
 	}
 	result.steps = []step{directives("redir " + location + suffix + " " + strconv.Itoa(status))}

@@ -125,7 +125,9 @@ func matchAlike(a, b *match) bool {
 }
 
 // sameResult reports whether it makes no difference to a request that m serves it instead of winner.
-func sameResult(winner, m *match) bool { return winner.chain == m.chain && !m.strips && m.uri == nil }
+func sameResult(winner, m *match) bool {
+	return winner.chain == m.chain && !m.stripsPath && m.uri == nil
+}
 
 // mayOverlap reports whether a request may match both a and b, given that the literal of one is a prefix of the
 // other's.

@@ -172,7 +172,7 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	r := m.route
 	rule := m.path
 	base := m.route.service.path
-	strips := m.strips && (rule.test != "" || m.concatenates)
+	strips := m.stripsPath && (rule.test != "" || m.concatenates)
 
 	s := directives("request_header -X-Forwarded-Prefix")
 	stripsFixedPrefix := strips && rule.regexp == "" && rule.literal != "/"
