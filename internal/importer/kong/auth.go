@@ -112,6 +112,7 @@ func (ch *chain) convertAuthentication() {
 		}
 		ch.openPreflights = true
 		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentity})
+		// Only the last plugin identifies the consumer, so acl applies only to that.
 		for _, p := range required[:len(required)-1] {
 			ch.requireMethod(p, acl{}, false)
 		}
@@ -130,7 +131,7 @@ func (ch *chain) convertAuthentication() {
 
 	ch.describeConsumer(rules)
 	for i := first; i < len(ch.steps); i++ {
-		ch.steps[i].local = hasRoutePlugin
+		ch.steps[i].local = hasRoutePlugin // if so, the steps stay on the route, and do not move to its service
 	}
 }
 
@@ -187,8 +188,8 @@ func (ch *chain) convertAuthPlugin(p *plugin, rules acl, sole bool) (m authMetho
 
 // requireMethod adds the steps of a plugin that every request must pass. If it is the last, it identifies the consumer.
 func (ch *chain) requireMethod(p *plugin, rules acl, isLast bool) {
-	m := ch.convertAuthPlugin(p, rules, true)
-	steps := append([]step{anyOf(m.verify, false)}, m.after...)
+	m := ch.convertAuthPlugin(p, rules, true)                   // true: no other plugin can accept the request instead
+	steps := append([]step{anyOf(m.verify, false)}, m.after...) // false: not optional
 	if isLast && m.verify != nil {
 		steps = append(steps, m.identify...)
 		ch.identity = identity{namePlaceholder: headerPlaceholder}
@@ -206,10 +207,11 @@ func (ch *chain) requireMethod(p *plugin, rules acl, isLast bool) {
 	}
 
 	ch.openPreflights = ch.openPreflights && condition != ""
-	ch.addSteps(steps, condition, false)
+	ch.addSteps(steps, condition, false) // false: not local to the route
 }
 
-// anyOf returns one step that accepts what any of some key-auth and jwt steps accepts.
+// anyOf returns one step that accepts what any of some key-auth and jwt steps accepts. If it is optional, requests
+// without credentials pass too.
 func anyOf(steps []step, optional bool) step {
 	switch {
 	case len(steps) == 0:
@@ -220,12 +222,14 @@ func anyOf(steps []step, optional bool) step {
 	return step{policy: "auth", options: options{{"any", steps}}.with("optional", optional), guard: !optional}
 }
 
-// convertWithAnonymous converts plugins that fall back to an anonymous consumer.
+// convertWithAnonymous converts authentication plugins that all fall back to an anonymous consumer, so that any one of
+// them may accept a request.
 func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *consumer) {
 	ch.identity = identity{namePlaceholder: headerPlaceholder}
 	terminatesAnonymous := func(p *plugin) bool {
 		return p.consumer == anonymous && !p.config.has("trigger") && p.config.integer("status_code", 503) >= 400
 	}
+	// Guests are in effect rejected if acl excludes the anonymous consumer, or request-termination ends its requests.
 	admitsGuests := rules.admits(anonymous) &&
 		!slices.ContainsFunc(ch.consumerPlugins["request-termination"], terminatesAnonymous)
 
@@ -256,6 +260,8 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 		}
 	}
 
+	// basic_auth cannot be an alternative within one step, so a condition on the Authorization header chooses between
+	// it and the other methods. No step is local to the route (false).
 	basicSteps := slices.Concat(basic.verify, basic.identify, basic.after) // after removes the credentials
 	bearerSteps := slices.Concat([]step{anyOf(bearer.verify, admitsGuests)}, bearer.after, bearer.identify)
 	switch {
@@ -271,6 +277,7 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 	}
 
 	if !admitsGuests {
+		// Without credentials of its own, no admitted request can have the anonymous consumer.
 		if anonymous.credentials[keyList] == nil && anonymous.credentials[jwtList] == nil &&
 			anonymous.credentials[basicList] == nil {
 			ch.identity.rejected = anonymous
@@ -320,6 +327,7 @@ func convertKeyAuth(p *plugin, rules acl) authMethod {
 	}
 	m := authMethod{verify: []step{{policy: "key-auth", options: opts.with("headers", headers)}}}
 
+	// key-auth has only an allow list of tags, so a deny list becomes a step of its own.
 	if rules.deny != nil {
 		denied := make([]string, len(rules.deny))
 		for i, tag := range rules.deny {
@@ -353,6 +361,7 @@ func identifyBy(placeholder string, logins []login) step {
 		return directives(set + placeholder)
 	}
 
+	// Otherwise the header is set to =LOGIN, and one replacement for each login turns that into its consumer's name.
 	lines := []string{set + "=" + placeholder} // no consumer's name begins with =, so only one replacement applies
 	for _, l := range logins {
 		find, _ := caddyfileToken("^=" + literalRegexp(l.name) + "$") // the callers have rejected other names

@@ -26,7 +26,7 @@ func (o *Options) AddPasswordHashes(text []byte) {
 		if o.passwordHashes == nil {
 			o.passwordHashes = map[string][]string{}
 		}
-		if !slices.Contains(o.passwordHashes[m[1]], m[2]) {
+		if !slices.Contains(o.passwordHashes[m[1]], m[2]) { // m[1] is the user, m[2] the hash
 			o.passwordHashes[m[1]] = append(o.passwordHashes[m[1]], m[2])
 		}
 	}
@@ -40,7 +40,7 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 		if quoted, ok := caddyfileToken(realm); ok {
 			lines[0] = "basic_auth bcrypt " + quoted + " {"
 		} else {
-			p.reportUnsupported(result, false, "realm")
+			p.reportUnsupported(result, false, "realm") // false: it restricts no requests
 		}
 	}
 
@@ -79,7 +79,8 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 	return m
 }
 
-// passwordHash returns the bcrypt hash of a credential, or "" if it cannot be converted.
+// passwordHash returns the bcrypt hash of a credential's password. If that cannot be converted, it reports why and
+// returns "".
 func (c *converter) passwordHash(cons *consumer, cred *object) string {
 	name := cred.text("username")
 	password := cred.text("password")
@@ -104,7 +105,7 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 	}
 
 	if c.MaxPasswords > 0 && len(c.hashes) >= c.MaxPasswords {
-		c.fail(0, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords)
+		c.fail(0, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords) // 0: no line
 		return ""
 	}
 	if resource.Unexpanded(password) {

@@ -40,7 +40,7 @@ func convertCache(p *plugin, result *conversion) {
 			exact = append(exact, media)
 		}
 	}
-	if config.omitted != nil {
+	if config.omitted != nil { // an option that limits what is cached has no equivalent
 		return
 	}
 
@@ -50,6 +50,7 @@ func convertCache(p *plugin, result *conversion) {
 		store = "-" + cacheRule
 	}
 
+	// By default, nothing is stored. Each further rule overrides the earlier ones for some responses.
 	rules := []string{"header >" + skip}
 	addRule := func(action, header string, values ...string) {
 		lines := []string{"status " + strings.Trim(fmt.Sprint(statuses), "[]")}

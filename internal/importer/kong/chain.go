@@ -10,7 +10,7 @@ import (
 // conversion is the result of converting a plugin, or all plugins of a route.
 type conversion struct {
 	steps  []step
-	blocks []*Finding // reasons why the route must be closed
+	blocks []*Finding // findings for which the route must be closed: it then rejects all requests
 
 	uri             *template // replaces the upstream path
 	preserveHost    bool
@@ -66,7 +66,7 @@ var converters = []struct {
 // guardPlugins are the converted plugins that reject clients for who they are.
 var guardPlugins = []string{"jwt", "key-auth", "basic-auth", "acl", "ip-restriction", "request-termination"}
 
-// precedence ranks the scopes of plugins with the same name. Only the highest runs.
+// precedence orders the scopes of plugins with the same name. Only the one with the highest result runs.
 func (s scope) precedence() int {
 	route := boolToInt(s.route != nil)
 	service := boolToInt(s.service != nil)
@@ -115,7 +115,7 @@ func (c *converter) newChain(r *route) *chain {
 			ch.steps = append(ch.steps, forwardedSteps()...)
 		}
 		ch.addPlugins(entry.name, func(p *plugin) *conversion {
-			if entry.convert == nil {
+			if entry.convert == nil { // rate-limiting, whose conversion depends on the route
 				return p.convert(ch.convertRateLimit)
 			}
 			if p.converted == nil {
@@ -171,6 +171,7 @@ func (ch *chain) selectPlugins() {
 	}
 	overridden := map[override]bool{}
 
+	// The candidates are in order of precedence, so the first for each name and consumer wins.
 	for _, p := range candidates {
 		p.used = p.used || p.consumer == nil
 		switch key := (override{p.name, p.consumer}); {
@@ -188,6 +189,7 @@ func (ch *chain) selectPlugins() {
 // addPlugins adds the steps of the plugins with a name: first those for single consumers, each under a condition, and
 // then the general one for all other requests. Consumers whose steps are equal share them.
 func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
+	// The plugins for single consumers are grouped by their encoded steps. order has those keys as they first occur.
 	var overriding []*consumer
 	var order []string
 	consumers := map[string][]*consumer{}
@@ -281,8 +283,8 @@ func (p *plugin) convert(convert func(*plugin, *conversion)) *conversion {
 	return result
 }
 
-// reportUnsupported reports that the value of an option has no equivalent. If guard is true, the option may restrict
-// requests, so the route is closed.
+// reportUnsupported reports that the value of the named option has no equivalent. If the option may restrict requests,
+// the route is closed.
 func (p *plugin) reportUnsupported(result *conversion, mayRestrict bool, name string) {
 	o := p.config
 	if mayRestrict {

@@ -12,14 +12,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// field describes one field of a Kong entity, from the table fields. With record set, it only contains other fields.
+// field describes one field of a Kong entity, from the table kongFields. With record set, it only contains other
+// fields.
 type field struct {
 	fieldRow
 	covered []string // the values that need no conversion, in canonical form
 	record  bool
 }
 
-// fieldsByKind indexes the table fields by the kind of entity, and then by the path of the field.
+// fieldsByKind indexes the table kongFields by the kind of entity, and then by the path of the field.
 var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
 	all := map[string]map[string]field{}
 	for kind, rows := range kongFields {
@@ -45,8 +46,9 @@ var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
 	return all
 })
 
-// checkFields reports each value of an entity that the conversion does not cover, according to the table fields. Values
-// that may restrict requests are added to o.blocks, with which the caller closes the routes that depend on the entity.
+// checkFields reports each value of an entity that the conversion does not cover, according to the table kongFields.
+// Values that may restrict requests are added to o.blocks, with which the caller closes the routes that depend on the
+// entity.
 func (o *object) checkFields(kind string) { o.checkRecordFields(kind, o, "") }
 
 // checkRecordFields is checkFields for a nested record of o, whose paths begin with prefix.
@@ -62,7 +64,7 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 		case isEmpty(value):
 		case !known || strings.Contains(key.Value, "."):
 			hint := didYouMean(path, slices.Sorted(maps.Keys(schema)))
-			if hint != "" && prefix == "" && !strings.HasPrefix(kind, "plugin ") {
+			if hint != "" && prefix == "" && !strings.HasPrefix(kind, "plugin ") { // probably a typo, in an entity whose fields are all known
 				o.conv.fail(key.Line, "%s: unknown field %.64q%s", o.label, path, hint)
 			}
 			o.blocks = append(o.blocks, o.conv.report(
@@ -71,7 +73,7 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 			))
 		case f.record:
 			o.checkRecordFields(kind, record.child(key.Value), path+".")
-		case f.class < omitted || slices.Contains(f.covered, o.conv.canonicalValue(value)):
+		case f.class < omitted || slices.Contains(f.covered, o.conv.canonicalValue(value)): // it is converted, or has no effect
 		case f.class == omitted:
 			o.conv.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.label, path, advice)
 			o.omitted = append(o.omitted, path)

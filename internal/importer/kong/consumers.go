@@ -54,7 +54,7 @@ func (c *converter) loadConsumers(file *object) {
 
 	for _, list := range credentialLists {
 		for _, o := range file.children(list, list) {
-			if cons, ok := resolveRef[*consumer](o, "consumer", true); ok {
+			if cons, ok := resolveRef[*consumer](o, "consumer", true); ok { // true: required
 				o.label = cons.label + ": " + list
 				cons.credentials[list] = append(cons.credentials[list], o)
 			}
@@ -108,7 +108,8 @@ func (c *converter) convertConsumers() {
 		}
 	}
 
-	// A key of the form "Bearer TOKEN" also needs an API key for TOKEN alone.
+	// A key of the form "Bearer TOKEN" also needs an API key for TOKEN alone. Add that, unless it exists; if it belongs
+	// to another consumer, report the clash.
 	for _, cons := range c.consumersByList[keyList] {
 		for _, o := range cons.credentials[keyList] {
 			// Kong compares all of Authorization with a key, and key-auth only the token.
@@ -133,7 +134,7 @@ func (c *converter) convertConsumers() {
 // been added, by its value.
 func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines map[string]int) {
 	switch {
-	case o.omitted != nil:
+	case o.omitted != nil: // a field without an equivalent, which has been reported
 	case key.unset != "" && c.Project: // leaving the key out would delete it
 		c.fail(
 			o.line("key"), "the environment variable %s is not set; export it, or write ${%[1]s:-} for an optional key",
@@ -155,6 +156,7 @@ func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines
 		k := &resource.APIKey{Name: c.keyName(cons, key, hash), Namespace: c.Namespace, Consumer: cons.name, Hash: hash}
 		c.add(o.start, k)
 
+		// HashValue also returns a hash for a key that it considers unsafe, together with an error.
 		if err == nil {
 			c.sources[k.Key()] = key.variable
 		} else if len(key.text) < 16 && !resource.Unexpanded(key.text) {

@@ -71,6 +71,7 @@ func convertOrigin(origin string) []string {
 		)
 	}
 
+	// m[1] is the scheme, which may end with the ? of a regular expression, and m[2] the host with its port.
 	m := simpleOrigin.FindStringSubmatch(origin)
 	switch {
 	case m == nil:

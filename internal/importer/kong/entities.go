@@ -89,7 +89,7 @@ func (c *converter) load(file *object) {
 		c.loadUpstream(o)
 	}
 	for _, o := range file.children("targets", "target") {
-		if u, ok := resolveRef[*upstream](o, "upstream", true); ok {
+		if u, ok := resolveRef[*upstream](o, "upstream", true); ok { // true: required
 			u.addTarget(o)
 		}
 	}
@@ -116,6 +116,7 @@ func (c *converter) load(file *object) {
 		c.loadPlugins(group, scope{})
 	}
 
+	// Filter chains are treated as a global plugin without a converter, so that they close every route.
 	if file.has("filter_chains") {
 		file.start = file.line("filter_chains")
 		c.attachPlugin(&plugin{object: file, name: "filter_chains", config: c.object("", nil)})
@@ -186,7 +187,7 @@ func resolveRefField[T any](o *object, field, kind string) (entity T, ok bool) {
 func (c *converter) loadRoute(o *object, parent *service) {
 	o.inherit(c.defaults.node("route"))
 	r := &route{object: o, service: parent}
-	if s, ok := resolveRef[*service](o, "service", false); ok {
+	if s, ok := resolveRef[*service](o, "service", false); ok { // false: optional
 		r.service = s
 	}
 
@@ -202,7 +203,8 @@ func (c *converter) loadRoute(o *object, parent *service) {
 	c.routes = append(c.routes, r)
 }
 
-// loadPlugins reads the plugins that an entity lists.
+// loadPlugins reads the plugins that an entity lists, checks their fields, and attaches those that are enabled for
+// HTTP. parent is the scope that they get from that entity.
 func (c *converter) loadPlugins(owner *object, parent scope) {
 	for _, o := range owner.children("plugins", "plugin") {
 		p := &plugin{object: o, scope: parent, name: o.text("name")}
@@ -278,6 +280,7 @@ func (c *converter) attachPlugin(p *plugin) {
 		}))
 
 	key := [2]string{"plugin", fmt.Sprintf("%s %p %p %p", p.name, p.route, p.service, p.consumer)}
+	// A name with a space has been changed for a plugin that cannot be converted, and may occur several times.
 	if twin, ok := c.byName[key].(*plugin); ok && !strings.Contains(p.name, " ") {
 		hasOwnConfig := !isEmpty(p.node("config")) || !isEmpty(twin.node("config"))
 		if hasOwnConfig || p.has("_config") || twin.has("_config") {

@@ -58,7 +58,8 @@ func (ps *exprParser) enterNesting() func() {
 
 var expressionToken = regexp.MustCompile(`r#"(?s:.*?)"#|"(?:[^"\\]|\\.)*"|&&|\|\||[!=^<>]=|=\^|not in\b|[\w.:/-]+|\S`)
 
-// expressionMatches converts a route of Kong's expressions router, which ranks above all other routes.
+// expressionMatches converts a route of Kong's expressions router, with one match for each alternative of its
+// expression. Such routes take precedence over all others.
 func (c *converter) expressionMatches(ch *chain) (all []*match) {
 	r := ch.route
 	parser := &exprParser{rest: expressionToken.FindAllString(r.text("expression"), -1)}
@@ -85,7 +86,7 @@ func (c *converter) expressionMatches(ch *chain) (all []*match) {
 // addPredicate adds a predicate to the match, as a field of the route if possible, and otherwise as a condition. It
 // returns false if the match is then not exact.
 func (m *match) addPredicate(p predicate) (ok bool) {
-	firstPath := p.field == "http.path" && m.path.test == ""
+	firstPath := p.field == "http.path" && m.path.test == "" // the match has no rule for the path yet
 	setsMethod := p.field == "http.method" && p.operator == "==" && m.methods == nil
 	setsHost := p.field == "http.host" && p.operator == "==" && m.hosts == nil
 	anchored := strings.HasPrefix(p.value, "^") && !strings.Contains(p.value, "|") // in ^a|b, only a is anchored
@@ -111,7 +112,8 @@ func (m *match) addPredicate(p predicate) (ok bool) {
 	return true
 }
 
-// expression parses terms that are joined by && or ||. What cannot be converted becomes one empty predicate.
+// expression parses terms that are joined by && or ||. What cannot be converted becomes alternatives{{{}}}: one
+// predicate without a condition.
 func (ps *exprParser) expression() alternatives {
 	defer ps.enterNesting()()
 	result := ps.term()
@@ -133,7 +135,7 @@ func (ps *exprParser) expression() alternatives {
 		default:
 			return result
 		}
-		if len(result) > maxAlternatives || len(operators) > 1 { // Kong's documentation defines no precedence
+		if len(result) > maxAlternatives || len(operators) > 1 { // && and || are mixed, for which Kong's documentation defines no precedence
 			result = alternatives{{{}}}
 		}
 	}
@@ -203,7 +205,8 @@ var (
 	}
 )
 
-// toCondition returns the predicate as a condition, or "".
+// toCondition returns the predicate as a condition for `when`, or "" if it has no equivalent. lower says that the field
+// is wrapped in lower().
 func (p predicate) toCondition(lower bool) string {
 	header, isHeader := strings.CutPrefix(p.field, "http.headers.")
 	comparison := comparisons[p.operator]
@@ -212,7 +215,8 @@ func (p predicate) toCondition(lower bool) string {
 	if p.operator == "~" {
 		expr = p.value
 		if p.field == "http.path" {
-			// the gateway itself checks both readings of %2F
+			// The expression cannot be converted if it depends on escaped delimiters. %2F is the exception, because the
+			// gateway itself checks a path both with and without it.
 			if rule, _ := regexpRule(expr); strings.Trim(rule.missed, "/") != "" {
 				return ""
 			}
