@@ -23,7 +23,8 @@ func decompress(raw []byte, encodings []string, limit int64, bodies *js.Bodies) 
 	}
 
 	for _, name := range codings {
-		raw, err = readAll(bodies.Reader(fetch.Decode(bytes.NewReader(raw), name)), -1, limit) // -1: the length is unknown
+		// The -1 means that the length is unknown.
+		raw, err = readAll(bodies.Reader(fetch.Decode(bytes.NewReader(raw), name)), -1, limit)
 		if err != nil {
 			return nil, err
 		}

@@ -40,7 +40,8 @@ func serviceTargets(c *vmCache, _ goja.FunctionCall) goja.Value {
 	lists := targetLists(c.vm)
 	var addresses []string
 	ctx := c.vm.Context()
-	c.vm.Blocking(func() { addresses = info.Services.Targets(ctx, service.Name) }) // the wait for discovery is not CPU time
+	// The wait for discovery is not CPU time.
+	c.vm.Blocking(func() { addresses = info.Services.Targets(ctx, service.Name) })
 
 	if known, ok := lists[service.Name]; !ok || !sameSlice(known.addresses, addresses) {
 		array := c.vm.Freeze(native.Strings(c.vm, addresses))

@@ -144,7 +144,7 @@ func (f *frame) write(data []byte) {
 	var err error
 	f.vm.Blocking(func() { _, err = s.w.Write(data) }) // the wait does not count as CPU time
 	if err == nil && s.r.Method != http.MethodHead {
-		f.vm.Progress(false)
+		f.vm.Progress(false /* yielded */) // restarts the hook's timeout
 	}
 
 	// Ignore ErrBodyNotAllowed: if the status or method allows no body, data is discarded and the script continues.
@@ -257,7 +257,8 @@ var responseMethods = map[string]method{
 	"redirectPermanent": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
 		status := http.StatusMovedPermanently
-		f.redirectTo(redirectArgs(f, "redirectPermanent", call, nil), status) // nil: the script cannot choose the status
+		// The nil keeps the script from choosing the status.
+		f.redirectTo(redirectArgs(f, "redirectPermanent", call, nil), status)
 		return goja.Undefined()
 	}},
 	"cookie":     {Arity: 3, Call: setCookie},

@@ -171,7 +171,7 @@ func (f *frame) writeChunk(answer *fetch.Answer, data []byte) error {
 	})
 
 	if err == nil && len(data) > 0 {
-		f.vm.Progress(true)
+		f.vm.Progress(true /* yielded */) // restarts the hook's timeout
 	}
 	if errors.Is(err, http.ErrBodyNotAllowed) {
 		return nil

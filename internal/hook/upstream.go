@@ -46,7 +46,8 @@ func (v *upstreamView) Get(key string) goja.Value {
 	case "headers":
 		if f.upstreamHeaders == nil {
 			f.upstreamHeaders = new(headers.View)
-			if up.partial != nil { // the response to HEAD, a range or a condition; reading a header may repeat the request
+			// If the response is to HEAD, a range or a condition, reading a header may repeat the request.
+			if up.partial != nil {
 				f.upstreamHeaders.Watcher = up.partial
 			}
 		}

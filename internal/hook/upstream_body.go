@@ -233,7 +233,8 @@ func (up *upstreamResponse) content(f *frame) ([]byte, error) {
 	switch {
 	case up.replaced:
 		return up.written, nil
-	case !bodyAllowed(up.originalStatus) && up.load == nil: // in particular, the upgraded connection of a 101 is never read
+	// In particular, the upgraded connection of a 101 is never read.
+	case !bodyAllowed(up.originalStatus) && up.load == nil:
 		return nil, nil
 	case errors.Is(up.load.err, errBodyLimit):
 		return nil, bodyTooLargeError("upstream", up.limit)

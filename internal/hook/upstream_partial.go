@@ -146,7 +146,8 @@ func (p *partialResponse) fetchWhole() {
 	switch {
 	case err != nil:
 		p.err = repeatError(err)
-	case p.up.originalStatus == http.StatusOK && res.status != http.StatusOK: // the hook would take an error page for content
+	// The hook would take an error page for content.
+	case p.up.originalStatus == http.StatusOK && res.status != http.StatusOK:
 		p.err = repeatError(fmt.Errorf("got status %d", res.status))
 	default:
 		p.whole = res

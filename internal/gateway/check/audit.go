@@ -236,7 +236,8 @@ func (c traitCache) accessInOrder(
 // accessOf returns the value of [audit.Endpoint.Access] for a route, assuming that all its guards run.
 func (c traitCache) accessOf(route *router.Route) string {
 	switch {
-	case route.Guarded, c.addressExemption(route) != nil: // a guard that only some addresses skip counts as one that always runs
+	// A guard that only some addresses skip counts as one that always runs.
+	case route.Guarded, c.addressExemption(route) != nil:
 		return audit.Guarded
 	case len(c.denyByDefaultGuards(route)) > 0:
 		return audit.Conditional

@@ -28,9 +28,11 @@ func (c *checker) hostWarnings() {
 			n := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
 			field := fmt.Sprintf("hosts[%d]", i)
 			switch {
-			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace: // a wildcard, or it leads to the right namespace
+			// The host is a wildcard, or leads to the right namespace.
+			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace:
 			case isReachableOnPort(c.table.Domains, host.Text, route.Namespace):
-			case c.table.Domains.Find(host.Text) != nil && n != nil && !ch.Confined: // Confined: the caller must not learn of other namespaces
+			// A confined caller must not learn of other namespaces.
+			case c.table.Domains.Find(host.Text) != nil && n != nil && !ch.Confined:
 				c.warn(lint.HostInOtherNamespace.At(
 					route.Key(), field,
 					"route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i],

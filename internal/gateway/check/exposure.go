@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxListed is how many openings (sets of requests that lose guards) are listed. The rest are counted.
+	// maxListed is how many warnings of one kind are listed, such as those about requests that lose guards.
 	maxListed = 20
 
 	// A comparison may spend baseBudget, and patternBudget for each pattern involved, which keeps it linear.
@@ -266,7 +266,8 @@ func (e *exposure) findOpeningsIn(d *namespaceDraft) {
 	if removed != nil || added != nil {
 		takeovers := e.newTakeovers(d.before, removed, added)
 		takeovers.pairWithUnmoved(d, slices.Concat(removed, added))
-		takeovers.confirmPairs(func(host router.HostKey) []router.HostKey { return []router.HostKey{host} }) // hosts do not move within a namespace
+		// Hosts do not move within a namespace.
+		takeovers.confirmPairs(func(host router.HostKey) []router.HostKey { return []router.HostKey{host} })
 	}
 }
 
@@ -303,7 +304,8 @@ func (e *exposure) checkClientCondition(from, to *router.Route) {
 	if !published || readsClient(to) {
 		rule := lint.GuardWeakened
 		phrase := "the route's condition on the client has changed"
-		if !when.Reads(from.Resource.When).Does(policyinfo.Client | policyinfo.User) { // the condition is too opaque to be sure
+		// The condition is too opaque to be sure.
+		if !when.Reads(from.Resource.When).Does(policyinfo.Client | policyinfo.User) {
 			rule = lint.OpaqueCondition
 			phrase = "the route's condition has changed, and may depend on the client"
 		}

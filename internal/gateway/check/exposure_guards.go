@@ -100,7 +100,7 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 
 	openToAll := !to.NeedsGuard() && !to.Guarded
 	if deniesUnguarded(from) && openToAll && !how.acknowledged {
-		l.add(lint.GuardRemoved, "use", "no longer gets 403 from denyByDefault", true)
+		l.add(lint.GuardRemoved, "use", "no longer gets 403 from denyByDefault", true /* certainGuard */)
 	}
 
 	// The steps that set identity headers protect the service too.
@@ -109,14 +109,14 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 	if l.reasons == nil && sameService {
 		for _, g := range from.Protections[len(from.Guards):] { // Protections begins with the guards
 			if !to.Enforces(g) && !e.serviceSetsHeader(to, g.Header()) {
-				l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), false)
+				l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), false /* certainGuard */)
 			}
 		}
 	}
 
 	if l.reasons == nil && (sameService || from.Resource.Key() == to.Resource.Key()) {
 		if phrase := e.describeNewCredentials(from, to); phrase != "" {
-			l.add(lint.GuardWeakened, "use", phrase, true)
+			l.add(lint.GuardWeakened, "use", phrase, true /* certainGuard */)
 		}
 	}
 	return l

@@ -87,7 +87,8 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 
 	for _, route := range removed {
 		t.moved[route] = true
-		if len(route.Protections) == 0 && !deniesUnguarded(route) && !e.recordAllMoves { // Protections are its guards and the steps that set identity headers
+		// Protections are its guards and the steps that set identity headers.
+		if len(route.Protections) == 0 && !deniesUnguarded(route) && !e.recordAllMoves {
 			continue // it has nothing to lose
 		}
 
@@ -147,7 +148,8 @@ func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 			next := d.routeAfter(route.Resource.Name)
 			t.contenders[route.Resource.Name] = next
 			if n < removedCount {
-				t.addPair(other, endpoint{route: next, index: entry.Index, host: entry.Host}) // the staying route may get the removed one's requests
+				// The staying route may get the removed one's requests.
+				t.addPair(other, endpoint{route: next, index: entry.Index, host: entry.Host})
 			} else {
 				t.addPair(staying, other) // the added route may take the staying one's requests
 			}

@@ -167,7 +167,8 @@ func (c *checker) checkDenials() {
 					"denyByDefault of namespace %s would reject every request to this route%s, because %s",
 					key.Namespace, shareNote(to), denied.reason,
 				))
-			case edited || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied: // the route is edited, or the denial is new
+			// The route is edited, or the denial is new.
+			case edited || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
 				warnings++
 				if warnings <= maxListed {
 					which := "some"

@@ -20,8 +20,8 @@ type usageCheck struct {
 // usageSteps says whether a resource has steps with the traits NeedsUsage and ReportsUsage.
 type usageSteps struct{ needs, reports bool }
 
-// checkUsage rejects routes that have a limit of tokens but nothing that counts them, or a cost budget but a model
-// without a price. It checks the changed routes, and those whose namespace or service changes.
+// checkTokenLimits rejects routes that have a limit of tokens but nothing that counts them, or a cost budget but a
+// model without a price. It checks the changed routes, and those whose namespace or service changes.
 func (c *checker) checkTokenLimits() {
 	u := usageCheck{
 		stored:  c.table,

@@ -81,7 +81,8 @@ func (c *checker) hasRouteFunc(
 			return false
 		}
 		found := c.table.Namespaces[namespace].Router.Find(probe, http.MethodGet, path)
-		return found != nil && changed.byName[found.Route.Resource.Name] == nil // a stored route counts only if it does not change
+		// A stored route counts only if it does not change.
+		return found != nil && changed.byName[found.Route.Resource.Name] == nil
 	}
 }
 
@@ -99,7 +100,7 @@ func (c *checker) changedRoutes() map[string]*changedRoutes {
 			if namespaces[route.Namespace] == nil {
 				namespaces[route.Namespace] = &changedRoutes{byName: map[string]*router.Route{}}
 			}
-			namespaces[route.Namespace].byName[route.Name] = draftRoute(route, nil, false)
+			namespaces[route.Namespace].byName[route.Name] = draftRoute(route, nil, false) // only for matching
 		}
 	}
 
@@ -226,5 +227,5 @@ func draftRoute(route *resource.Route, steps []resource.Step, denyByDefault bool
 
 // routerOf returns a router of some routes, by name.
 func routerOf(routes map[string]*router.Route) *router.Router {
-	return router.New(routes, nil, nil, false)
+	return router.New(routes, nil, nil, false /* strictPaths */) // there is no earlier router
 }

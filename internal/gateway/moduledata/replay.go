@@ -74,7 +74,8 @@ func (d *Data) simulateChanges(
 			effect["data"] = json.RawMessage(bytes.Clone(docs[i].Data))
 			effect["expiry"] = docs[i].Expires()
 		}
-		run.Did(rehearsal.Effect{Kind: "document writes", Target: c.Key.Name, Value: effect}) // records the write, for comparison
+		// The write is recorded, so that the rehearsal can compare it.
+		run.Did(rehearsal.Effect{Kind: "document writes", Target: c.Key.Name, Value: effect})
 	}
 	return docs, nil
 }

@@ -288,7 +288,8 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 	}
 
 	coarse := total.toCoarse()
-	out.Total = Total{Summary: total.summary(), Histogram: coarse[firstBucket:]} // the columns before firstBucket count statuses
+	// The columns before firstBucket count statuses.
+	out.Total = Total{Summary: total.summary(), Histogram: coarse[firstBucket:]}
 	return out
 }
 

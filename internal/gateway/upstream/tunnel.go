@@ -106,7 +106,7 @@ func (t *tunnel) relay(ctx context.Context) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		t.endDirection(t.upstream, pass(t.upstream, t.client))
+		t.endDirection(t.upstream, copyUntilEOF(t.upstream, t.client))
 	}()
 	t.endDirection(t.client, t.copyToClient())
 	<-done
@@ -117,7 +117,7 @@ func (t *tunnel) relay(ctx context.Context) {
 func (t *tunnel) copyToClient() error {
 	conn, ok := t.x.Conn.(*net.TCPConn)
 	if !ok {
-		return passAny(t.client, t.upstream)
+		return copyWithSmallBuffer(t.client, t.upstream)
 	}
 
 	// First drain the bytes that the transport has buffered with the response headers. A deadline in the past stops the
@@ -125,14 +125,14 @@ func (t *tunnel) copyToClient() error {
 	if err := conn.SetReadDeadline(time.Unix(1, 0)); err != nil {
 		return err
 	}
-	if err := passAny(t.client, t.upstream); !errors.Is(err, os.ErrDeadlineExceeded) {
+	if err := copyWithSmallBuffer(t.client, t.upstream); !errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
 	}
 
 	if err := conn.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
-	return pass(t.client, conn)
+	return copyUntilEOF(t.client, conn)
 }
 
 // endDirection half-closes one side after the other has finished sending. After an error, or if the side has no

@@ -9,9 +9,9 @@ import (
 // tunnelBuffers holds the large buffers of tunnels.
 var tunnelBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }} //nolint:gochecknoglobals // a pool
 
-// passAny copies from a reader that cannot be polled, such as a TLS connection. It waits with a small buffer, and
-// borrows a large one while there is more to read.
-func passAny(to io.Writer, from io.Reader) error {
+// copyWithSmallBuffer copies from a reader that cannot be polled, such as a TLS connection. It waits with a small
+// buffer, and borrows a large one while there is more to read.
+func copyWithSmallBuffer(to io.Writer, from io.Reader) error {
 	small := make([]byte, 1<<10)
 	for lastReadWasFull := false; ; {
 		var err error

@@ -4,5 +4,5 @@ package upstream
 
 import "io"
 
-// pass copies until from ends.
-func pass(to io.Writer, from io.Reader) error { return passAny(to, from) }
+// copyUntilEOF copies until from ends.
+func copyUntilEOF(to io.Writer, from io.Reader) error { return copyWithSmallBuffer(to, from) }

@@ -10,11 +10,11 @@ import (
 	"syscall"
 )
 
-// pass copies until from ends. For a TCP connection, it holds a buffer only while there is data to read.
-func pass(to io.Writer, from io.Reader) error {
+// copyUntilEOF copies until from ends. For a TCP connection, it holds a buffer only while there is data to read.
+func copyUntilEOF(to io.Writer, from io.Reader) error {
 	conn, ok := from.(*net.TCPConn)
 	if !ok {
-		return passAny(to, from)
+		return copyWithSmallBuffer(to, from)
 	}
 
 	raw, err := conn.SyscallConn()

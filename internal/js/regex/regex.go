@@ -173,7 +173,8 @@ func (t *translator) translatePattern() error {
 			t.copyBytes(end + 1)
 		case t.lookingAt("{") && quantifierLength(t.src[t.pos:]) > 0:
 			t.copyBytes(quantifierLength(t.src[t.pos:]))
-		case t.unicode && (t.lookingAt("{") || t.lookingAt("}") || t.lookingAt("]")): // stray brackets are escaped, which the flag u requires
+		// Stray brackets are escaped, which the flag u requires.
+		case t.unicode && (t.lookingAt("{") || t.lookingAt("}") || t.lookingAt("]")):
 			t.out.WriteByte('\\')
 			t.copyBytes(1)
 		default:
