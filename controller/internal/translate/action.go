@@ -46,7 +46,7 @@ type share struct {
 
 // errorAction returns an action that only responds with a status. It reveals nothing, so it needs no guard.
 func errorAction(status int) *action {
-	return &action{Use: []fields{respond(status)}, Public: true, filler: true}
+	return &action{Use: []fields{errorStep(status)}, Public: true, filler: true}
 }
 
 // newAction translates the filters and backends of a rule of the object from. scopes are the hosts and ports on which
@@ -54,7 +54,7 @@ func errorAction(status int) *action {
 func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 	a := &action{gateway: g, route: from, scopes: scopes, revision: g.settingsRevision, invalid: r.invalid}
 	if r.Retry != nil || r.SessionPersistence != nil {
-		a.invalidate(unsupported("retry and sessionPersistence are not supported: remove them"))
+		a.invalidate(unsupportedf("retry and sessionPersistence are not supported: remove them"))
 	}
 
 	forward := forwarding{timeouts: ptr.Deref(r.Timeouts, gatewayv1.HTTPRouteTimeouts{})}
@@ -79,7 +79,7 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 		a.Service = weighted[0].Service
 		a.Use = append(a.Use, weighted[0].Use...)
 	case a.middlewares == nil || len(r.BackendRefs) > 0: // otherwise, a step of the Middleware is meant to respond
-		a.Use = append(a.Use, respond(http.StatusInternalServerError))
+		a.Use = append(a.Use, errorStep(http.StatusInternalServerError))
 	}
 
 	// Nothing is forwarded.
@@ -126,7 +126,7 @@ func (a *action) weightedBackends(refs []gatewayv1.HTTPBackendRef, ruleForwardin
 
 		backend.Service = a.resolveService(ref.BackendObjectReference, f)
 		if backend.Service == "" {
-			backend.Use = append(backend.Use, respond(http.StatusInternalServerError))
+			backend.Use = append(backend.Use, errorStep(http.StatusInternalServerError))
 		} else {
 			a.backends = append(a.backends, a.needs[len(a.needs)-1].Source) // resolveService has just appended the service
 		}

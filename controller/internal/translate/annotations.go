@@ -57,7 +57,7 @@ func checkRouteAnnotations(route object.Object) *problem {
 	var foreign []string
 	for name := range route.GetAnnotations() {
 		if name == middlewareAnnotation {
-			return unsupported("the annotation %s is only for an Ingress: use an ExtensionRef filter", name)
+			return unsupportedf("the annotation %s is only for an Ingress: use an ExtensionRef filter", name)
 		}
 		if strings.HasPrefix(name, "konghq.com/") && !declaresIgnored(route, name) {
 			foreign = append(foreign, name)
@@ -72,7 +72,7 @@ func rejectAnnotations(names []string) *problem {
 		return nil
 	}
 	slices.Sort(names)
-	return unsupported(
+	return unsupportedf(
 		"requests get 500, because DGate does not implement the annotations %s: replace them with a Middleware, "+
 			"or list them in the annotation %s if it is safe to ignore them",
 		strings.Join(names, ", "), ignoreAnnotation,

@@ -166,8 +166,8 @@ func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) [
 	}
 
 	conditions := []Condition{
-		condition("Accepted", refused), condition("ResolvedRefs", summary.unresolved),
-		condition("Programmed", unserved.withReason("Invalid")),
+		newCondition("Accepted", refused), newCondition("ResolvedRefs", summary.unresolved),
+		newCondition("Programmed", unserved.withReason("Invalid")),
 	}
 	if refused == nil && summary.anyValid && summary.invalid != nil {
 		// The Gateway API prescribes the first words.

@@ -150,7 +150,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	backend := Backend{
 		Service:      object.RefOf("Service", service),
 		PortName:     port.Name,
-		instanceList: Shorten(NamespacePrefix+name, maxName),
+		instanceList: Shorten(NamespacePrefix+name, maxNameLength),
 	}
 	backend.targetPort = port.TargetPort.IntVal
 	backend.isOnlyPort = len(service.Spec.Ports) == 1
@@ -212,7 +212,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 
 	// Rules can use one backend with different settings, so the settings are part of the name.
 	data := encode(body)
-	key := Key{Kind: "service", Name: name + "-" + digestOf(string(data)).short()}
+	key := Key{Kind: "service", Name: name + "-" + digestOf(string(data)).shortHex()}
 	resource := newResource(g.Namespace, key, backend.Service, data)
 	resource.backend = backend
 	return append(needs, resource), g.earlierRejection(resource)

@@ -82,7 +82,7 @@ func (g *gateway) writePolicyStatus(policy *gatewayv1.BackendTLSPolicy, ignored 
 
 	_, invalid, unresolved := g.readPolicy(policy)
 	status.Parents[i].Conditions = []Condition{
-		condition("Accepted", ignored, invalid), condition("ResolvedRefs", unresolved),
+		newCondition("Accepted", ignored, invalid), newCondition("ResolvedRefs", unresolved),
 	}
 }
 

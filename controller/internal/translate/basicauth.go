@@ -73,7 +73,7 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 
 		usable, warnings := usableUsers(lines)
 		if len(usable) == 0 {
-			return nil, unsupported("%s has no usable user: %s", ref, strings.Join(warnings, "; "))
+			return nil, unsupportedf("%s has no usable user: %s", ref, strings.Join(warnings, "; "))
 		}
 		for _, warning := range warnings {
 			g.statusOf("Ingress", n.Ingress).addWarning("%s: %s", ref, warning)
@@ -90,7 +90,7 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 // auth-file for the output of htpasswd in the key auth.
 func readUsers(secret *corev1.Secret, ref object.Ref, secretType string) (lines []string, _ *problem) {
 	if secret == nil {
-		return nil, unsupported("there is no %s", ref)
+		return nil, unsupportedf("there is no %s", ref)
 	}
 
 	if secretType == "auth-map" {
@@ -107,7 +107,7 @@ func readUsers(secret *corev1.Secret, ref object.Ref, secretType string) (lines 
 	}
 
 	if lines == nil {
-		return nil, unsupported("%s needs the key auth with the output of htpasswd, or auth-secret-type: auth-map", ref)
+		return nil, unsupportedf("%s needs the key auth with the output of htpasswd, or auth-secret-type: auth-map", ref)
 	}
 	return lines, nil
 }

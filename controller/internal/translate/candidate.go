@@ -128,7 +128,7 @@ func (a *action) explainRejection(reason string) *problem {
 	} else if a.gateway.settings.SafeDefaults && !a.Public {
 		reason += " (guards and public: true go in a Middleware)"
 	}
-	return unsupported("%s", reason)
+	return unsupportedf("%s", reason)
 }
 
 // addNotFoundDrafts responds with 404 to the requests that match a listener but none of its routes. Otherwise they

@@ -119,11 +119,11 @@ func (g *gateway) prepareTLS(l *listener) {
 func checkTLSOptions(config gatewayv1.ListenerTLSConfig) *problem {
 	for _, name := range slices.Sorted(maps.Keys(config.Options)) {
 		if name != automaticOption || config.Options[name] != "automatic" {
-			return unsupported("tls.options[%s]: the only option is %s: automatic", name, automaticOption)
+			return unsupportedf("tls.options[%s]: the only option is %s: automatic", name, automaticOption)
 		}
 	}
 	if len(config.Options)+len(config.CertificateRefs) == 0 {
-		return unsupported("tls needs certificateRefs, or the option %s: automatic", automaticOption)
+		return unsupportedf("tls needs certificateRefs, or the option %s: automatic", automaticOption)
 	}
 	return nil
 }
@@ -142,7 +142,7 @@ func (g *gateway) checkClientValidation(l *listener) *problem {
 		}
 	}
 	if validation != nil {
-		return unsupported("the controller cannot verify client certificates: remove tls.frontend")
+		return unsupportedf("the controller cannot verify client certificates: remove tls.frontend")
 	}
 	return nil
 }
@@ -200,12 +200,12 @@ func (g *gateway) assignCertificate(owner object.Ref, target hostOnPort, pair *k
 		// An object may replace an automatic certificate that its own namespace has asked for.
 		ownAutomatic := earlier.secret.Name == "" && earlier.owner.Namespace == owner.Namespace
 		if !ownAutomatic {
-			return unsupported("%s keeps the certificate that %s gives it", target.host, earlier.owner)
+			return unsupportedf("%s keeps the certificate that %s gives it", target.host, earlier.owner)
 		}
 	}
 
 	if pair == nil && !isExactHost(target.host) {
-		return unsupported(
+		return unsupportedf(
 			"%s gets no automatic certificate, because it is not an exact host name",
 			cmp.Or(target.host, "*"),
 		)

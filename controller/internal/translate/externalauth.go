@@ -35,7 +35,7 @@ type authCall struct {
 // externalAuthSteps translates an ExternalAuth filter.
 func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]fields, *problem) {
 	if filter.ExternalAuthProtocol != "HTTP" {
-		return nil, unsupported("the protocol of ExternalAuth must be HTTP")
+		return nil, unsupportedf("the protocol of ExternalAuth must be HTTP")
 	}
 
 	config := ptr.Deref(filter.HTTPAuthConfig, gatewayv1.HTTPAuthConfig{})

@@ -34,7 +34,7 @@ func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, ofBackend boo
 	rewritesPath := filter.URLRewrite != nil && filter.URLRewrite.Path != nil
 	switch {
 	case ofBackend && (rewritesPath || filter.RequestRedirect != nil):
-		return nil, unsupported("move this %s to the filters of the rule", filter.Type)
+		return nil, unsupportedf("move this %s to the filters of the rule", filter.Type)
 	case filter.RequestHeaderModifier != nil:
 		rest, invalid := f.takeProxyHeaders(filter.RequestHeaderModifier)
 		return headerSteps("request", rest), invalid
@@ -60,7 +60,7 @@ func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, ofBackend boo
 	case filter.ExternalAuth != nil:
 		return a.externalAuthSteps(filter.ExternalAuth)
 	}
-	return nil, unsupported("%s is not supported, or lacks its settings", filter.Type)
+	return nil, unsupportedf("%s is not supported, or lacks its settings", filter.Type)
 }
 
 // middlewareSteps returns the steps of the Middleware that an ExtensionRef filter names, and adds its resources to the
@@ -72,9 +72,9 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, ofBackend 
 		a.unresolved = cmp.Or(a.unresolved, missing)
 		return nil, missing
 	case o.Spec.Gateway != nil:
-		return nil, unsupported("Middleware %s has the field gateway, so only a Gateway can use it", o.Name)
+		return nil, unsupportedf("Middleware %s has the field gateway, so only a Gateway can use it", o.Name)
 	case o.Spec.Public && ofBackend:
-		return nil, unsupported("Middleware %s is public, so move it to the filters of the rule", o.Name)
+		return nil, unsupportedf("Middleware %s is public, so move it to the filters of the rule", o.Name)
 	}
 
 	m := a.gateway.boundMiddleware(o)
@@ -97,7 +97,7 @@ func (f *forwarding) takeProxyHeaders(
 			return false
 		}
 		if strings.ContainsAny(h.Value, "{}") { // Caddy would expand a placeholder
-			invalid = unsupported("the value of %s must not contain braces", name)
+			invalid = unsupportedf("the value of %s must not contain braces", name)
 		}
 		f.headers = append(f.headers, gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name), Value: h.Value})
 		return true
@@ -111,7 +111,7 @@ func (f *forwarding) takeProxyHeaders(
 
 	for _, h := range rest.Add {
 		if slices.Contains(proxyOwnHeaders, http.CanonicalHeaderKey(string(h.Name))) {
-			invalid = unsupported("the gateway already sends %s: use set instead of add", h.Name)
+			invalid = unsupportedf("the gateway already sends %s: use set instead of add", h.Name)
 		}
 	}
 	return rest, invalid

@@ -47,7 +47,7 @@ func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
 		translation: t,
 		Gateway: Gateway{
 			Ref: object.RefOf("Gateway", o), Object: o, Backends: map[string]Backend{},
-			Namespace: Shorten(NamespacePrefix+o.Namespace+"."+o.Name, maxName),
+			Namespace: Shorten(NamespacePrefix+o.Namespace+"."+o.Name, maxNameLength),
 		},
 		added:           map[Key]bool{},
 		middlewares:     map[object.Ref]*middleware{},
@@ -131,7 +131,7 @@ func (g *gateway) writeStatus() {
 
 	badType, unusable := g.chooseAddress()
 	g.Unaddressable = badType != nil
-	accepted := condition("Accepted", g.closedBecause, badType, noneAccepted)
+	accepted := newCondition("Accepted", g.closedBecause, badType, noneAccepted)
 	// With some valid listeners, the Gateway is accepted, but its condition names the problem of the others.
 	if accepted.True && refused != nil {
 		accepted.Reason = refused.reason
@@ -140,8 +140,8 @@ func (g *gateway) writeStatus() {
 
 	status.Conditions = []Condition{
 		accepted,
-		condition("Programmed", cmp.Or(g.closedBecause, badType, noneServes).withReason("Invalid"), unusable),
-		condition("ResolvedRefs", g.badParameters, g.badClientCertificate, unresolved),
+		newCondition("Programmed", cmp.Or(g.closedBecause, badType, noneServes).withReason("Invalid"), unusable),
+		newCondition("ResolvedRefs", g.badParameters, g.badClientCertificate, unresolved),
 	}
 	for _, set := range g.listenerSets {
 		g.writeListenerSetStatus(set, accepted.True)

@@ -39,7 +39,7 @@ func (t *translation) ingresses() (routes []*route) {
 		}
 		g := t.parents[parent]
 		if g == nil {
-			t.statusOf("Ingress", ingress).Conditions = []Condition{condition("Accepted", problemf(
+			t.statusOf("Ingress", ingress).Conditions = []Condition{newCondition("Accepted", problemf(
 				"NoMatchingParent",
 				"the parameters of IngressClass %s must name a Gateway of this controller",
 				class.Name,
@@ -60,7 +60,7 @@ func (t *translation) ingresses() (routes []*route) {
 		case mode == "":
 			r.invalid = checkAnnotations(ingress, class)
 		case mode != NginxMode:
-			r.invalid = unsupported(
+			r.invalid = unsupportedf(
 				"the annotation %s of IngressClass %s must be %s",
 				ModeAnnotation,
 				class.Name,
@@ -125,7 +125,7 @@ func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, f
 
 	service := from.Backend.Service
 	if service == nil {
-		r.invalid = unsupported("the backend must be a service")
+		r.invalid = unsupportedf("the backend must be a service")
 		return r
 	}
 	backend := gatewayv1.BackendRef{BackendObjectReference: t.ingressBackend(ingress.Namespace, service)}
@@ -164,7 +164,7 @@ func (r *rule) setIngressPath(pathType, value string) {
 	if pathType == "Exact" {
 		path = pathMatch(gatewayv1.PathMatchExact, value)
 	} else if strings.ContainsAny(value, patternChars) {
-		r.invalid = unsupported("the path %s must be a plain prefix; only an HTTPRoute has expressions", value)
+		r.invalid = unsupportedf("the path %s must be a plain prefix; only an HTTPRoute has expressions", value)
 		// For a path such as /api/* or /api(.*), the part before the wildcard is a plain prefix.
 		if start := strings.TrimRight(value, "(.*)"); !strings.ContainsAny(start, patternChars) {
 			value = start
@@ -208,7 +208,7 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 			}
 		}
 		if !used {
-			warn(unsupported("it has no effect: hosts must list the host of a rule"))
+			warn(unsupportedf("it has no effect: hosts must list the host of a rule"))
 		}
 	}
 }
@@ -237,7 +237,7 @@ func (g *gateway) assignCertificateOnListeners(listeners []*listener, owner obje
 		}
 	}
 	if !found {
-		return unsupported("%s needs an HTTPS listener of %s, which must be automatic without secretName", host, g.Ref)
+		return unsupportedf("%s needs an HTTPS listener of %s, which must be automatic without secretName", host, g.Ref)
 	}
 	return failed
 }

@@ -83,9 +83,9 @@ func (l *listener) status(closed *problem) ListenerStatus {
 	}
 
 	conditions := []Condition{
-		condition("Accepted", refused),
-		condition("ResolvedRefs", badCertificate, l.badKinds.withPlace(l.place())),
-		condition("Programmed", unserved),
+		newCondition("Accepted", refused),
+		newCondition("ResolvedRefs", badCertificate, l.badKinds.withPlace(l.place())),
+		newCondition("Programmed", unserved),
 	}
 	if conflicts {
 		conditions = append(conditions, Condition{
@@ -178,7 +178,7 @@ func (g *gateway) misdirectionSteps() (steps []fields) {
 		}
 
 		if port.Protocol == "HTTPS" && len(known) > 1 {
-			step := respond(http.StatusMisdirectedRequest)
+			step := errorStep(http.StatusMisdirectedRequest)
 			otherName := allOf(g.portCondition(g.portSetOf(port)), serverName+" != {host}", serverName+" != ''")
 			when := allOf(otherName, "("+strings.Join(differs, " || ")+")", "("+strings.Join(known, " || ")+")")
 			if len(g.listeners) > maxComparedListeners {

@@ -38,7 +38,7 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	}
 	if !ok {
 		refused := problemf("NotAllowed", "allowedListeners of %s admits no ListenerSet from %s", g.Ref, set.Namespace)
-		status.Conditions = []Condition{condition("Accepted", refused), condition("Programmed", refused)}
+		status.Conditions = []Condition{newCondition("Accepted", refused), newCondition("Programmed", refused)}
 		return
 	}
 
@@ -85,5 +85,5 @@ func (g *gateway) writeListenerSetStatus(set object.Ref, parentAccepted bool) {
 	default:
 		g.status().AttachedSets++
 	}
-	status.Conditions = []Condition{condition("Accepted", refused), condition("Programmed", refused)}
+	status.Conditions = []Condition{newCondition("Accepted", refused), newCondition("Programmed", refused)}
 }

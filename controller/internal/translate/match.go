@@ -114,7 +114,7 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 		return cmp.Or(m.expressionTerm("path_regexp(", kind, value), m.startCondition())
 	default:
 		if kind != "PathPrefix" {
-			m.invalid = unsupported("path.type must be PathPrefix, Exact or RegularExpression")
+			m.invalid = unsupportedf("path.type must be PathPrefix, Exact or RegularExpression")
 		}
 		prefix := literalPattern(strings.TrimRight(value, "/"))
 		m.rank = rankPrefix
@@ -155,7 +155,7 @@ func (m *match) queryTerm(name, kind, value string) string {
 	case isPlainValue(kind, value) && value != "*":
 		return fmt.Sprintf("query({%q: %q})", name, value)
 	}
-	m.invalid = unsupported("the query parameter %s can be matched only with an exact value without braces", name)
+	m.invalid = unsupportedf("the query parameter %s can be matched only with an exact value without braces", name)
 	return ""
 }
 
@@ -170,7 +170,7 @@ func (m *match) expressionTerm(call, kind, value string) string {
 	if kind == "Exact" {
 		value = literalBraces.Replace(regexp.QuoteMeta(value))
 	} else if _, err := regexp.Compile(value); err != nil {
-		m.invalid = unsupported("%v; the syntax is that of RE2", err)
+		m.invalid = unsupportedf("%v; the syntax is that of RE2", err)
 		return ""
 	}
 	return fmt.Sprintf("%s%q)", call, "^(?:"+value+")$")

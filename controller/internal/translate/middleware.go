@@ -54,7 +54,7 @@ func revisionTags(revision string) []string {
 	if revision == "" {
 		return nil
 	}
-	return []string{"revision:" + digestOf(revision).short()}
+	return []string{"revision:" + digestOf(revision).shortHex()}
 }
 
 func (t *translation) findMiddleware(
@@ -85,13 +85,13 @@ func (g *gateway) bindMiddleware(o *object.Middleware, lastValidSources map[stri
 	ref := object.RefOf("Middleware", o)
 	m := &middleware{gateway: g, ref: ref, edition: o.Spec.Edition, sources: map[string]string{}, lastValidSources: lastValidSources}
 	if !slices.Contains([]int{0, 2026, 2027}, m.edition) { // 0 means not set
-		m.invalid = unsupported("edition must be 2027, or 2026 for the older behavior")
+		m.invalid = unsupportedf("edition must be 2027, or 2026 for the older behavior")
 	}
 
 	decoder := json.NewDecoder(bytes.NewReader(o.Spec.Use))
 	decoder.UseNumber()
 	if o.Spec.Use != nil && decoder.Decode(&m.steps) != nil {
-		m.invalid = unsupported("use must be a list of steps, such as [{key-auth: {}}]")
+		m.invalid = unsupportedf("use must be a list of steps, such as [{key-auth: {}}]")
 	}
 
 	for i, step := range m.steps {
@@ -108,7 +108,7 @@ func (m *middleware) bindStep(step fields) *problem {
 	})
 	if len(names) != 1 {
 		// kubectl removes a member without a value.
-		return unsupported(
+		return unsupportedf(
 			"a step must name one policy or module, not %d; without options, write key-auth: {}",
 			len(names),
 		)
@@ -116,7 +116,7 @@ func (m *middleware) bindStep(step fields) *problem {
 
 	policy := names[0]
 	if !slices.Contains(confinedPolicies, policy) && !m.gateway.trusts(m.ref.Namespace) {
-		return unsupported(
+		return unsupportedf(
 			"%s needs %s in gateway.trustedNamespaces of the Gateway's Middleware; other namespaces can use %s",
 			policy, m.ref.Namespace, strings.Join(confinedPolicies, ", "),
 		)
@@ -140,9 +140,9 @@ func (m *middleware) bindOptions(options fields) (invalid *problem) {
 		switch {
 		// Go's JSON decoder folds case, so another spelling could carry a reference that is not bound here.
 		case strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf }), isMiscasedBoundOption(name):
-			return unsupported("write the option %s in lower-case ASCII", name)
+			return unsupportedf("write the option %s in lower-case ASCII", name)
 		case name == "service", name == "models" && namesService(options[name]):
-			return unsupported("%s: a step cannot name a service; use backendRefs or a RequestMirror filter", name)
+			return unsupportedf("%s: a step cannot name a service; use backendRefs or a RequestMirror filter", name)
 		case name == "any": // the alternatives of the policy auth
 			methods, _ := options[name].([]any)
 			for i, method := range methods {
@@ -179,7 +179,7 @@ func (m *middleware) nameCounters(options fields, when any) {
 	if options == nil {
 		return
 	}
-	name := m.ref.Namespace + "." + m.ref.Name + "-" + digestOf(fmt.Sprint(options["by"]), fmt.Sprint(when)).short()
+	name := m.ref.Namespace + "." + m.ref.Name + "-" + digestOf(fmt.Sprint(options["by"]), fmt.Sprint(when)).shortHex()
 	if givenName, ok := options["name"]; ok {
 		name = fmt.Sprint(m.ref.Namespace, "_", givenName)
 	}
@@ -194,7 +194,7 @@ func (m *middleware) parseKeyReference(kind string, value any) (ref object.Ref, 
 	parts := strings.Split(written, "/")
 	if len(parts) != 2 {
 		// The value is not repeated, because it may be the secret itself.
-		return ref, "", "", unsupported("write <name>/<key>, for a %s in the namespace %s", kind, m.ref.Namespace)
+		return ref, "", "", unsupportedf("write <name>/<key>, for a %s in the namespace %s", kind, m.ref.Namespace)
 	}
 	ref = object.Ref{Kind: kind, Namespace: m.ref.Namespace, Name: parts[0]}
 	return ref, parts[1], ref.Namespace + "_" + ref.Name + "_" + parts[1], nil
@@ -210,7 +210,7 @@ func (m *middleware) bindModule(holder fields) *problem {
 
 	configMap := getObject[*corev1.ConfigMap](m.gateway.translation, ref)
 	if configMap == nil || configMap.Data[key] == "" {
-		return unsupported("module: there is no %s with the key %s", ref, key)
+		return unsupportedf("module: there is no %s with the key %s", ref, key)
 	}
 
 	source := cmp.Or(m.lastValidSources[name], configMap.Data[key])
@@ -232,7 +232,7 @@ func (m *middleware) bindModule(holder fields) *problem {
 	module := m.gateway.namedResource("module", name, ref, body)
 	holder["module"] = module.Name
 	m.needs = append(m.needs, module)
-	m.revision += module.Digest.short()
+	m.revision += module.Digest.shortHex()
 	options, _ := holder["options"].(fields)
 	return m.bindSecret(options).withPlace("options")
 }
@@ -252,11 +252,11 @@ func (m *middleware) bindSecret(options fields) *problem {
 	if !m.gateway.Offline {
 		secret := getObject[*corev1.Secret](m.gateway.translation, ref)
 		if secret == nil || len(secret.Data[key]) == 0 {
-			return unsupported("secret: there is no %s with the key %s", ref, key)
+			return unsupportedf("secret: there is no %s with the key %s", ref, key)
 		}
 		value = string(secret.Data[key])
 		if !utf8.ValidString(value) {
-			return unsupported("secret: the key %s of %s must be UTF-8 text", key, ref)
+			return unsupportedf("secret: the key %s of %s must be UTF-8 text", key, ref)
 		}
 		m.revision += secret.ResourceVersion // a hash of the value would let readers of the tag test guesses
 	}

@@ -66,7 +66,7 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 
 		n.hosts = append(n.hosts, host)
 		if guard := annotations.lostHostGuard(); guard != "" && host.lostGuard == nil {
-			host.lostGuard = unsupported(
+			host.lostGuard = unsupportedf(
 				"requests get 500, because %s guards the whole host with %s, which DGate does not implement: "+
 					"protect each Ingress of the host in another way, and then remove or ignore that annotation",
 				r.ref, guard,
@@ -91,7 +91,7 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 
 func checkForwardedFor(class *networkingv1.IngressClass) *problem {
 	if value := class.Annotations[forwardedForAnnotation]; value != "" && value != "client" {
-		return unsupported("the annotation %s of IngressClass %s must be client", forwardedForAnnotation, class.Name)
+		return unsupportedf("the annotation %s of IngressClass %s must be client", forwardedForAnnotation, class.Name)
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func (n *nginxIngress) checkPathless() *problem {
 		return n.route.invalid
 	}
 	if n.nginxValues.redirectStep() != nil {
-		return unsupported("its redirect has no effect without a path: add the path /, with any Service")
+		return unsupportedf("its redirect has no effect without a path: add the path /, with any Service")
 	}
 	return nil
 }

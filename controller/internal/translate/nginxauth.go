@@ -30,7 +30,7 @@ func (p *nginxPath) authSteps(a *action) []fields {
 	}
 
 	if err != nil || target.User != nil || target.Host == "" || strings.Contains(target.Host, "$") {
-		a.invalidate(unsupported("%s must be a URL without a user, and can have $host only in a rule for one host", place))
+		a.invalidate(unsupportedf("%s must be a URL without a user, and can have $host only in a rule for one host", place))
 		return nil
 	}
 
@@ -93,7 +93,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	case mayReachAnywhere:
 		origin := target.Scheme + "://" + target.Host
 		body := serviceBody{URLs: []string{origin}, Retries: 1, HideDGateHeaders: true}
-		return []*Resource{g.namedResource("service", "auth-"+digestOf(origin).long(), g.Ref, body)}, nil
+		return []*Resource{g.namedResource("service", "auth-"+digestOf(origin).longHex(), g.Ref, body)}, nil
 	default:
 		return nil, problemf(
 			"RefNotPermitted",

@@ -154,7 +154,7 @@ func (r *nginxAnnotations) problem() *problem {
 	if messages == nil {
 		return nil
 	}
-	return unsupported("%s", strings.Join(messages, "; "))
+	return unsupportedf("%s", strings.Join(messages, "; "))
 }
 
 // lostHostGuard returns a refused annotation that has guarded all Ingresses of the host, or "".

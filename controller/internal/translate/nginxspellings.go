@@ -27,7 +27,7 @@ func (p *nginxPath) otherSpellingSteps() (steps []fields) {
 
 	for _, path := range paths {
 		// request_body could reject a request, but is no guard. Without options, it changes nothing.
-		steps = append(steps, caddyStep("request_body # rejects other spellings of path %s", digestOf(path).short()))
+		steps = append(steps, caddyStep("request_body # rejects other spellings of path %s", digestOf(path).shortHex()))
 	}
 	return steps
 }

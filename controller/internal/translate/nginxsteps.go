@@ -80,7 +80,7 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 	}
 	expression := expandRepetitions(p.Path)
 	if strings.ContainsAny(expression, "`{} \t\r\n") {
-		a.invalidate(unsupported("%srewrite-target needs a path without spaces, backticks or braces", nginxPrefix))
+		a.invalidate(unsupportedf("%srewrite-target needs a path without spaces, backticks or braces", nginxPrefix))
 		return nil
 	}
 

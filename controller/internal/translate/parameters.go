@@ -51,7 +51,7 @@ func (g *gateway) addNamespace() {
 		// The parameters may have had a guard for all routes.
 		g.closedBecause = g.badParameters
 		g.settings.SafeDefaults = false
-		namespace := g.namespaceResource([]fields{respond(http.StatusInternalServerError)}, reasonTags(g.closedBecause)...)
+		namespace := g.namespaceResource([]fields{errorStep(http.StatusInternalServerError)}, reasonTags(g.closedBecause)...)
 		namespace.Filler = true
 		g.addResources(namespace)
 	}
@@ -60,7 +60,7 @@ func (g *gateway) addNamespace() {
 // useParameters adds the namespace for a Middleware, if that is valid.
 func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 	if o.Spec.Public {
-		return unsupported("public belongs in the Middleware of a route: remove it from %s", o.Name)
+		return unsupportedf("public belongs in the Middleware of a route: remove it from %s", o.Name)
 	}
 
 	namespace := g.namespaceResource(slices.Concat(g.misdirectionSteps(), m.steps), revisionTags(m.revision)...)
@@ -70,7 +70,7 @@ func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 
 	g.steps = m.steps
 	if g.settings.SafeDefaults {
-		g.settingsRevision = digestOf(string(o.Spec.Use)).short()
+		g.settingsRevision = digestOf(string(o.Spec.Use)).shortHex()
 	}
 	g.addResources(m.needs...)
 	g.addResources(namespace)

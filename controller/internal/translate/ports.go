@@ -60,7 +60,7 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 			}
 
 			user := g.portUser(l)
-			target, ok := ports.choose(user, wanted, int32(t.SparePorts))
+			target, ok := ports.choosePort(user, wanted, int32(t.SparePorts))
 			if !ok {
 				l.refused = problemf(
 					"PortUnavailable", "all %d %s ports of the nodes are in use: raise the chart's controller.ports",
@@ -88,9 +88,9 @@ func (g *gateway) portUser(l *listener) PortUser {
 	return PortUser{Namespace: g.Namespace, Protocol: string(l.Protocol), Number: l.Port}
 }
 
-// choose returns the port that a user has, or else a free one among the first count. It prefers one that has never been
-// used, because the clients of a deleted Gateway can keep their connections open.
-func (p Ports) choose(user PortUser, wanted map[PortUser]bool, count int32) (port int32, ok bool) {
+// choosePort returns the port that a user has, or else a free one among the first count. It prefers one that has never
+// been used, because the clients of a deleted Gateway can keep their connections open.
+func (p Ports) choosePort(user PortUser, wanted map[PortUser]bool, count int32) (port int32, ok bool) {
 	first := int32(firstHTTPPort)
 	if user.Protocol == "HTTPS" {
 		first = firstHTTPSPort

@@ -29,7 +29,7 @@ func (g *gateway) addWinningRoutes() {
 	}
 
 	for _, c := range g.drafts {
-		g.addRoutes(c)
+		g.addRoutesOfDraft(c)
 	}
 }
 
@@ -39,16 +39,16 @@ func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 	// A stable sort keeps them in the order of age and of rules within a rank.
 	slices.SortStableFunc(competitors, func(a, b *routeDraft) int { return cmp.Compare(a.rank, b.rank) })
 
-	taken := map[string]portSet{} // by condition, the ports that earlier candidates serve
+	portsByCondition := map[string]portSet{} // by condition, the ports that earlier candidates serve
 	var conditional []*routeDraft
 	var used, shared portSet // the ports of at least one, and of several, conditional candidates
 	for _, c := range competitors {
 		// On all its ports, an earlier candidate has the same condition or none.
-		if c.ports&^(taken[""]|taken[c.when]) == 0 {
+		if c.ports&^(portsByCondition[""]|portsByCondition[c.when]) == 0 {
 			c.lost = append(c.lost, at)
 			continue
 		}
-		taken[c.when] |= c.ports
+		portsByCondition[c.when] |= c.ports
 		if c.when != "" || g.portCondition(c.ports) != "" {
 			conditional = append(conditional, c)
 			shared |= used & c.ports
@@ -61,8 +61,9 @@ func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 	}
 }
 
-// addRoutes adds one DGate route for a candidate, or one for each pattern if these differ in their hosts or rewrites.
-func (g *gateway) addRoutes(c *routeDraft) {
+// addRoutesOfDraft adds one DGate route for a candidate, or one for each pattern if these differ in their hosts or
+// rewrites.
+func (g *gateway) addRoutesOfDraft(c *routeDraft) {
 	if c.lost == nil && c.action.rewrite == nil {
 		g.addDGateRoute(c, c.hosts, c.patterns)
 		return
@@ -91,15 +92,15 @@ func (g *gateway) addDGateRoute(c *routeDraft, hosts, patterns []string) {
 		hosts = nil
 	}
 
-	claim := encode(struct {
+	matchJSON := encode(struct {
 		Hosts []string `json:"hosts,omitempty"`
 		Paths []string `json:"paths"`
 		When  string   `json:"when,omitempty"`
 	}{hosts, patterns, allOf(g.portCondition(c.ports), c.when)})
 
 	// The name depends on what the route matches, so editing its action keeps its statistics.
-	name := c.name() + "-" + digestOf(string(claim)).short()
-	body := joinObjects(claim, c.body)
+	name := c.namePrefix() + "-" + digestOf(string(matchJSON)).shortHex()
+	body := joinObjects(matchJSON, c.body)
 	if c.action.rewrite != nil {
 		body = joinObjects(body, encode(fields{"rewrite": rewriteFor(patterns[0], c.action.rewrite)}))
 	}
@@ -113,9 +114,9 @@ func (g *gateway) addDGateRoute(c *routeDraft, hosts, patterns []string) {
 	g.addResources(resource)
 }
 
-// name returns the beginning of the names of a candidate's routes. If it is contested, names sort by rank, age, object
-// and rule.
-func (c *routeDraft) name() string {
+// namePrefix returns the beginning of the names of a candidate's routes. If it is contested, names sort by rank, age,
+// object and rule.
+func (c *routeDraft) namePrefix() string {
 	name := c.route.ref.Namespace + "." + c.route.ref.Name
 	if c.rank == rankNoRoute {
 		return "no-route" // sorts after all ranks

@@ -16,8 +16,8 @@ import (
 // by choosing the name of a Gateway.
 const NamespacePrefix = "k8s."
 
-// maxName is DGate's limit for names and tags.
-const maxName = 128
+// maxNameLength is DGate's limit for names and tags.
+const maxNameLength = 128
 
 // Project returns the project that owns the controller's resources in a DGate namespace.
 func Project(namespace string) string { return namespace + "/kubernetes" }
@@ -55,10 +55,10 @@ func digestOf(parts ...string) Digest {
 	return sha256.Sum256(data)
 }
 
-func (d Digest) short() string { return hex.EncodeToString(d[:4]) }
+func (d Digest) shortHex() string { return hex.EncodeToString(d[:4]) }
 
-// long is for names for which an attacker must not be able to find a collision.
-func (d Digest) long() string { return hex.EncodeToString(d[:16]) }
+// longHex is for names for which an attacker must not be able to find a collision.
+func (d Digest) longHex() string { return hex.EncodeToString(d[:16]) }
 
 // Shorten returns a name of at most limit bytes. Different names stay different.
 func Shorten(name string, limit int) string {
@@ -83,12 +83,12 @@ func encode(value any) []byte {
 
 // newResource builds a resource from its name and a JSON object with its other fields.
 func newResource(namespace string, key Key, source object.Ref, otherFields []byte, tags ...string) *Resource {
-	key.Name = Shorten(key.Name, maxName)
+	key.Name = Shorten(key.Name, maxNameLength)
 	if key.Kind == "namespace" {
 		namespace = ""
 	}
 	if source.Kind != "" {
-		tags = append([]string{Shorten("kubernetes:"+source.Kind+"/"+source.Key(), maxName)}, tags...)
+		tags = append([]string{Shorten("kubernetes:"+source.Kind+"/"+source.Key(), maxNameLength)}, tags...)
 	}
 
 	body := joinObjects(encode(struct {
@@ -122,7 +122,7 @@ func (g *gateway) namedResource(kind, name string, source object.Ref, body any, 
 func (t *translation) earlierRejection(resources ...*Resource) *problem {
 	for _, r := range resources {
 		if reason, ok := t.Rejected[r.Cause]; ok {
-			return unsupported("DGate rejects %s: %s", r.Source, rewordForManifests(reason))
+			return unsupportedf("DGate rejects %s: %s", r.Source, rewordForManifests(reason))
 		}
 	}
 	return nil
@@ -150,8 +150,8 @@ func (g *gateway) addResources(resources ...*Resource) {
 	}
 }
 
-// respond returns a step that ends a request with one of the gateway's own errors, which gRPC clients understand too.
-func respond(status int) fields { return fields{"caddy": fmt.Sprint("error ", status)} }
+// errorStep returns a step that ends a request with one of the gateway's own errors, which gRPC clients understand too.
+func errorStep(status int) fields { return fields{"caddy": fmt.Sprint("error ", status)} }
 
 // reasonTags records why a resource responds with 500, where the console shows it and clients do not see it. Tags are
 // short and have no spaces, so the message is encoded as in a query, and divided among several.
@@ -160,7 +160,7 @@ func reasonTags(p *problem) (tags []string) {
 		return nil
 	}
 	message := []byte(url.QueryEscape(fmt.Sprintf("%.500s", p.message)))
-	for part := range slices.Chunk(message, maxName-len("invalid-00:")) {
+	for part := range slices.Chunk(message, maxNameLength-len("invalid-00:")) {
 		tags = append(tags, fmt.Sprintf("invalid-%d:%s", len(tags), part))
 	}
 	return tags

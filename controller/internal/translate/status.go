@@ -99,7 +99,7 @@ func problemf(reason, format string, args ...any) *problem {
 	return &problem{reason: reason, message: fmt.Sprintf(format, args...)}
 }
 
-func unsupported(format string, args ...any) *problem {
+func unsupportedf(format string, args ...any) *problem {
 	return problemf("UnsupportedValue", format, args...)
 }
 
@@ -119,12 +119,12 @@ func (p *problem) withReason(reason string) *problem {
 	return &problem{reason: reason, message: p.message}
 }
 
-// condition returns a condition that is true unless there is a problem. It reports the first one.
-func condition(kind string, problems ...*problem) Condition {
+// newCondition returns a condition that is true unless there is a problem. It reports the first one.
+func newCondition(conditionType string, problems ...*problem) Condition {
 	if p := cmp.Or(problems...); p != nil {
-		return Condition{Type: kind, True: false, Reason: p.reason, Message: p.message}
+		return Condition{Type: conditionType, True: false, Reason: p.reason, Message: p.message}
 	}
-	return Condition{Type: kind, True: true, Reason: kind}
+	return Condition{Type: conditionType, True: true, Reason: conditionType}
 }
 
 // Features are published in the status of a GatewayClass, from which the conformance suite selects its tests. The API

@@ -135,7 +135,7 @@ func (t *translation) acceptClasses() map[string]bool {
 				"InvalidParameters", "parametersRef has no effect: use infrastructure.parametersRef of each Gateway",
 			)
 		}
-		t.statusOf("GatewayClass", class).Conditions = []Condition{condition("Accepted", invalid)}
+		t.statusOf("GatewayClass", class).Conditions = []Condition{newCondition("Accepted", invalid)}
 	}
 	return isOurs
 }

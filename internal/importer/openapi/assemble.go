@@ -24,7 +24,7 @@ var descendingKeywords = []string{
 
 // assembly copies converted schemas together with the definitions that they need.
 type assembly struct {
-	depth int // members and items below this level are not checked
+	maxDepth int // members and items below this level are not checked
 	// loose leaves out the keywords that would reject valid values if a subschema accepts too much.
 	loose bool
 
@@ -37,14 +37,14 @@ type assembly struct {
 // standalone returns a copy of a schema that has all the definitions it needs in $defs.
 func (a *assembly) standalone(schema any) any {
 	a.pending = nil
-	root := a.copy(schema, 0)
+	root := a.copySchema(schema, 0)
 	defs := object{}
 
 	// By level, so that each definition is copied where it is nearest to the root.
 	for level := 0; level < len(a.pending); level++ {
 		for i := 0; i < len(a.pending[level]); i++ {
 			if d := a.pending[level][i]; defs[d.name] == nil {
-				defs[d.name] = a.copy(d.schema, level)
+				defs[d.name] = a.copySchema(d.schema, level)
 			}
 		}
 	}
@@ -64,16 +64,16 @@ func (a *assembly) enqueue(d *definition, level int) {
 	a.size += len(d.name)
 }
 
-// copy copies a converted schema that applies at some level of nesting. Below a.depth, or once the size is exceeded, it
-// returns a schema that accepts everything.
-func (a *assembly) copy(schema any, level int) any {
+// copySchema copies a converted schema that applies at some level of nesting. Below a.depth, or once the size is
+// exceeded, it returns a schema that accepts everything.
+func (a *assembly) copySchema(schema any, level int) any {
 	from, ok := schema.(object)
 	a.size += 2
 	if !ok || a.size > maxOptions {
 		return schema != false
 	}
 
-	if level > a.depth {
+	if level > a.maxDepth {
 		a.truncated = true
 		if slices.ContainsFunc(flatten(from), func(keywords object) bool { return keywords["readOnly"] == true }) {
 			return object{"readOnly": true}
@@ -95,10 +95,10 @@ func (a *assembly) copy(schema any, level int) any {
 			[]string{"not", "if", "then", "else", "maxContains", "unevaluatedItems", "unevaluatedProperties"}, keyword,
 		)
 		switch {
-		case keyword == lossy:
+		case keyword == lossyKeyword:
 			a.lossy = true
 		case a.loose && needsExactSubschemas: // left out
-		case keyword == "discriminator" && level == a.depth: // left out: it may depend on its property's schema
+		case keyword == "discriminator" && level == a.maxDepth: // left out: it may depend on its property's schema
 		case keyword == "discriminator":
 			mapping, _ := value.(object)["mapping"].(object) //nolint:forcetypeassert // as it was converted
 			for d := range maps.Values(mapping) {
@@ -109,11 +109,11 @@ func (a *assembly) copy(schema any, level int) any {
 			a.enqueue(value.(*definition), level) //nolint:forcetypeassert // as it was converted
 			to[keyword] = value
 		case slices.Contains(schemaKeywords, keyword):
-			to[keyword] = a.copy(value, next)
+			to[keyword] = a.copySchema(value, next)
 		case slices.Contains(schemaListKeywords, keyword):
 			copied := make([]any, len(list))
 			for i, each := range list {
-				copied[i] = a.copy(each, next)
+				copied[i] = a.copySchema(each, next)
 			}
 			to[keyword] = copied
 		case slices.Contains(schemaMapKeywords, keyword):
@@ -121,7 +121,7 @@ func (a *assembly) copy(schema any, level int) any {
 			copied := make(object, len(members))
 			for name, each := range members {
 				a.size += len(name)
-				copied[name] = a.copy(each, next)
+				copied[name] = a.copySchema(each, next)
 			}
 			to[keyword] = copied
 		default:

@@ -91,11 +91,12 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 		)
 	}
 
-	c.extractBody()
+	c.moveJSONSchemaToBody()
 }
 
-// extractBody moves the schema for JSON to the option body, which stands for application/json and all types with +json.
-func (c *checks) extractBody() {
+// moveJSONSchemaToBody moves the schema for JSON to the option body, which stands for application/json and all types
+// with +json.
+func (c *checks) moveJSONSchemaToBody() {
 	for _, media := range append([]string{"application/json"}, slices.Sorted(maps.Keys(c.content))...) {
 		schema := c.content[media]
 		constrains := schema != nil && schema != true

@@ -47,7 +47,7 @@ func (f *Found) DenyByDefault(guarded func(service string) bool) {
 
 		switch {
 		case route.Public || HasGuard(route) || (guarded != nil && guarded(route.Service)):
-		case f.open[route]:
+		case f.openToEveryone[route]:
 			route.Public = true
 			route.Tags = append(slices.Clip(route.Tags), publicTag)
 		case guarded != nil:

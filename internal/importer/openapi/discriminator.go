@@ -11,8 +11,8 @@ import (
 
 // convertDiscriminator converts the discriminator of a schema into to. If subtypes include the schema with allOf, it
 // adds them to the mapping. at is where the schema is defined, or nil.
-func (r *reader) convertDiscriminator(schema node, at *target, to object) {
-	property := propertyOf(schema)
+func (r *reader) convertDiscriminator(schema node, definedAt *target, to object) {
+	property := discriminatorProperty(schema)
 	if property == "" {
 		r.warn(lint.OpenAPIIgnored, schema.member("discriminator").place, "is ignored: it has no propertyName")
 		return
@@ -22,15 +22,15 @@ func (r *reader) convertDiscriminator(schema node, at *target, to object) {
 	for _, entry := range r.mappingOf(schema) {
 		d := r.define(entry.node, entry.ref, false)
 		if d == nil {
-			to[lossy] = true
+			to[lossyKeyword] = true
 			return
 		}
 		mapping[entry.value] = d
 	}
 
-	if at != nil && schema.member("oneOf").value == nil && schema.member("anyOf").value == nil {
+	if definedAt != nil && schema.member("oneOf").value == nil && schema.member("anyOf").value == nil {
 		seen := map[string]bool{}
-		for queue := slices.Clone(r.schemas.subtypes[*at]); len(queue) > 0; queue = queue[1:] {
+		for queue := slices.Clone(r.schemas.subtypes[*definedAt]); len(queue) > 0; queue = queue[1:] {
 			name := queue[0]
 			if seen[name] {
 				continue
@@ -38,7 +38,7 @@ func (r *reader) convertDiscriminator(schema node, at *target, to object) {
 			seen[name] = true
 			subtype, where, _ := r.lookup("", r.refToNamed(name))
 			queue = append(queue, r.schemas.subtypes[where]...)
-			if value := valueOf(subtype, name); mapping[value] == nil {
+			if value := discriminatorValue(subtype, name); mapping[value] == nil {
 				mapping[value] = r.define(subtype, r.refToNamed(name), false)
 			}
 		}
@@ -51,14 +51,14 @@ func (r *reader) convertDiscriminator(schema node, at *target, to object) {
 	to["discriminator"] = converted
 }
 
-// propertyOf returns the name of a schema's discriminator property, or "".
-func propertyOf(schema node) string {
+// discriminatorProperty returns the name of a schema's discriminator property, or "".
+func discriminatorProperty(schema node) string {
 	n := schema.member("discriminator")
 	return cmp.Or(n.text(), n.member("propertyName").text())
 }
 
-// valueOf returns the value that selects a subtype without a mapping.
-func valueOf(subtype node, name string) string {
+// discriminatorValue returns the value that selects a subtype without a mapping.
+func discriminatorValue(subtype node, name string) string {
 	return cmp.Or(
 		subtype.member("x-discriminator-value").text(), subtype.member("x-ms-discriminator-value").text(), name,
 	)
@@ -96,14 +96,14 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 		subtype, at, err := r.lookup(alternative.file, ref)
 		parent := r.nearestWithDiscriminator(subtype)
 		isSubtype := ref != "" && err == nil && parent.value != nil
-		if !isSubtype || (property != "" && property != propertyOf(parent)) {
+		if !isSubtype || (property != "" && property != discriminatorProperty(parent)) {
 			return
 		}
 
 		d := r.define(alternative, ref, false)
-		property = propertyOf(parent)
+		property = discriminatorProperty(parent)
 		subtypeName := d.name[strings.LastIndexByte(d.name, '/')+1:]
-		if value := valueOf(subtype, subtypeName); mapping[value] == nil {
+		if value := discriminatorValue(subtype, subtypeName); mapping[value] == nil {
 			mapping[value] = d
 		}
 		for _, entry := range r.mappingOf(parent) {
@@ -124,7 +124,7 @@ func (r *reader) nearestWithDiscriminator(schema node) node {
 	seen := map[target]bool{}
 	for queue := []node{schema}; len(queue) > 0; queue = queue[1:] {
 		n := queue[0]
-		if propertyOf(n) != "" {
+		if discriminatorProperty(n) != "" {
 			return n
 		}
 		queue = append(queue, n.member("allOf").items()...)

@@ -95,7 +95,7 @@ func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key
 	for _, route := range f.Routes {
 		// A stored route that has a digest but no guards has lost them by the user's own edit.
 		lacking := !stored[route.Name] || (f.listed[route] && recordedDigest(route.Tags) == "")
-		if lacking && !f.open[route] && guardsOf(route.Use) == nil {
+		if lacking && !f.openToEveryone[route] && guardsOf(route.Use) == nil {
 			return fmt.Errorf(
 				"the route %s would have no authentication, although an earlier import enforced the security requirements; pass --security",
 				route.Name,

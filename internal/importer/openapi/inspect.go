@@ -46,7 +46,7 @@ func acceptsAnyString(schema any) bool {
 			switch {
 			case keyword == "type" && value == "string", keyword == "format" && value == "binary",
 				keyword == "minLength" && value == json.Number("0"):
-			case !slices.Contains([]string{"$ref", "allOf", "nullable", "readOnly", lossy}, keyword):
+			case !slices.Contains([]string{"$ref", "allOf", "nullable", "readOnly", lossyKeyword}, keyword):
 				return true
 			}
 		}

@@ -145,7 +145,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 	}
 
 	if problem != "" {
-		keyword = lossy
+		keyword = lossyKeyword
 		value = true
 	}
 	to[keyword] = value

@@ -153,8 +153,8 @@ func (f *Found) update(place string, route resource.Route, imported *resource.Ro
 		})
 	}
 
-	f.open[&route] = f.open[imported]
-	if !f.open[imported] && slices.Contains(route.Tags, publicTag) {
+	f.openToEveryone[&route] = f.openToEveryone[imported]
+	if !f.openToEveryone[imported] && slices.Contains(route.Tags, publicTag) {
 		route.Public = false
 		route.Tags = slices.DeleteFunc(slices.Clone(route.Tags), func(tag string) bool { return tag == publicTag })
 	}

@@ -55,10 +55,10 @@ type Found struct {
 	// Incomplete is true if an operation has no route or one that responds 501, or if an extension is not converted.
 	Incomplete bool
 
-	secured  bool                     // Options.Security
-	open     map[*resource.Route]bool // those that admit everyone on purpose
-	listed   map[*resource.Route]bool // those with security requirements
-	hasQuery map[*resource.Route]bool // those with a query in their path template
+	secured        bool                     // Options.Security
+	openToEveryone map[*resource.Route]bool // those that admit everyone on purpose
+	listed         map[*resource.Route]bool // those with security requirements
+	hasQuery       map[*resource.Route]bool // those with a query in their path template
 }
 
 // Warning is about one place of a description.
@@ -114,10 +114,10 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	r := &reader{
 		options: options, files: map[string]file{"": {root: value}},
 		found: &Found{
-			secured:  options.Security,
-			open:     map[*resource.Route]bool{},
-			listed:   map[*resource.Route]bool{},
-			hasQuery: map[*resource.Route]bool{},
+			secured:        options.Security,
+			openToEveryone: map[*resource.Route]bool{},
+			listed:         map[*resource.Route]bool{},
+			hasQuery:       map[*resource.Route]bool{},
 		},
 		services: map[string]string{}, serviceNames: nameSet{},
 		names: nameSet{}, claimed: map[string]*resource.Route{}, reported: map[Warning]bool{},
@@ -243,7 +243,7 @@ func (r *reader) completeRoute(place, template string, route *resource.Route, op
 	}
 
 	steps, credentials := r.authentication(place, op)
-	r.found.open[route] = a.open
+	r.found.openToEveryone[route] = a.open
 	r.found.listed[route] = a.listed
 	if a.closed {
 		steps = slices.Insert(steps, 0, object{"caddy": closedByKong})
@@ -302,7 +302,7 @@ func (r *reader) shareRoute(place string, first, second *resource.Route) {
 		return
 	}
 
-	r.found.open[first] = r.found.open[first] && r.found.open[second]
+	r.found.openToEveryone[first] = r.found.openToEveryone[first] && r.found.openToEveryone[second]
 	if first.Service != second.Service {
 		r.skip(place, "matches the same requests as an operation of another server, which gets them")
 	}

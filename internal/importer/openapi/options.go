@@ -178,17 +178,17 @@ func (r *reader) styleOf(s source, option, name string, explode *bool, schema an
 // assemble returns the options as JSON. If they are too large for a route, it leaves out the deepest levels.
 // needsDialect sets the option openapi even if no schema needs it.
 func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMessage {
-	a := &assembly{depth: unlimited}
+	a := &assembly{maxDepth: unlimited}
 	options := c.encode(a)
 	if options != nil && a.lossy {
-		options = c.encode(&assembly{depth: unlimited, loose: true})
+		options = c.encode(&assembly{maxDepth: unlimited, loose: true})
 	}
 
 	if options == nil {
 		// Find the greatest depth that fits.
 		depth := 0
 		for ; ; depth++ {
-			a = &assembly{depth: depth, loose: true}
+			a = &assembly{maxDepth: depth, loose: true}
 			next := c.encode(a)
 			if next == nil {
 				break

@@ -29,8 +29,8 @@ var annotations = []string{
 	"$id", "$schema", "$anchor", "$dynamicAnchor", "$vocabulary", "$defs", "definitions", "collectionFormat",
 }
 
-// lossy marks a converted schema that accepts more than the description does.
-const lossy = "x-lossy"
+// lossyKeyword marks a converted schema that accepts more than the description does.
+const lossyKeyword = "x-lossy"
 
 // definition is a schema that others refer to. Converted schemas have it as the value of $ref and in mappings.
 type definition struct {
@@ -132,7 +132,7 @@ func (r *reader) convert(n node, at *target) any {
 			return allowed || !ok // a missing schema accepts everything
 		}
 		r.warn(lint.OpenAPIUnchecked, n.place, "is not checked: it is not a schema")
-		return object{lossy: true}
+		return object{lossyKeyword: true}
 	}
 
 	to := object{}
@@ -147,7 +147,7 @@ func (r *reader) convert(n node, at *target) any {
 		if d := r.define(n, ref, false); d != nil {
 			to["$ref"] = d
 		} else {
-			to[lossy] = true
+			to[lossyKeyword] = true
 		}
 		if !r.refSiblings {
 			return to
@@ -171,7 +171,7 @@ func (r *reader) convert(n node, at *target) any {
 				value.place,
 				"is not checked: a reference must stand for a schema, not for several",
 			)
-			to[lossy] = true
+			to[lossyKeyword] = true
 		case slices.Contains(schemaMapKeywords, keyword) && value.object() != nil:
 			to[keyword] = r.convertMap(value, keyword, to)
 		case keyword == "discriminator":
@@ -187,7 +187,7 @@ func (r *reader) convert(n node, at *target) any {
 		r.inheritDiscriminator(n, to)
 	}
 	droppedProperties := to["properties"] == nil && from["properties"] != nil
-	if to[lossy] != nil && (to["patternProperties"] != nil || droppedProperties) {
+	if to[lossyKeyword] != nil && (to["patternProperties"] != nil || droppedProperties) {
 		delete(to, "additionalProperties") // it would apply to the properties that were left out
 	}
 	return to
@@ -216,7 +216,7 @@ func (r *reader) convertMap(n node, keyword string, parent object) object {
 		if keyword == "patternProperties" {
 			if problem := r.checkPattern(name); problem != "" {
 				r.warn(lint.OpenAPIUnchecked, n.member(name).place, "is not checked: "+problem)
-				parent[lossy] = true
+				parent[lossyKeyword] = true
 				continue
 			}
 		}

@@ -124,6 +124,6 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 		}
 
 		f.Routes = append(f.Routes, added)
-		f.open[added] = true
+		f.openToEveryone[added] = true
 	}
 }
