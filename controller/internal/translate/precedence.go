@@ -16,7 +16,7 @@ func (g *gateway) addWinningRoutes() {
 	for _, c := range g.drafts {
 		for _, host := range c.hosts {
 			for _, pattern := range c.patterns {
-				at := cell{host, pattern}
+				at := cell{host: host, pattern: pattern}
 				cells[at] = append(cells[at], c)
 			}
 		}

@@ -32,11 +32,17 @@ func HasGuard(holder resource.PolicyHolder) bool {
 	})
 }
 
-// DenyByDefault prepares the routes for a namespace with that setting. Of those without a guard, the ones that the
-// description leaves open become public, and the others respond 501. guarded reports whether a service or its namespace
-// has a guard; if it is nil, that is unknown, and no route is closed.
-func (f *Found) DenyByDefault(guarded func(service string) bool) {
+// DenyByDefault adapts the routes to a namespace with denyByDefault, which accepts only routes that have a guard or are
+// marked public. Of the routes that have neither, those that the description opens to everyone become public, and the
+// others are closed: they respond with 501.
+//
+// serviceHasGuard reports whether a service or its namespace has a guard. It is nil if that is unknown, as when the
+// import only writes files. No route is closed then.
+func (f *Found) DenyByDefault(serviceHasGuard func(service string) bool) {
+	guardsAreKnown := serviceHasGuard != nil
 	for _, route := range f.Routes {
+		// The import has already closed some routes, whose authentication it could not convert. The step that does so
+		// admits nobody, so it is marked as their guard.
 		steps := stepsOf(route.Use)
 		for _, s := range steps {
 			if isDirective(closedByScheme)(s) || isDirective(closedByKong)(s) {
@@ -45,21 +51,28 @@ func (f *Found) DenyByDefault(guarded func(service string) bool) {
 			}
 		}
 
+		isAcceptable := route.Public || HasGuard(route) || (guardsAreKnown && serviceHasGuard(route.Service))
 		switch {
-		case route.Public || HasGuard(route) || (guarded != nil && guarded(route.Service)):
+		case isAcceptable: // it needs no change
 		case f.openToEveryone[route]:
 			route.Public = true
 			route.Tags = append(slices.Clip(route.Tags), publicTag)
-		case guarded != nil:
-			route.Use = encode(slices.Insert(steps, 0, step{
-				"caddy": encode(closedByDefault), "guard": encode(true),
-			}))
-			f.Incomplete = true
-			f.Warnings = append(f.Warnings, Warning{
-				Rule: lint.DeniedByDefault, Place: "paths." + route.Paths[0], Resource: route.Key(),
-				Problem: "responds 501, because the namespace has denyByDefault; " +
-					"pass --security to enforce the description's requirements and make operations without any public, or put a guard on the service and import again",
-			})
+		case guardsAreKnown:
+			f.closeUnguardedRoute(route, steps)
 		}
 	}
+}
+
+// closeUnguardedRoute puts a step that responds with 501 in front of steps, those of the route. It warns about that,
+// and marks the import as incomplete.
+func (f *Found) closeUnguardedRoute(route *resource.Route, steps []step) {
+	route.Use = encode(slices.Insert(steps, 0, step{
+		"caddy": encode(closedByDefault), "guard": encode(true),
+	}))
+	f.Incomplete = true
+	f.Warnings = append(f.Warnings, Warning{
+		Rule: lint.DeniedByDefault, Place: "paths." + route.Paths[0], Resource: route.Key(),
+		Problem: "responds 501, because the namespace has denyByDefault; " +
+			"pass --security to enforce the description's requirements and make operations without any public, or put a guard on the service and import again",
+	})
 }
