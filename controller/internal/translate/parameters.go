@@ -27,7 +27,9 @@ type lastValid struct {
 	Sources map[string]string // by the name of the module
 }
 
-// addNamespace adds the DGate namespace with the settings and steps of the Gateway's parameters.
+// addNamespace adds the DGate namespace with the settings and steps of the Gateway's parameters, which are a
+// Middleware. If that is invalid, it falls back to the last valid one with keepServing, and otherwise closes the
+// Gateway.
 func (g *gateway) addNamespace() {
 	infrastructure := g.Object.Spec.Infrastructure
 	if infrastructure == nil || infrastructure.ParametersRef == nil {
@@ -48,7 +50,7 @@ func (g *gateway) addNamespace() {
 	case g.settings.KeepServing && g.useLastValid(o):
 		g.badParameters = g.badParameters.withPlace("the last valid steps stay in force")
 	default:
-		// The parameters may have had a guard for all routes.
+		// The parameters may have had a guard for all routes, so all requests get 500.
 		g.closedBecause = g.badParameters
 		g.settings.SafeDefaults = false
 		namespace := g.namespaceResource([]fields{errorStep(http.StatusInternalServerError)}, reasonTags(g.closedBecause)...)
@@ -57,7 +59,8 @@ func (g *gateway) addNamespace() {
 	}
 }
 
-// useParameters adds the namespace for a Middleware, if that is valid.
+// useParameters adds the namespace with the steps of a Middleware, or returns why that is invalid. With keepServing, it
+// also records the Middleware as the last valid one.
 func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 	if o.Spec.Public {
 		return unsupportedf("public belongs in the Middleware of a route: remove it from %s", o.Name)
@@ -69,6 +72,7 @@ func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 	}
 
 	g.steps = m.steps
+	// With the safe defaults, DGate's verdict on a route depends on the guards in these steps.
 	if g.settings.SafeDefaults {
 		g.settingsRevision = digestOf(string(o.Spec.Use)).shortHex()
 	}

@@ -97,9 +97,9 @@ func (p Ports) choosePort(user PortUser, wanted map[PortUser]bool, count int32) 
 	}
 
 	for _, isSuitable := range []func(last PortUser) bool{
-		func(last PortUser) bool { return last == user },
-		func(last PortUser) bool { return last == PortUser{} },
-		func(last PortUser) bool { return !wanted[last] },
+		func(last PortUser) bool { return last == user },       // the user's own
+		func(last PortUser) bool { return last == PortUser{} }, // never used
+		func(last PortUser) bool { return !wanted[last] },      // its last user is gone
 	} {
 		for port := first; port < first+count; port++ {
 			if isSuitable(p[port]) {

@@ -10,7 +10,8 @@ import (
 // routes with a condition in the order of their names, and then the one without. It rejects equal conditions.
 type cell struct{ host, pattern string }
 
-// addWinningRoutes turns the candidates into DGate routes that have the Gateway API's precedence.
+// addWinningRoutes turns the drafts into DGate routes that have the Gateway API's precedence. A draft is one match of a
+// rule, and competes with those that share one of its cells.
 func (g *gateway) addWinningRoutes() {
 	cells := make(map[cell][]*routeDraft, 2*len(g.drafts))
 	for _, c := range g.drafts {
@@ -33,13 +34,12 @@ func (g *gateway) addWinningRoutes() {
 	}
 }
 
-// resolveCell marks the candidates of a cell that no request can reach as lost, and those whose order matters as
-// contested.
+// resolveCell marks the drafts of a cell that no request can reach as lost, and those whose order matters as contested.
 func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
-	// A stable sort keeps them in the order of age and of rules within a rank.
+	// The lowest rank wins. A stable sort keeps them in the order of age and of rules within a rank.
 	slices.SortStableFunc(competitors, func(a, b *routeDraft) int { return cmp.Compare(a.rank, b.rank) })
 
-	portsByCondition := map[string]portSet{} // by condition, the ports that earlier candidates serve
+	portsByCondition := map[string]portSet{} // the ports that earlier drafts serve; "" is no condition
 	var conditional []*routeDraft
 	var used, shared portSet // the ports of at least one, and of several, conditional candidates
 	for _, c := range competitors {
@@ -78,6 +78,7 @@ func (g *gateway) addRoutesOfDraft(c *routeDraft) {
 		}
 	}
 
+	// It has lost all its cells. That is expected only of error routes and fallbacks, which rank from rankWidened on.
 	if len(c.lost) == len(c.hosts)*len(c.patterns) && c.rank < rankWidened {
 		g.statusOf(c.route.ref.Kind, c.route.object).addWarning(
 			"a rule for %s%s gets no requests on %s, because an older route or an earlier rule has the same match",
@@ -88,7 +89,7 @@ func (g *gateway) addRoutesOfDraft(c *routeDraft) {
 
 // addDGateRoute adds the DGate route for some hosts and patterns of a candidate, with the resources that it needs.
 func (g *gateway) addDGateRoute(c *routeDraft, hosts, patterns []string) {
-	if hosts[0] == "" {
+	if hosts[0] == "" { // all hosts
 		hosts = nil
 	}
 
@@ -114,8 +115,8 @@ func (g *gateway) addDGateRoute(c *routeDraft, hosts, patterns []string) {
 	g.addResources(resource)
 }
 
-// namePrefix returns the beginning of the names of a candidate's routes. If it is contested, names sort by rank, age,
-// object and rule.
+// namePrefix returns the beginning of the names of a draft's routes. DGate tries routes in the order of their names, so
+// if the draft is contested, these sort by rank, age, object and rule.
 func (c *routeDraft) namePrefix() string {
 	name := c.route.ref.Namespace + "." + c.route.ref.Name
 	if c.rank == rankNoRoute {

@@ -143,6 +143,7 @@ func grpcMatch(from gatewayv1.GRPCRouteMatch) (to gatewayv1.HTTPRouteMatch) {
 
 	service := stringOr(from.Method.Service, "")
 	method := stringOr(from.Method.Method, "")
+	// segment returns the expression for one segment of the path. An empty one matches any.
 	segment := func(expression string) string {
 		return "/(?:" + cmp.Or(strings.TrimSuffix(strings.TrimPrefix(expression, "^"), "$"), "[^/]+") + ")"
 	}

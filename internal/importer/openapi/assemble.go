@@ -22,14 +22,15 @@ var descendingKeywords = []string{
 	"properties", "patternProperties", "additionalProperties", "unevaluatedProperties", "propertyNames",
 }
 
-// assembly copies converted schemas together with the definitions that they need.
+// assembly copies converted schemas together with the definitions that they need, so that they fit into the options of
+// a validate step. To fit, it can leave out what is nested too deeply.
 type assembly struct {
 	maxDepth int // members and items below this level are not checked
 	// loose leaves out the keywords that would reject valid values if a subschema accepts too much.
 	loose bool
 
 	lossy     bool            // a schema accepts too much
-	truncated bool            // depth has left something out
+	truncated bool            // maxDepth has left something out
 	size      int             // a lower bound, in bytes; copying stops once it exceeds maxOptions
 	pending   [][]*definition // by level, the definitions that the copied schemas refer to
 }
@@ -64,17 +65,19 @@ func (a *assembly) enqueue(d *definition, level int) {
 	a.size += len(d.name)
 }
 
-// copySchema copies a converted schema that applies at some level of nesting. Below a.depth, or once the size is
+// copySchema copies a converted schema that applies at some level of nesting. Below a.maxDepth, or once the size is
 // exceeded, it returns a schema that accepts everything.
 func (a *assembly) copySchema(schema any, level int) any {
 	from, ok := schema.(object)
-	a.size += 2
+	a.size += 2 // the braces
+	// A schema that is not an object is true or false, and stays so.
 	if !ok || a.size > maxOptions {
 		return schema != false
 	}
 
 	if level > a.maxDepth {
 		a.truncated = true
+		// Even a schema that is cut off keeps readOnly.
 		if slices.ContainsFunc(flatten(from), func(keywords object) bool { return keywords["readOnly"] == true }) {
 			return object{"readOnly": true}
 		}
@@ -94,6 +97,7 @@ func (a *assembly) copySchema(schema any, level int) any {
 		needsExactSubschemas := slices.Contains(
 			[]string{"not", "if", "then", "else", "maxContains", "unevaluatedItems", "unevaluatedProperties"}, keyword,
 		)
+		// lossyKeyword is the converter's own mark on a schema that accepts more than the description does.
 		switch {
 		case keyword == lossyKeyword:
 			a.lossy = true
@@ -129,6 +133,7 @@ func (a *assembly) copySchema(schema any, level int) any {
 		}
 	}
 
+	// A value could match several alternatives that accept too much, which oneOf would reject.
 	if a.loose && to["oneOf"] != nil {
 		to["anyOf"] = to["oneOf"]
 		delete(to, "oneOf")

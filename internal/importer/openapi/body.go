@@ -37,11 +37,13 @@ func isJSON(media string) bool {
 
 func isForm(media string) bool { return media == urlEncoded || media == multipartForm }
 
-// addBody adds the checks for a request body, with a schema for each of its media types.
+// addBody adds the checks for a request body to c, with a schema for each of its media types. The schema true accepts
+// everything, and stands for a body that is not checked.
 func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 	required := body.Required
 	for _, key := range slices.Sorted(maps.Keys(body.Content)) {
 		content := body.Content[key]
+		// A schema has no source in the description if the library has made it from Swagger's formData parameters.
 		s, ok := r.sourceOf(content.Schema.Value.Extensions)
 		if !ok {
 			required = r.addSwaggerForm(c, body.Content, content.Schema.Value)
@@ -110,12 +112,13 @@ func (c *checks) moveJSONSchemaToBody() {
 		return
 	}
 
+	// Media types with the same schema are now covered by body, or refer to it.
 	body := string(encode(c.schemas["body"]))
 	jsonSuffixDiffers := c.content["application/*+json"] != nil &&
 		string(encode(c.content["application/*+json"])) != body
 	for media, schema := range c.content {
 		switch {
-		case string(encode(schema)) != body:
+		case string(encode(schema)) != body: // it keeps its own schema
 		case media == "application/json", strings.HasSuffix(media, "+json") && !jsonSuffixDiffers:
 			delete(c.content, media)
 		default:
@@ -134,7 +137,7 @@ func isBinary(schema any) bool {
 	})
 }
 
-// addEncoding adds the styles of the fields of a form.
+// addEncoding adds the styles of the fields of a form, which say how their arrays and objects are serialized.
 func (r *reader) addEncoding(c *checks, s source, media string, schema any, encodings openapi3.Encodings) {
 	for _, keywords := range flatten(schema) {
 		properties, _ := keywords["properties"].(object)

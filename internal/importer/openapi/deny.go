@@ -23,7 +23,8 @@ func isDirective(text string) func(step) bool {
 	return func(s step) bool { return bytes.Equal(s["caddy"], encode(text)) }
 }
 
-// HasGuard reports whether a step admits only some clients, as denyByDefault requires.
+// HasGuard reports whether one of a resource's steps admits only some clients, as denyByDefault requires. holder may be
+// nil.
 func HasGuard(holder resource.PolicyHolder) bool {
 	return holder != nil && slices.ContainsFunc(holder.Steps(), func(s resource.Step) bool {
 		options := optionsOf(s.Options)

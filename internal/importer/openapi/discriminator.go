@@ -10,7 +10,7 @@ import (
 )
 
 // convertDiscriminator converts the discriminator of a schema into to. If subtypes include the schema with allOf, it
-// adds them to the mapping. at is where the schema is defined, or nil.
+// adds them to the mapping. definedAt is where the schema is defined, or nil.
 func (r *reader) convertDiscriminator(schema node, definedAt *target, to object) {
 	property := discriminatorProperty(schema)
 	if property == "" {
@@ -20,14 +20,16 @@ func (r *reader) convertDiscriminator(schema node, definedAt *target, to object)
 
 	mapping := object{}
 	for _, entry := range r.mappingOf(schema) {
+		// The argument false of define means that the whole schema is wanted, and not only what a subtype inherits.
 		d := r.define(entry.node, entry.ref, false)
-		if d == nil {
+		if d == nil { // the reference is broken
 			to[lossyKeyword] = true
 			return
 		}
 		mapping[entry.value] = d
 	}
 
+	// Without a list of alternatives, they are the schema's subtypes, and theirs in turn. The file "" is the main one.
 	if definedAt != nil && schema.member("oneOf").value == nil && schema.member("anyOf").value == nil {
 		seen := map[string]bool{}
 		for queue := slices.Clone(r.schemas.subtypes[*definedAt]); len(queue) > 0; queue = queue[1:] {
@@ -100,12 +102,13 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 			return
 		}
 
-		d := r.define(alternative, ref, false)
+		d := r.define(alternative, ref, false) // false: the whole schema, not only its inherited part
 		property = discriminatorProperty(parent)
 		subtypeName := d.name[strings.LastIndexByte(d.name, '/')+1:]
 		if value := discriminatorValue(subtype, subtypeName); mapping[value] == nil {
 			mapping[value] = d
 		}
+		// The parent's mapping may select this subtype by other values too.
 		for _, entry := range r.mappingOf(parent) {
 			if _, where, _ := r.lookup(entry.node.file, entry.ref); where == at {
 				mapping[entry.value] = d
