@@ -185,12 +185,12 @@ func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 	switch {
 	case isNamed(object, runtimeParam) && name == "exported":
 		f.generated = spanOf(n)
-		f.exported = members(n.Right)
+		f.exported = objectMembers(n.Right)
 	case isNamed(object, runtimeParam) && name == "declared":
 		// This assignment was appended to the entry module, so its source position identifies that module's file.
 		f.entryFile = f.position(n.Idx0()).Filename
 		f.generated = spanOf(n)
-		f.declared = members(n.Right)
+		f.declared = objectMembers(n.Right)
 	case !f.isHookName(name): // irrelevant
 	case isGlobalObject(object):
 		f.setGlobal(name, n.Right, n)
@@ -226,7 +226,7 @@ func (f *hookFinder) visitCall(n *ast.CallExpression) {
 	// as in Object.defineProperty(globalThis, ...) or Object.assign(globalThis, ...)
 	case isGlobalObject(n.ArgumentList[0]):
 		f.recordSpan(f.definitions, keyName(n.ArgumentList[1]), n)
-		for name, value := range members(n.ArgumentList[1]) {
+		for name, value := range objectMembers(n.ArgumentList[1]) {
 			f.setGlobal(unistring.String(name), value, value)
 		}
 	}

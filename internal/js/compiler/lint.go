@@ -75,7 +75,7 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 		}
 
 		rule := lint.WorkersDifference
-		warning := cmp.Or(workersWarning(node), worker.warning(node))
+		warning := cmp.Or(ineffectiveFeatureWarning(node), worker.differenceWarning(node))
 		if w, ok := constantPattern(node); ok {
 			rule = lint.RegexpSyntax
 			warning = regex.Warning(w)

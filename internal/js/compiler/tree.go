@@ -151,8 +151,8 @@ func memberName(n ast.Node) unistring.String {
 	return ""
 }
 
-// members returns the values of an object literal by name.
-func members(e ast.Expression) map[string]ast.Expression {
+// objectMembers returns the values of an object literal by name.
+func objectMembers(e ast.Expression) map[string]ast.Expression {
 	all := map[string]ast.Expression{}
 	if object, ok := e.(*ast.ObjectLiteral); ok {
 		for _, property := range object.Value {

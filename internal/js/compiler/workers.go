@@ -10,8 +10,9 @@ import (
 	"github.com/dop251/goja/unistring"
 )
 
-// workersWarning returns a warning if node uses a Cloudflare Workers feature that has no effect in DGate, or else "".
-func workersWarning(node any) string {
+// ineffectiveFeatureWarning returns a warning if node uses a Cloudflare Workers feature that has no effect in DGate, or
+// else "".
+func ineffectiveFeatureWarning(node any) string {
 	switch n := node.(type) {
 	case *ast.DotExpression:
 		switch name := n.Identifier.Name; {
@@ -26,7 +27,7 @@ func workersWarning(node any) string {
 			return "the option cf of fetch is ignored; to cache responses, use the policy cache"
 		}
 		if fn, ok := n.Value.(*ast.FunctionLiteral); ok && keyName(n.Key) == "fetch" &&
-			slices.ContainsFunc(fn.Body.List, leavesTimer) {
+			slices.ContainsFunc(fn.Body.List, discardsTimerID) {
 			return "fetch sets a timer that it cannot clear; after the response it runs only when the VM is used again: clear it, or pass a promise for it to ctx.waitUntil"
 		}
 		return brotliWarning(n.Key, n.Value)
@@ -41,9 +42,9 @@ func workersWarning(node any) string {
 // workerChecker finds code in a Cloudflare Worker that is valid in DGate but behaves differently than on Cloudflare.
 type workerChecker struct {
 	*tree
-	variables map[unistring.String]bool // the module-level variables; nil if the module is not a Worker
-	fetch     span                      // range of the object literal that has the fetch method
-	encodes   bool                      // the code sets Content-Encoding: gzip without the encodeBody option
+	variables      map[unistring.String]bool // the module-level variables; nil if the module is not a Worker
+	fetchObject    span                      // range of the object literal that has the fetch method
+	setsGzipHeader bool                      // the code sets Content-Encoding: gzip without the encodeBody option
 }
 
 // newWorkerChecker returns the checker for a bundle. The bundle counts as a Worker if one of the author's variables
@@ -61,16 +62,16 @@ func newWorkerChecker(t *tree) workerChecker {
 			if declaration, ok := statement.(*ast.VariableStatement); ok { // esbuild declares module variables with var
 				for _, b := range declaration.List {
 					eachBoundIdentifier(b.Target, func(id *ast.Identifier) { names[id.Name] = true })
-					if members(b.Initializer)["fetch"] != nil && t.editablePosition(b.Idx0()) != "" {
+					if objectMembers(b.Initializer)["fetch"] != nil && t.editablePosition(b.Idx0()) != "" {
 						w.variables = names
-						w.fetch = spanOf(b.Initializer)
+						w.fetchObject = spanOf(b.Initializer)
 					}
 				}
 			}
 		}
 	})
 
-	w.encodes = w.variables != nil && !strings.Contains(t.text, "encodeBody") && gzipHeader.MatchString(t.text)
+	w.setsGzipHeader = w.variables != nil && !strings.Contains(t.text, "encodeBody") && gzipHeader.MatchString(t.text)
 	return w
 }
 
@@ -88,8 +89,8 @@ func (w workerChecker) textOf(n ast.Node) string {
 	return w.text[from:min(to, from+4096, len(w.text))]
 }
 
-// warning returns a warning if node behaves differently than on Cloudflare, or else "".
-func (w workerChecker) warning(node any) string {
+// differenceWarning returns a warning if node behaves differently than on Cloudflare, or else "".
+func (w workerChecker) differenceWarning(node any) string {
 	if w.variables == nil {
 		return ""
 	}
@@ -97,10 +98,10 @@ func (w workerChecker) warning(node any) string {
 	var counter ast.Expression
 	switch n := node.(type) {
 	case *ast.NewExpression:
-		if isNamed(n.Callee, "CompressionStream") && strings.Contains(w.textOf(n), `"gzip"`) && w.encodes {
+		if isNamed(n.Callee, "CompressionStream") && strings.Contains(w.textOf(n), `"gzip"`) && w.setsGzipHeader {
 			return "Workers compresses gzip data again if a response has Content-Encoding: gzip, but DGate does not; set encodeBody: \"manual\" for the same result in both"
 		}
-		if isNamed(n.Callee, "ReadableStream") && failsFirst(w.textOf(n)) {
+		if isNamed(n.Callee, "ReadableStream") && failsBeforeFirstChunk(w.textOf(n)) {
 			return "if a response stream fails before its first chunk, the client gets 500, where Workers aborts a 200; enqueue a chunk first"
 		}
 	case *ast.CallExpression:
@@ -108,7 +109,7 @@ func (w workerChecker) warning(node any) string {
 			return "reading the request in waitUntil delays the response until the upload ends, where Workers rejects the read; await the body first"
 		}
 		if isNamed(n.Callee, "fetch") && len(n.ArgumentList) == 2 {
-			if init := members(n.ArgumentList[1]); init["redirect"] == nil && hasNamePrefix(init["body"], "body") &&
+			if init := objectMembers(n.ArgumentList[1]); init["redirect"] == nil && hasNamePrefix(init["body"], "body") &&
 				strings.Contains(w.textOf(init["body"]), "req") {
 				return "with a streamed body, fetch returns a 307 or 308 response, where Workers rejects; set the option redirect to \"manual\" or \"error\""
 			}
@@ -123,20 +124,21 @@ func (w workerChecker) warning(node any) string {
 		}
 	}
 
-	if id, ok := counter.(*ast.Identifier); ok && w.variables[id.Name] && w.fetch.contains(id.Idx) {
+	if id, ok := counter.(*ast.Identifier); ok && w.variables[id.Name] && w.fetchObject.contains(id.Idx) {
 		return "this module variable counts per VM, and concurrent requests use different VMs; to count all requests, use dgate/limit or a document"
 	}
 	return ""
 }
 
-// failsFirst reports whether the source code of a ReadableStream raises an error before its first call of enqueue.
-func failsFirst(code string) bool {
+// failsBeforeFirstChunk reports whether the source code of a ReadableStream raises an error before its first call of
+// enqueue.
+func failsBeforeFirstChunk(code string) bool {
 	code, _, _ = strings.Cut(code, ".enqueue(")
 	return strings.Contains(code, "throw ") || strings.Count(code, ".error(") > strings.Count(code, "console.error(")
 }
 
-// leavesTimer reports whether a statement sets a timer and discards its ID.
-func leavesTimer(s ast.Statement) bool {
+// discardsTimerID reports whether a statement sets a timer and discards its ID.
+func discardsTimerID(s ast.Statement) bool {
 	statement, ok := s.(*ast.ExpressionStatement)
 	if !ok {
 		return false
