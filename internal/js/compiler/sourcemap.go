@@ -62,6 +62,7 @@ func shiftColumns(mappings string) (string, error) {
 			b.WriteByte(';')
 		}
 
+		// Decode only the segments that must change, and copy the rest of the line.
 		for first := true; line != "" && (first || !shifted); first = false {
 			segment, rest, more := strings.Cut(line, ",")
 			fields, err := sourcemap.Decode(segment)

@@ -137,7 +137,7 @@ func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code
 	words := map[string]bool{}
 	for _, m := range modules {
 		isSeparator := func(c rune) bool { return c < 0x80 && !isWordByte(byte(c)) && !isDigit(byte(c)) }
-		for word := range strings.FieldsFuncSeq(code[m.Idx0()-1:m.Idx1()-1], isSeparator) {
+		for word := range strings.FieldsFuncSeq(code[m.Idx0()-1:m.Idx1()-1], isSeparator) { // positions count from 1
 			words[word] = true
 		}
 	}
@@ -148,6 +148,7 @@ func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code
 		return ok && (words[id.Name.String()] || strings.HasPrefix(id.Name.String(), "__await"))
 	}
 
+	// Take the shared variables out of fn's list of declarations.
 	for _, d := range fn.DeclarationList {
 		var own []*ast.Binding
 		for _, b := range d.List {
@@ -160,6 +161,7 @@ func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code
 		d.List = own
 	}
 
+	// Replace each "var x = value" of a shared variable with "x = value".
 	body := fn.Body.(*ast.BlockStatement)
 	var list []ast.Statement
 	for _, s := range body.List {

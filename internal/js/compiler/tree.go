@@ -73,6 +73,7 @@ var sectionComment = regexp.MustCompile(`^// \S+\.[cm]?[jt]sx?\n`)
 // originalOf describes the input files of the entry module, from its source map or else from esbuild's comments.
 func originalOf(entry *loadedSource) (o originalFiles) {
 	o.mapped = entry.inline != nil
+	// With a source map, the original code is known only if the map embeds it.
 	if o.mapped {
 		if text, ok := entry.inline.Embedded(); ok {
 			for i, content := range entry.inline.SourcesContent {

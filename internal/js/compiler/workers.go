@@ -95,6 +95,7 @@ func (w workerChecker) differenceWarning(node any) string {
 		return ""
 	}
 
+	// counter is the target of ++ or +=, if node is one of those.
 	var counter ast.Expression
 	switch n := node.(type) {
 	case *ast.NewExpression:
