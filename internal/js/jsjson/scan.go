@@ -34,11 +34,11 @@ const (
 // errors are delegated to parser.
 type scanner struct {
 	parser
-	lazyFrom int
-	quirks   jsonQuirks // quirks found so far in the innermost open array or object
-	deferred int        // bytes scanned so far that lazy values will parse later
-	elements []uint32   // offsets of the objects in the open arrays, innermost last
-	keys     []string   // keys of the open objects, innermost last
+	lazyFrom      int
+	quirks        jsonQuirks // quirks found so far in the innermost open array or object
+	deferredBytes int        // bytes scanned so far that lazy values will parse later
+	elements      []uint32   // offsets of the objects in the open arrays, innermost last
+	keys          []string   // keys of the open objects, innermost last
 }
 
 // scanJSON returns the locations of the large arrays and objects in text. On invalid JSON, it fails exactly as
@@ -61,8 +61,8 @@ func byteAt(text string, i int) byte {
 	return 0
 }
 
-// token skips white space, and returns the next byte and its position.
-func (s *scanner) token(i int) (c byte, at int) {
+// peekToken skips white space, and returns the next byte and its position.
+func (s *scanner) peekToken(i int) (c byte, at int) {
 	for ; i < len(s.text); i++ {
 		c = s.text[i]
 		if !isSpace(c) {
@@ -75,7 +75,7 @@ func (s *scanner) token(i int) (c byte, at int) {
 
 // scan validates the value at offset i, after any white space, and returns the offset at which the value ends.
 func (s *scanner) scan(i int) int {
-	c, i := s.token(i)
+	c, i := s.peekToken(i)
 	text := s.text
 	switch {
 	case c == '"':
@@ -88,7 +88,7 @@ func (s *scanner) scan(i int) int {
 		return s.scanContainer(i)
 	case c == '-' || isDigit(c):
 		s.pos = i
-		if _, plain := s.numberLiteral(); !plain {
+		if _, isPlain := s.numberLiteral(); !isPlain {
 			s.quirks |= quirkNumbers
 		}
 	case strings.HasPrefix(text[i:], "true") || strings.HasPrefix(text[i:], "null"):
@@ -105,7 +105,7 @@ func (s *scanner) scanContainer(start int) (end int) {
 	s.codec.host.Checkpoint()
 	span := jsonSpan{start: start}
 	outerQuirks := s.quirks
-	deferredBefore := s.deferred
+	deferredBefore := s.deferredBytes
 	s.quirks = 0
 
 	s.pos = start
@@ -121,7 +121,7 @@ func (s *scanner) scanContainer(start int) (end int) {
 	span.quirks = s.quirks
 	s.quirks |= outerQuirks
 
-	if span.size-(s.deferred-deferredBefore) < s.lazyFrom {
+	if span.size-(s.deferredBytes-deferredBefore) < s.lazyFrom {
 		return end
 	}
 
@@ -130,26 +130,26 @@ func (s *scanner) scanContainer(start int) (end int) {
 	// compared with lazyFrom. One that must be parsed eagerly counts in full, so that its parent is parsed on demand
 	// instead.
 	if !span.eager {
-		s.deferred = deferredBefore + span.size - s.lazyFrom/8
+		s.deferredBytes = deferredBefore + span.size - s.lazyFrom/8
 	}
 	return end
 }
 
 // scanArray validates the array at span.start, fills in span, and returns the offset at which the array ends.
 func (s *scanner) scanArray(span *jsonSpan) int {
-	flat := true // whether all elements so far are primitives
+	allPrimitive := true // whether all elements so far are primitives
 	first := len(s.elements)
-	c, i := s.token(span.start + 1)
+	c, i := s.peekToken(span.start + 1)
 
 	// Each iteration scans one element, and i++ skips the comma after it.
 	for empty := c == ']'; !empty; i++ {
-		c, i = s.token(i)
-		flat = flat && c != '{' && c != '['
+		c, i = s.peekToken(i)
+		allPrimitive = allPrimitive && c != '{' && c != '['
 		span.count++
 		if c == '{' {
 			s.elements = append(s.elements, uint32(i))
 		}
-		c, i = s.token(s.scan(i))
+		c, i = s.peekToken(s.scan(i))
 		if c != ',' {
 			s.expectClosing(i, ']')
 			break
@@ -161,7 +161,7 @@ func (s *scanner) scanArray(span *jsonSpan) int {
 		span.elements = slices.Clone(s.elements[first:])
 	}
 	s.elements = s.elements[:first]
-	span.eager = flat && span.count <= maxFlatArray
+	span.eager = allPrimitive && span.count <= maxFlatArray
 	return i + 1
 }
 
@@ -178,12 +178,12 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 	text := s.text
 	first := len(s.keys)
 	var seen [4]uint64 // a Bloom filter of the keys
-	c, i := s.token(span.start + 1)
+	c, i := s.peekToken(span.start + 1)
 
 	// Each iteration scans one member, and i++ skips the comma after it.
 	for empty := c == '}'; !empty; i++ {
 		var key string
-		c, i = s.token(i)
+		c, i = s.peekToken(i)
 		if end := asciiEnd(text, i+1); c == '"' && byteAt(text, end) == '"' {
 			key = text[i+1 : end]
 			i = end + 1
@@ -197,22 +197,22 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 		bit := uint64(1) << (hash & 63)
 
 		span.count++
-		checked := span.count <= maxCheckedKeys
-		reordered := checked && isDigit(byteAt(key, 0)) && arrayIndex(key) >= 0 // JavaScript lists such keys first
-		duplicate := checked && *word&bit != 0 && slices.Contains(s.keys[first:], key)
-		if !checked || reordered || duplicate {
+		withinLimit := span.count <= maxCheckedKeys
+		reordered := withinLimit && isDigit(byteAt(key, 0)) && arrayIndex(key) >= 0 // JavaScript lists such keys first
+		duplicate := withinLimit && *word&bit != 0 && slices.Contains(s.keys[first:], key)
+		if !withinLimit || reordered || duplicate {
 			s.quirks |= quirkKeys
 		} else {
 			*word |= bit
 			s.keys = append(s.keys, key)
 		}
 
-		c, i = s.token(i)
+		c, i = s.peekToken(i)
 		if c != ':' {
 			s.pos = i
 			s.expectColon() // reports the syntax error
 		}
-		c, i = s.token(s.scan(i + 1))
+		c, i = s.peekToken(s.scan(i + 1))
 		if c != ',' {
 			s.expectClosing(i, '}')
 			break

@@ -140,10 +140,10 @@ func asProperties(members []member) []member {
 		return list
 	}
 
-	named := slices.DeleteFunc(slices.Clone(list), func(m member) bool { return arrayIndex(m.key) >= 0 })
+	nonIndexKeys := slices.DeleteFunc(slices.Clone(list), func(m member) bool { return arrayIndex(m.key) >= 0 })
 	list = slices.DeleteFunc(list, func(m member) bool { return arrayIndex(m.key) < 0 })
 	slices.SortFunc(list, func(a, b member) int { return compareIndexes(a.key, b.key) })
-	return append(list, named...)
+	return append(list, nonIndexKeys...)
 }
 
 // findMember returns the index in list of the last member with key, or -1. If indexByKey is nil, list is searched

@@ -59,11 +59,11 @@ func plainEnd(text string, i int) int {
 // stringValue parses a string into a JavaScript value. Short strings often repeat, so their values are cached.
 func (p *parser) stringValue() goja.Value {
 	start := p.pos
-	s, inText := p.parseString()
+	s, aliasesInput := p.parseString()
 	switch {
-	case !inText && p.sawSurrogate:
+	case !aliasesInput && p.sawSurrogate:
 		return p.codec.fromWTF8(s)
-	case !inText:
+	case !aliasesInput:
 		return p.codec.rt.ToValue(s)
 	case len(s) > maxInternedLen:
 		return p.codec.rt.ToValue(strings.Clone(s))
@@ -79,7 +79,7 @@ func (p *parser) stringValue() goja.Value {
 }
 
 // parseString parses a string and returns it as WTF-8. inText reports whether s is a slice of the input.
-func (p *parser) parseString() (s string, inText bool) {
+func (p *parser) parseString() (s string, aliasesInput bool) {
 	start := p.pos + 1
 	p.pos = plainEnd(p.text, start)
 	if p.peek() == '"' {
@@ -203,8 +203,8 @@ func (c *Codec) intern(s string) string {
 	return t
 }
 
-// quote writes a WTF-8 string as JSON. Lone surrogates are escaped.
-func (w *writer) quote(text string) {
+// writeQuoted writes a WTF-8 string as JSON. Lone surrogates are escaped.
+func (w *writer) writeQuoted(text string) {
 	w.buf = append(w.buf, '"')
 	start := 0
 	for i := asciiEnd(text, 0); i < len(text); i++ {

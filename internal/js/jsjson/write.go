@@ -15,7 +15,7 @@ import (
 // is true, every number from [Codec.Parse] is written as it was read; otherwise, only if formatting it as a float64
 // would change its value. A Promise, Map or Set causes a warning.
 func (c *Codec) Write(v goja.Value, literals bool) (data []byte, err error) {
-	w := writer{codec: c, literals: literals, warn: true}
+	w := writer{codec: c, keepNumberText: literals, warn: true}
 	if ex := c.rt.Try(func() { data = w.marshal(v) }); ex != nil {
 		return nil, ex
 	}
@@ -24,21 +24,21 @@ func (c *Codec) Write(v goja.Value, literals bool) (data []byte, err error) {
 
 // writer serializes one value as JSON. Its methods report errors by panicking with a JavaScript exception.
 type writer struct {
-	codec      *Codec
-	buf        []byte
-	open       []*goja.Object        // objects being written, outermost first, up to shallowDepth
-	deep       map[*goja.Object]bool // objects being written that are nested deeper than shallowDepth
-	literals   bool                  // whether parsed numbers are written as they were read
-	warn       bool                  // whether to warn about objects whose content JSON omits
-	replacer   goja.Callable         // may be nil
-	hasKeyList bool                  // whether to write only the properties in keys
-	keys       []string              // WTF-8
-	gap        string                // indentation per level
-	indent     string
+	codec          *Codec
+	buf            []byte
+	open           []*goja.Object        // objects being written, outermost first, up to shallowDepth
+	deep           map[*goja.Object]bool // objects being written that are nested deeper than shallowDepth
+	keepNumberText bool                  // whether parsed numbers are written as they were read
+	warn           bool                  // whether to warn about objects whose content JSON omits
+	replacer       goja.Callable         // may be nil
+	hasKeyList     bool                  // whether to write only the properties in keys
+	keys           []string              // WTF-8
+	indentStep     string                // indentation per level
+	indent         string
 
-	granted     int      // bytes of output already passed to Host.Grant
-	plainProtos bool     // caches a true result of canCopy; cleared whenever a script may have run
-	members     []member // members of the objects that copyObject is writing, innermost last
+	grantedBytes  int      // bytes of output already passed to Host.Grant
+	canCopyCached bool     // caches a true result of canCopy; cleared whenever a script may have run
+	members       []member // members of the objects that copyObject is writing, innermost last
 }
 
 // MinGrant is the least number of bytes that are worth exempting from the CPU limit.
@@ -83,7 +83,7 @@ func (w *writer) marshal(v goja.Value) []byte {
 		_ = holder.Set("", v)
 	}
 
-	if !w.value(holder, namedKey(""), v) {
+	if !w.writeValue(holder, namedKey(""), v) {
 		return nil
 	}
 	return w.buf
@@ -93,30 +93,30 @@ func (w *writer) marshal(v goja.Value) []byte {
 // reaches MinGrant bytes, it also exempts the writing from the CPU limit, for as long as Host.Grant allows.
 func (w *writer) checkpoint(size int) {
 	w.codec.host.CheckOutput(len(w.buf))
-	if more := len(w.buf) + size - w.granted; more >= MinGrant {
-		w.granted += more
+	if more := len(w.buf) + size - w.grantedBytes; more >= MinGrant {
+		w.grantedBytes += more
 		w.codec.host.SetExempt(w.codec.host.Grant(more))
 	}
 	w.reserve(64) // append would grow a large buffer in many small steps
 }
 
-// call calls a toJSON method or the replacer function. The time spent in this script code is always charged to the CPU
-// limit.
-func (w *writer) call(fn goja.Callable, this goja.Value, args ...goja.Value) goja.Value {
+// callScript calls a toJSON method or the replacer function. The time spent in this script code is always charged to
+// the CPU limit.
+func (w *writer) callScript(fn goja.Callable, this goja.Value, args ...goja.Value) goja.Value {
 	defer w.codec.host.SetExempt(w.codec.host.SetExempt(false))
 	return jsval.Must(fn(this, args...))
 }
 
-// value writes v. For undefined, symbols and functions, it writes nothing and returns false. holder is the object that
-// contains v, and may be nil if there is no replacer.
-func (w *writer) value(holder *goja.Object, key jsonKey, v goja.Value) bool {
+// writeValue writes v. For undefined, symbols and functions, it writes nothing and returns false. holder is the object
+// that contains v, and may be nil if there is no replacer.
+func (w *writer) writeValue(holder *goja.Object, key jsonKey, v goja.Value) bool {
 	w.checkpoint(0)
 
 	// A record or an untouched lazy value can often be copied from its source text.
 	obj, _ := v.(*goja.Object)
 	var lazy *lazyValue
 	if r := recordOf(v); r != nil {
-		if w.record(obj, r) {
+		if w.tryWriteRecord(obj, r) {
 			return true
 		}
 	} else if obj != nil {
@@ -130,28 +130,28 @@ func (w *writer) value(holder *goja.Object, key jsonKey, v goja.Value) bool {
 
 	if obj != nil {
 		if toJSON, ok := goja.AssertFunction(obj.Get("toJSON")); ok {
-			v = w.call(toJSON, v, key.value(w.codec))
+			v = w.callScript(toJSON, v, key.value(w.codec))
 		}
 	}
 	if w.replacer != nil {
-		v = w.call(w.replacer, holder, key.value(w.codec), jsval.OrUndefined(v))
+		v = w.callScript(w.replacer, holder, key.value(w.codec), jsval.OrUndefined(v))
 	}
 
-	w.plainProtos = false
+	w.canCopyCached = false
 	result, ok := v.(*goja.Object)
 	if !ok {
-		return w.primitive(v)
+		return w.writePrimitive(v)
 	}
 	if result != obj {
 		lazy = w.codec.lazyOf(result)
 	}
-	written := w.object(result, lazy)
-	w.plainProtos = false
+	written := w.writeObject(result, lazy)
+	w.canCopyCached = false
 	return written
 }
 
-// primitive writes a value that is not an object. It writes nothing and returns false for undefined and symbols.
-func (w *writer) primitive(v goja.Value) bool {
+// writePrimitive writes a value that is not an object. It writes nothing and returns false for undefined and symbols.
+func (w *writer) writePrimitive(v goja.Value) bool {
 	switch {
 	case v == nil || goja.IsUndefined(v):
 		return false
@@ -163,7 +163,7 @@ func (w *writer) primitive(v goja.Value) bool {
 	if s, ok := v.(goja.String); ok {
 		text := toWTF8(s)
 		w.checkpoint(len(text))
-		w.quote(text)
+		w.writeQuoted(text)
 		return true
 	}
 
@@ -173,7 +173,7 @@ func (w *writer) primitive(v goja.Value) bool {
 	}
 	switch t.Kind() {
 	case reflect.Int64, reflect.Float64:
-		w.number(v)
+		w.writeNumber(v)
 	case reflect.Bool:
 		w.buf = strconv.AppendBool(w.buf, v.ToBoolean())
 	case reflect.Pointer: // only a BigInt exports as a pointer
@@ -184,11 +184,11 @@ func (w *writer) primitive(v goja.Value) bool {
 	return true
 }
 
-// number writes a number, using its original text where it was parsed and that matters.
-func (w *writer) number(v goja.Value) {
+// writeNumber writes a number, using its original text where it was parsed and that matters.
+func (w *writer) writeNumber(v goja.Value) {
 	literal := w.codec.digits.originalText(v)
 	switch {
-	case literal != "" && w.literals:
+	case literal != "" && w.keepNumberText:
 		w.buf = append(w.buf, literal...)
 	case literal != "":
 		w.buf = appendShortest(w.buf, literal)
@@ -204,17 +204,17 @@ var (
 	objectType = reflect.TypeFor[map[string]any]() // export type of ordinary objects
 )
 
-// object writes an object, or the primitive that it wraps. It returns false for a function. lazy is the lazyValue
+// writeObject writes an object, or the primitive that it wraps. It returns false for a function. lazy is the lazyValue
 // behind obj if obj is parsed on demand, and nil otherwise.
-func (w *writer) object(obj *goja.Object, lazy *lazyValue) bool {
+func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 	class := obj.ClassName()
 	switch class {
 	case "Number":
-		return w.primitive(obj.ToNumber())
+		return w.writePrimitive(obj.ToNumber())
 	case "String":
-		return w.primitive(jsval.Text(w.codec.rt, obj))
+		return w.writePrimitive(jsval.Text(w.codec.rt, obj))
 	case "Boolean":
-		return w.primitive(w.codec.rt.ToValue(obj.Export()))
+		return w.writePrimitive(w.codec.rt.ToValue(obj.Export()))
 	case "RawJSON":
 		if raw := obj.Get("rawJSON"); raw != nil {
 			w.buf = append(w.buf, raw.String()...)
@@ -247,16 +247,16 @@ func (w *writer) object(obj *goja.Object, lazy *lazyValue) bool {
 
 	w.enter(obj)
 	outerIndent := w.indent
-	w.indent += w.gap
+	w.indent += w.indentStep
 	switch copying := lazy != nil && !lazy.materialized && w.canCopy(); {
 	case copying && lazy.isArray:
-		w.lazyElements(lazy)
+		w.writeLazyElements(lazy)
 	case copying:
-		w.lazyMembers(lazy)
+		w.writeLazyMembers(lazy)
 	case jsval.IsArray(w.codec.rt, obj):
-		w.elements(obj, outerIndent)
+		w.writeElements(obj, outerIndent)
 	default:
-		w.properties(obj, outerIndent)
+		w.writeProperties(obj, outerIndent)
 	}
 
 	w.indent = outerIndent
@@ -291,8 +291,8 @@ func (w *writer) leave(obj *goja.Object) {
 	w.codec.depth--
 }
 
-// elements writes the elements of an array in brackets.
-func (w *writer) elements(obj *goja.Object, outerIndent string) {
+// writeElements writes the elements of an array in brackets.
+func (w *writer) writeElements(obj *goja.Object, outerIndent string) {
 	w.buf = append(w.buf, '[')
 	n := obj.Get("length").ToInteger()
 	for i := range n {
@@ -300,7 +300,7 @@ func (w *writer) elements(obj *goja.Object, outerIndent string) {
 			w.buf = append(w.buf, ',')
 		}
 		w.newline(w.indent)
-		if !w.value(obj, jsonKey{index: i}, obj.GetIdx(i)) {
+		if !w.writeValue(obj, jsonKey{index: i}, obj.GetIdx(i)) {
 			w.buf = append(w.buf, "null"...)
 		}
 	}
@@ -310,8 +310,8 @@ func (w *writer) elements(obj *goja.Object, outerIndent string) {
 	w.buf = append(w.buf, ']')
 }
 
-// properties writes the properties of an object in braces.
-func (w *writer) properties(obj *goja.Object, outerIndent string) {
+// writeProperties writes the properties of an object in braces.
+func (w *writer) writeProperties(obj *goja.Object, outerIndent string) {
 	keys := w.keys
 	switch r := recordOf(obj); {
 	case w.hasKeyList:
@@ -329,12 +329,12 @@ func (w *writer) properties(obj *goja.Object, outerIndent string) {
 			w.buf = append(w.buf, ',')
 		}
 		w.newline(w.indent)
-		w.quote(key)
+		w.writeQuoted(key)
 		w.buf = append(w.buf, ':')
-		if w.gap != "" {
+		if w.indentStep != "" {
 			w.buf = append(w.buf, ' ')
 		}
-		if w.value(obj, namedKey(key), w.codec.getWTF8(obj, key)) {
+		if w.writeValue(obj, namedKey(key), w.codec.getWTF8(obj, key)) {
 			empty = false
 		} else {
 			w.buf = w.buf[:before] // the value has no JSON, so take the key back
@@ -349,7 +349,7 @@ func (w *writer) properties(obj *goja.Object, outerIndent string) {
 
 // newline begins a new line if the text is indented.
 func (w *writer) newline(indent string) {
-	if w.gap != "" {
+	if w.indentStep != "" {
 		w.buf = append(append(w.buf, '\n'), indent...)
 	}
 }

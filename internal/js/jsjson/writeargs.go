@@ -13,7 +13,7 @@ import (
 // Stringify implements JSON.stringify. It replaces goja's version, which is slower, cannot be interrupted and has
 // no output limit.
 func (c *Codec) Stringify(call goja.FunctionCall) goja.Value {
-	w := writer{codec: c, gap: c.gap(call.Argument(2))}
+	w := writer{codec: c, indentStep: c.indentStepOf(call.Argument(2))}
 	if replacer, ok := call.Argument(1).(*goja.Object); ok {
 		if fn, ok := goja.AssertFunction(replacer); ok {
 			w.replacer = fn
@@ -65,8 +65,8 @@ func isKey(v goja.Value) bool {
 // maxGap is the maximum indentation per level, in characters.
 const maxGap = 10
 
-// gap converts the space argument of JSON.stringify to an indentation string.
-func (c *Codec) gap(v goja.Value) string {
+// indentStepOf converts the space argument of JSON.stringify to an indentation string.
+func (c *Codec) indentStepOf(v goja.Value) string {
 	if obj, ok := v.(*goja.Object); ok {
 		switch obj.ClassName() {
 		case "Number":

@@ -12,12 +12,12 @@ import (
 // canCopy reports whether source text can be copied to the output. That requires no replacer, no indentation, and no
 // toJSON method on Array.prototype or Object.prototype.
 func (w *writer) canCopy() bool {
-	if !w.plainProtos {
+	if !w.canCopyCached {
 		c := w.codec
-		defaultFormat := w.replacer == nil && !w.hasKeyList && w.gap == ""
-		w.plainProtos = defaultFormat && !c.hasToJSON(c.arrayPrototype) && !c.hasToJSON(c.objectPrototype)
+		defaultFormat := w.replacer == nil && !w.hasKeyList && w.indentStep == ""
+		w.canCopyCached = defaultFormat && !c.hasToJSON(c.arrayPrototype) && !c.hasToJSON(c.objectPrototype)
 	}
-	return w.plainProtos
+	return w.canCopyCached
 }
 
 // hasToJSON evaluates "toJSON" in obj without allocating.
@@ -29,17 +29,17 @@ func (c *Codec) hasToJSON(obj *goja.Object) bool {
 // copyIfUntouched copies the source text of lv to the output, and reports whether it did. It does nothing if a script
 // has accessed lv or if serializing lv could give different output.
 func (w *writer) copyIfUntouched(lv *lazyValue) bool {
-	w.plainProtos = false // make canCopy check again
+	w.canCopyCached = false // make canCopy check again
 	accessed := lv.materialized || lv.values != nil
 	if accessed || !w.canCopy() || w.codec.inherits(lv.target, "toJSON") {
 		return false
 	}
-	w.copy(lv, lv.start())
+	w.copyValueAt(lv, lv.start())
 	return true
 }
 
-// lazyElements writes a lazy array, copying the elements that have not been parsed.
-func (w *writer) lazyElements(lv *lazyValue) {
+// writeLazyElements writes a lazy array, copying the elements that have not been parsed.
+func (w *writer) writeLazyElements(lv *lazyValue) {
 	lv.locateEntries()
 	w.reserve(lv.span.size - lv.droppedBytes)
 
@@ -48,15 +48,15 @@ func (w *writer) lazyElements(lv *lazyValue) {
 		if i > 0 {
 			w.buf = append(w.buf, ',')
 		}
-		if !w.copyEntry(lv, i) && !w.value(lv.proxy, jsonKey{index: int64(i)}, lv.proxy.GetIdx(int64(i))) {
+		if !w.copyEntry(lv, i) && !w.writeValue(lv.proxy, jsonKey{index: int64(i)}, lv.proxy.GetIdx(int64(i))) {
 			w.buf = append(w.buf, "null"...)
 		}
 	}
 	w.buf = append(w.buf, ']')
 }
 
-// lazyMembers writes a lazy object, copying the members that have not been parsed.
-func (w *writer) lazyMembers(lv *lazyValue) {
+// writeLazyMembers writes a lazy object, copying the members that have not been parsed.
+func (w *writer) writeLazyMembers(lv *lazyValue) {
 	lv.locateEntries()
 	w.reserve(lv.span.size - lv.droppedBytes)
 
@@ -69,9 +69,9 @@ func (w *writer) lazyMembers(lv *lazyValue) {
 		if before > first {
 			w.buf = append(w.buf, ',')
 		}
-		w.quote(key)
+		w.writeQuoted(key)
 		w.buf = append(w.buf, ':')
-		if !w.copyEntry(lv, int(i)) && !w.value(lv.proxy, namedKey(key), lv.proxy.Get(key)) {
+		if !w.copyEntry(lv, int(i)) && !w.writeValue(lv.proxy, namedKey(key), lv.proxy.Get(key)) {
 			w.buf = w.buf[:before]
 		}
 	}
@@ -84,13 +84,13 @@ func (w *writer) copyEntry(lv *lazyValue, i int) bool {
 	if i >= len(lv.values) || lv.values[i] != nil || !w.canCopy() {
 		return false
 	}
-	w.copy(lv, lv.position(i))
+	w.copyValueAt(lv, lv.position(i))
 	return true
 }
 
-// record writes r, which is behind the proxy obj. It does nothing and returns false if text cannot be copied.
-func (w *writer) record(obj *goja.Object, r *record) bool {
-	w.plainProtos = false // make canCopy check again
+// tryWriteRecord writes r, which is behind the proxy obj. It does nothing and returns false if text cannot be copied.
+func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
+	w.canCopyCached = false // make canCopy check again
 	if !w.canCopy() || r.shape == nil {
 		return false
 	}
@@ -115,10 +115,10 @@ func (w *writer) record(obj *goja.Object, r *record) bool {
 		w.buf = append(append(append(w.buf, '"'), key...), '"', ':')
 
 		// The toJSON method of an earlier value may have changed the record or the prototypes.
-		inText := slot >= 0 && w.canCopy() && r.shape == shape
-		if inText && !(src.hasObjects && jsval.IsObject(src.parsed[slot])) {
+		isInSourceText := slot >= 0 && w.canCopy() && r.shape == shape
+		if isInSourceText && !(src.hasObjects && jsval.IsObject(src.parsed[slot])) {
 			w.copyText(src.literal(slot), src.nested.quirks)
-		} else if !w.value(obj, namedKey(key), obj.Get(key)) {
+		} else if !w.writeValue(obj, namedKey(key), obj.Get(key)) {
 			w.buf = w.buf[:before]
 		}
 	}
@@ -146,8 +146,8 @@ func (w *writer) reserve(size int) {
 	}
 }
 
-// copy writes the JSON value that starts at offset pos of lv.src.text.
-func (w *writer) copy(lv *lazyValue, pos int) {
+// copyValueAt writes the JSON value that starts at offset pos of lv.src.text.
+func (w *writer) copyValueAt(lv *lazyValue, pos int) {
 	p := lv.parserAt(pos)
 	size := p.valueEnd(pos) - pos
 	w.checkpoint(size)
@@ -196,7 +196,7 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 		if i > 0 {
 			w.buf = append(w.buf, ',')
 		}
-		w.quote(m.key)
+		w.writeQuoted(m.key)
 		w.buf = append(w.buf, ':')
 		p.pos = int(m.pos)
 		w.copyValue(p, quirks)
@@ -209,7 +209,7 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 
 // copyTokens writes the input up to end token by token, normalized as JSON.stringify would write it.
 func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
-	rewriteNumbers := quirks&quirkNumbers != 0 && !w.literals
+	rewriteNumbers := quirks&quirkNumbers != 0 && !w.keepNumberText
 	text := p.text
 	from := p.pos // text[from:] has not been written yet
 	for i := from; i < end && (rewriteNumbers || quirks&quirkSpelling != 0); {
@@ -230,12 +230,12 @@ func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 			w.buf = append(w.buf, text[from:i]...)
 			p.pos = i
 			s, _ := p.parseString()
-			w.quote(s)
+			w.writeQuoted(s)
 			i = p.pos
 			from = p.pos
 		case rewriteNumbers && (c == '-' || isDigit(c)):
 			p.pos = i
-			if literal, plain := p.numberLiteral(); !plain {
+			if literal, isPlain := p.numberLiteral(); !isPlain {
 				w.buf = appendShortest(append(w.buf, text[from:i]...), literal)
 				from = p.pos
 			}
