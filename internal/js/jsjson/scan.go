@@ -91,16 +91,16 @@ func (s *scanner) scan(i int) int {
 		if _, isPlain := s.numberLiteral(); !isPlain {
 			s.quirks |= quirkNumbers
 		}
-	case strings.HasPrefix(text[i:], "true") || strings.HasPrefix(text[i:], "null"):
+	case strings.HasPrefix(text[i:], "true") || strings.HasPrefix(text[i:], "null"): // both have the same length
 		return i + len("true")
 	default:
 		s.pos = i
-		s.literal()
+		s.literal() // false, or a syntax error
 	}
 	return s.pos
 }
 
-// scanContainer validates the array or object at start, and records its span if it is large.
+// scanContainer validates the array or object at start, and records its span (its location and size) if it is large.
 func (s *scanner) scanContainer(start int) (end int) {
 	s.codec.host.Checkpoint()
 	span := jsonSpan{start: start}
@@ -121,6 +121,7 @@ func (s *scanner) scanContainer(start int) (end int) {
 	span.quirks = s.quirks
 	s.quirks |= outerQuirks
 
+	// Only the bytes that would be parsed eagerly count toward the size.
 	if span.size-(s.deferredBytes-deferredBefore) < s.lazyFrom {
 		return end
 	}
@@ -200,6 +201,7 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 		withinLimit := span.count <= maxCheckedKeys
 		reordered := withinLimit && isDigit(byteAt(key, 0)) && arrayIndex(key) >= 0 // JavaScript lists such keys first
 		duplicate := withinLimit && *word&bit != 0 && slices.Contains(s.keys[first:], key)
+		// The keys of a very large object are not checked, so assume the worst.
 		if !withinLimit || reordered || duplicate {
 			s.quirks |= quirkKeys
 		} else {

@@ -56,7 +56,7 @@ func (s *source) subSource(pos, size int) source {
 	}
 }
 
-// valueEnd returns where the value at a position ends.
+// valueEnd returns where the value at a position ends. The text must be valid JSON.
 func (s *source) valueEnd(pos int) int {
 	text := s.text
 	depth := 0
@@ -78,7 +78,7 @@ func (s *source) valueEnd(pos int) int {
 			continue
 		case '{', '[':
 			if span := s.spanAt(pos); span != nil {
-				pos += span.size - 1
+				pos += span.size - 1 // jump to its closing bracket
 			} else {
 				depth++
 			}

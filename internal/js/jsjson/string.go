@@ -61,12 +61,12 @@ func (p *parser) stringValue() goja.Value {
 	start := p.pos
 	s, aliasesInput := p.parseString()
 	switch {
-	case !aliasesInput && p.sawSurrogate:
+	case !aliasesInput && p.sawSurrogate: // only an escape can yield a surrogate
 		return p.codec.fromWTF8(s)
 	case !aliasesInput:
 		return p.codec.rt.ToValue(s)
 	case len(s) > maxInternedLen:
-		return p.codec.rt.ToValue(strings.Clone(s))
+		return p.codec.rt.ToValue(strings.Clone(s)) // copy it, so that it does not retain the input
 	}
 
 	literal := p.text[start:p.pos]
@@ -78,7 +78,8 @@ func (p *parser) stringValue() goja.Value {
 	return recent.value
 }
 
-// parseString parses a string and returns it as WTF-8. inText reports whether s is a slice of the input.
+// parseString parses a string and returns it as WTF-8, which is UTF-8 that may have lone surrogates. aliasesInput
+// reports whether s is a slice of the input, as it is if the string has no escapes.
 func (p *parser) parseString() (s string, aliasesInput bool) {
 	start := p.pos + 1
 	p.pos = plainEnd(p.text, start)
@@ -203,7 +204,7 @@ func (c *Codec) intern(s string) string {
 	return t
 }
 
-// writeQuoted writes a WTF-8 string as JSON. Lone surrogates are escaped.
+// writeQuoted writes a WTF-8 string (see wtf8.go) as JSON. Lone surrogates are escaped.
 func (w *writer) writeQuoted(text string) {
 	w.buf = append(w.buf, '"')
 	start := 0

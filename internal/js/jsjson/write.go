@@ -69,14 +69,15 @@ func (k jsonKey) value(c *Codec) goja.Value {
 func (w *writer) marshal(v goja.Value) []byte {
 	defer w.codec.restoreDepth(w.codec.depth)
 
-	// Read the current setting by changing it back and forth, and restore it at the end, because checkpoint may change
-	// it.
+	// Host has no getter for the exemption from the CPU limit, so read it by changing it back and forth. Restore it at
+	// the end, because checkpoint may change it.
 	exempt := w.codec.host.SetExempt(false)
 	w.codec.host.SetExempt(exempt)
 	defer w.codec.host.SetExempt(exempt)
 
 	w.codec.digits.sweep()
 	w.buf = make([]byte, 0, 64) // fits many values, and skips the first reallocations
+	// The replacer is first called with the key "" on an object that holds v.
 	var holder *goja.Object
 	if w.replacer != nil {
 		holder = w.codec.rt.NewObject()
@@ -112,7 +113,7 @@ func (w *writer) callScript(fn goja.Callable, this goja.Value, args ...goja.Valu
 func (w *writer) writeValue(holder *goja.Object, key jsonKey, v goja.Value) bool {
 	w.checkpoint(0)
 
-	// A record or an untouched lazy value can often be copied from its source text.
+	// Records and lazy values (see the package comment) keep their source text, which can often be copied.
 	obj, _ := v.(*goja.Object)
 	var lazy *lazyValue
 	if r := recordOf(v); r != nil {
@@ -125,7 +126,7 @@ func (w *writer) writeValue(holder *goja.Object, key jsonKey, v goja.Value) bool
 			return true
 		}
 	} else if goja.IsBigInt(v) {
-		obj = v.ToObject(w.codec.rt)
+		obj = v.ToObject(w.codec.rt) // a BigInt may have a toJSON method too
 	}
 
 	if obj != nil {
@@ -137,7 +138,7 @@ func (w *writer) writeValue(holder *goja.Object, key jsonKey, v goja.Value) bool
 		v = w.callScript(w.replacer, holder, key.value(w.codec), jsval.OrUndefined(v))
 	}
 
-	w.canCopyCached = false
+	w.canCopyCached = false // a script may have run
 	result, ok := v.(*goja.Object)
 	if !ok {
 		return w.writePrimitive(v)
@@ -146,7 +147,7 @@ func (w *writer) writeValue(holder *goja.Object, key jsonKey, v goja.Value) bool
 		lazy = w.codec.lazyOf(result)
 	}
 	written := w.writeObject(result, lazy)
-	w.canCopyCached = false
+	w.canCopyCached = false // as above
 	return written
 }
 
@@ -228,6 +229,7 @@ func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 		return false
 	}
 
+	// An array has the same export type as a Set.
 	t := obj.ExportType()
 	isSet := t == jsval.SetType && class != "Array"
 	losesContent := t == jsval.PromiseType || t == jsval.MapType || isSet
@@ -235,6 +237,7 @@ func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 		w.codec.host.Warn("a Promise, Map or Set becomes {} in JSON: await it, or convert it to an array")
 	}
 
+	// A Go value that a script holds may serialize itself.
 	mayBeGoValue := class != "Date" && t != objectType && t != jsval.SetType
 	if mayBeGoValue && t != nil && t.Implements(marshaler) {
 		data, err := obj.Export().(json.Marshaler).MarshalJSON()

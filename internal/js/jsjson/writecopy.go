@@ -72,7 +72,7 @@ func (w *writer) writeLazyMembers(lv *lazyValue) {
 		w.writeQuoted(key)
 		w.buf = append(w.buf, ':')
 		if !w.copyEntry(lv, int(i)) && !w.writeValue(lv.proxy, namedKey(key), lv.proxy.Get(key)) {
-			w.buf = w.buf[:before]
+			w.buf = w.buf[:before] // the value has no JSON, so take the key back
 		}
 	}
 	w.buf = append(w.buf, '}')
@@ -88,10 +88,11 @@ func (w *writer) copyEntry(lv *lazyValue, i int) bool {
 	return true
 }
 
-// tryWriteRecord writes r, which is behind the proxy obj. It does nothing and returns false if text cannot be copied.
+// tryWriteRecord writes r, which is behind the proxy obj. It copies the text of all values that the script cannot have
+// changed. It does nothing and returns false if text cannot be copied.
 func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
-	w.canCopyCached = false // make canCopy check again
-	if !w.canCopy() || r.shape == nil {
+	w.canCopyCached = false             // make canCopy check again
+	if !w.canCopy() || r.shape == nil { // no shape: it has become an ordinary object
 		return false
 	}
 
@@ -108,7 +109,7 @@ func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
 	first := len(w.buf)
 	for i, key := range shape.keys {
 		before := len(w.buf)
-		slot := shape.slots[i]
+		slot := shape.slots[i] // negative if the script has assigned the value
 		if before > first {
 			w.buf = append(w.buf, ',')
 		}
@@ -119,7 +120,7 @@ func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
 		if isInSourceText && !(src.hasObjects && jsval.IsObject(src.parsed[slot])) {
 			w.copyText(src.literal(slot), src.nested.quirks)
 		} else if !w.writeValue(obj, namedKey(key), obj.Get(key)) {
-			w.buf = w.buf[:before]
+			w.buf = w.buf[:before] // the value has no JSON, so take the key back
 		}
 	}
 
@@ -163,12 +164,12 @@ func (w *writer) copyValue(p *parser, quirks jsonQuirks) {
 	container := c == '{' || c == '['
 	if container {
 		if span := p.spanAt(p.pos); span != nil {
-			quirks = span.quirks
+			quirks = span.quirks // the span's own quirks may be fewer than its container's
 		}
 	}
 
 	switch {
-	case !container || quirks&quirkKeys == 0:
+	case !container || quirks&quirkKeys == 0: // the order of the tokens can stay
 		w.copyTokens(p, p.valueEnd(p.pos), quirks)
 	case c == '[':
 		w.buf = append(w.buf, '[')
@@ -207,7 +208,9 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 	w.members = w.members[:first]
 }
 
-// copyTokens writes the input up to end token by token, normalized as JSON.stringify would write it.
+// copyTokens writes the input up to end, normalized as JSON.stringify would write it. It copies runs of text unchanged,
+// and interrupts them only to drop white space, or to rewrite a string or a number. Without such quirks, the loop does
+// not run.
 func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 	rewriteNumbers := quirks&quirkNumbers != 0 && !w.keepNumberText
 	text := p.text
@@ -222,7 +225,7 @@ func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 			}
 			from = i
 		case c == '"':
-			if j := plainEnd(text, i+1); text[j] == '"' {
+			if j := plainEnd(text, i+1); text[j] == '"' { // a plain string stays as it is
 				i = j + 1
 				continue
 			}
