@@ -67,7 +67,7 @@ func (ch *chain) readACL() (a acl) {
 		if (a.allow == nil) == (a.deny == nil) {
 			p.config.invalid("allow", "or deny is required, and not both")
 		}
-		a.sendGroups = !p.config.flag("hide_groups_header", false)
+		a.sendGroups = !p.config.boolean("hide_groups_header", false)
 	})
 	ch.blocks = append(ch.blocks, converted.blocks...)
 	return a
@@ -129,7 +129,7 @@ func (ch *chain) convertAuthentication() {
 		ch.steps = append(ch.steps, guardStep("error 401"))
 	}
 
-	ch.describeConsumer(rules)
+	ch.addConsumerHeaderSteps(rules)
 	for i := first; i < len(ch.steps); i++ {
 		ch.steps[i].local = hasRoutePlugin // if so, the steps stay on the route, and do not move to its service
 	}
@@ -202,7 +202,7 @@ func (ch *chain) requireMethod(p *plugin, rules acl, isLast bool) {
 
 	condition := ""
 	// With acl, preflights need credentials all the same, because acl rejects a request without a consumer.
-	if !p.config.flag("run_on_preflight", true) && ch.generalPlugins["acl"] == nil {
+	if !p.config.boolean("run_on_preflight", true) && ch.generalPlugins["acl"] == nil {
 		condition = "!method('OPTIONS')"
 	}
 
@@ -239,7 +239,7 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 		if m.lacksIdentityHeader {
 			ch.closeRoute(p.start, "%s: anonymous with a key_claim_name other than iss has no equivalent", p.label)
 		}
-		if !admitsGuests && !p.config.flag("run_on_preflight", true) && ch.generalPlugins["acl"] == nil {
+		if !admitsGuests && !p.config.boolean("run_on_preflight", true) && ch.generalPlugins["acl"] == nil {
 			p.conv.report(
 				Omitted, p.config.line("run_on_preflight"),
 				"%s: run_on_preflight together with anonymous; OPTIONS needs credentials", p.label,
@@ -302,11 +302,11 @@ func convertKeyAuth(p *plugin, rules acl) authMethod {
 	}
 
 	var opts options
-	if config.flag("key_in_header", true) {
+	if config.boolean("key_in_header", true) {
 		opts.set("key_header", names)
-		config.reportDropped("key_names", names...)
+		config.reportHeadersDroppedByCaddy("key_names", names...)
 	}
-	if config.flag("key_in_query", true) {
+	if config.boolean("key_in_query", true) {
 		opts.set("key_query", names[0])
 		if len(names) > 1 {
 			p.conv.report(
@@ -315,8 +315,8 @@ func convertKeyAuth(p *plugin, rules acl) authMethod {
 		}
 	}
 
-	opts.set("forward", !config.flag("hide_credentials", false))
-	if !config.flag("key_in_header", true) && !config.flag("key_in_query", true) {
+	opts.set("forward", !config.boolean("hide_credentials", false))
+	if !config.boolean("key_in_header", true) && !config.boolean("key_in_query", true) {
 		return authMethod{}
 	}
 

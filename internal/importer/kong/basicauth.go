@@ -34,7 +34,7 @@ func (o *Options) AddPasswordHashes(text []byte) {
 
 // convertBasicAuth returns a basic_auth directive with the users of the consumers that the rules admit.
 func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
-	hide := p.config.flag("hide_credentials", false)
+	hide := p.config.boolean("hide_credentials", false)
 	lines := []string{"basic_auth {"}
 	if realm := p.config.text("realm"); realm != "" && realm != "service" {
 		if quoted, ok := caddyfileToken(realm); ok {
@@ -105,7 +105,7 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 	}
 
 	if c.MaxPasswords > 0 && len(c.hashes) >= c.MaxPasswords {
-		c.fail(0, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords) // 0: no line
+		c.addError(0, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords) // 0: no line
 		return ""
 	}
 	if resource.Unexpanded(password) {
@@ -128,7 +128,7 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 	if err != nil {
-		c.fail(cred.start, "%s: %v", cred.label, err)
+		c.addError(cred.start, "%s: %v", cred.label, err)
 	}
 	c.hashes[key] = string(hash)
 	return string(hash)

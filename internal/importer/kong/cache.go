@@ -46,7 +46,7 @@ func convertCache(p *plugin, result *conversion) {
 
 	store := fmt.Sprintf("%s max-age=%d", cacheRule, config.integer("cache_ttl", 300))
 	skip := cacheRule + " no-store"
-	if config.flag("cache_control", false) {
+	if config.boolean("cache_control", false) {
 		store = "-" + cacheRule
 	}
 

@@ -84,11 +84,11 @@ func (c *converter) newChain(r *route) *chain {
 
 	ch := &chain{
 		route:        r,
-		stripsPath:   r.flag("strip_path", !onlyGRPC),
+		stripsPath:   r.boolean("strip_path", !onlyGRPC),
 		concatenates: r.choice("path_handling", "v0", "v1") == "v1",
 	}
 
-	ch.preserveHost = r.flag("preserve_host", false)
+	ch.preserveHost = r.boolean("preserve_host", false)
 	ch.blocks = slices.Clone(r.blocks)
 	if r.service != nil {
 		ch.blocks = append(ch.blocks, r.service.blocks...)

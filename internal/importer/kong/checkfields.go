@@ -65,7 +65,7 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 		case !known || strings.Contains(key.Value, "."):
 			hint := didYouMean(path, slices.Sorted(maps.Keys(schema)))
 			if hint != "" && prefix == "" && !strings.HasPrefix(kind, "plugin ") { // probably a typo, in an entity whose fields are all known
-				o.conv.fail(key.Line, "%s: unknown field %.64q%s", o.label, path, hint)
+				o.conv.addError(key.Line, "%s: unknown field %.64q%s", o.label, path, hint)
 			}
 			o.blocks = append(o.blocks, o.conv.report(
 				Blocked, key.Line, "%s: %.64s is an unknown field and may restrict requests or responses",
@@ -101,7 +101,7 @@ var booleans = map[string]string{"yes": "true", "on": "true", "no": "false", "of
 // commas.
 func (c *converter) canonicalValue(node *yaml.Node) string {
 	var parts []string
-	node = resolve(node)
+	node = resolveAlias(node)
 	switch {
 	case node == nil:
 	case node.Kind == yaml.ScalarNode:

@@ -101,7 +101,7 @@ func (c *converter) convertConsumers() {
 			c.groupsDiffer = c.groupsDiffer || len(cons.groups) > 1 || cons.groups[0] != o.text("group")
 		}
 
-		c.add(cons.start, &resource.Consumer{Name: cons.name, Namespace: c.Namespace, Tags: slices.Clone(cons.groups)})
+		c.addResource(cons.start, &resource.Consumer{Name: cons.name, Namespace: c.Namespace, Tags: slices.Clone(cons.groups)})
 		for _, o := range cons.credentials[keyList] {
 			c.rejectReference(o.line("key"), o.label+": key", o.credential("key"))
 			c.convertKey(cons, o, o.credential("key"), keyLines)
@@ -123,7 +123,7 @@ func (c *converter) convertConsumers() {
 				c.report(
 					Omitted, o.start,
 					"a key of consumer %s counts as the one at %s, from which it differs only by Bearer", cons.name,
-					c.where(keyLines[strings.TrimSpace(token)]),
+					c.formatLine(keyLines[strings.TrimSpace(token)]),
 				)
 			}
 		}
@@ -136,7 +136,7 @@ func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines
 	switch {
 	case o.omitted != nil: // a field without an equivalent, which has been reported
 	case key.unset != "" && c.Project: // leaving the key out would delete it
-		c.fail(
+		c.addError(
 			o.line("key"), "the environment variable %s is not set; export it, or write ${%[1]s:-} for an optional key",
 			key.unset,
 		)
@@ -149,12 +149,12 @@ func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines
 	case key.text == "":
 		c.report(Omitted, o.start, "a key of consumer %s is left out, because it is empty", cons.name)
 	case keyLines[key.text] > 0:
-		c.fail(o.start, "%s: the same key is at %s", o.label, c.where(keyLines[key.text]))
+		c.addError(o.start, "%s: the same key is at %s", o.label, c.formatLine(keyLines[key.text]))
 	default:
 		keyLines[key.text] = o.start
 		hash, err := resource.HashValue(key.text)
 		k := &resource.APIKey{Name: c.keyName(cons, key, hash), Namespace: c.Namespace, Consumer: cons.name, Hash: hash}
-		c.add(o.start, k)
+		c.addResource(o.start, k)
 
 		// HashValue also returns a hash for a key that it considers unsafe, together with an error.
 		if err == nil {

@@ -33,7 +33,7 @@ func convertCORS(p *plugin, result *conversion) {
 		origins = []string{"*"}
 	}
 
-	credentials := config.flag("credentials", false)
+	credentials := config.boolean("credentials", false)
 	if credentials && slices.Contains(origins, "*") {
 		credentials = false
 		p.conv.report(

@@ -70,7 +70,7 @@ func (c *converter) load(file *object) {
 		file.invalid("_format_version", `must be "1.1", "2.1" or "3.0"`)
 	}
 
-	c.passwordsAreHashed = !file.flag("_transform", true)
+	c.passwordsAreHashed = !file.boolean("_transform", true)
 	c.defaults = file.child("_info").child("defaults")
 	c.sharedConfigs = file.child("_plugin_configs")
 	if tags := file.child("_info").node("select_tags"); tags != nil && len(tags.Content) > 0 {
@@ -223,7 +223,7 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 		}
 
 		p.resolveScope()
-		if !o.flag("enabled", true) || !servesHTTP(o.texts("protocols")) {
+		if !o.boolean("enabled", true) || !servesHTTP(o.texts("protocols")) {
 			continue
 		}
 
@@ -284,9 +284,9 @@ func (c *converter) attachPlugin(p *plugin) {
 	if twin, ok := c.byName[key].(*plugin); ok && !strings.Contains(p.name, " ") {
 		hasOwnConfig := !isEmpty(p.node("config")) || !isEmpty(twin.node("config"))
 		if hasOwnConfig || p.has("_config") || twin.has("_config") {
-			c.fail(
+			c.addError(
 				p.start, "%s is already configured for the same route, service and consumer at %s", p.label,
-				c.where(twin.start),
+				c.formatLine(twin.start),
 			)
 		}
 		twin.blocks = append(twin.blocks, p.blocks...)

@@ -25,14 +25,15 @@ func (c *converter) position(line int) Position {
 	return Position{File: file.File, Line: line - file.Line}
 }
 
-// where names a line in a message.
-func (c *converter) where(line int) string {
+// formatLine names a line in a message.
+func (c *converter) formatLine(line int) string {
 	at := c.position(line)
 	return fmt.Sprintf("%s:%d", at.File, at.Line)
 }
 
-// read combines files as decK does: their lists are joined, and their defaults and shared configurations apply to all.
-func (c *converter) read(files []File) (*object, error) {
+// readFiles combines files as decK does: their lists are joined, and their defaults and shared configurations apply to
+// all.
+func (c *converter) readFiles(files []File) (*object, error) {
 	all := c.object("the file", nil)
 	offset := 0
 	known := strings.Fields(topLevel)
@@ -60,23 +61,23 @@ func (c *converter) read(files []File) (*object, error) {
 			switch earlier, value := all.values[name], file.values[name]; {
 			case isEmpty(value):
 			case !slices.Contains(known, name):
-				c.fail(key.Line, "the file: unknown field %.64q%s", name, didYouMean(name, known))
+				c.addError(key.Line, "the file: unknown field %.64q%s", name, didYouMean(name, known))
 			case isEmpty(earlier) || name == "_comment":
 				all.values[name] = new(*value)
 				all.lines[name] = key.Line
 			case earlier.Kind == yaml.SequenceNode:
 				earlier.Content = append(slices.Clip(earlier.Content), file.items(name)...)
 			case earlier.Kind == yaml.MappingNode && name != "_konnect":
-				all.values[name] = c.inherited(earlier, value)
+				all.values[name] = c.mergeDefaults(earlier, value)
 			case name == "_workspace" && c.canonicalValue(earlier) != c.canonicalValue(value):
 				file.invalid(
 					name,
-					"differs from that at "+c.where(all.line(name))+"; import each workspace into its own namespace",
+					"differs from that at "+c.formatLine(all.line(name))+"; import each workspace into its own namespace",
 				)
 			case c.canonicalValue(earlier) != c.canonicalValue(value):
 				file.invalid(
 					name,
-					"differs from that at "+c.where(all.line(name))+"; make them equal, or import the files separately",
+					"differs from that at "+c.formatLine(all.line(name))+"; make them equal, or import the files separately",
 				)
 			}
 		}
@@ -89,14 +90,14 @@ func (o *object) inherit(defaults *yaml.Node) {
 	isRecord := func(n *yaml.Node) bool { return n != nil && n.Kind == yaml.MappingNode }
 	for name, value := range o.conv.object(o.label+": its defaults", defaults).values {
 		if own := o.values[name]; isRecord(own) && isRecord(value) {
-			o.values[name] = o.conv.inherited(own, value)
+			o.values[name] = o.conv.mergeDefaults(own, value)
 		}
 	}
 	o.merge(defaults)
 }
 
-// inherited returns a copy of a mapping in which defaults fill in the missing fields.
-func (c *converter) inherited(own, defaults *yaml.Node) *yaml.Node {
+// mergeDefaults returns a copy of a mapping in which defaults fill in the missing fields.
+func (c *converter) mergeDefaults(own, defaults *yaml.Node) *yaml.Node {
 	o := c.object("the file", own)
 	merged := &yaml.Node{Kind: yaml.MappingNode, Line: own.Line}
 	o.inherit(defaults)

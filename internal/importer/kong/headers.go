@@ -23,9 +23,9 @@ func forwardedSteps() []step {
 	}
 }
 
-// reportDropped reports a field that relies on request headers which Caddy drops, because of an underscore or a dot in
-// their names.
-func (o *object) reportDropped(field string, headers ...string) {
+// reportHeadersDroppedByCaddy reports a field that relies on request headers which Caddy drops, because of an
+// underscore or a dot in their names.
+func (o *object) reportHeadersDroppedByCaddy(field string, headers ...string) {
 	if strings.ContainsAny(strings.Join(headers, ""), "_.") {
 		o.conv.report(
 			Omitted, o.line(field), "%s: %s has a header that Caddy drops, unless the global option servers lists it "+
@@ -40,8 +40,8 @@ const maxMappingSize = 12 << 10
 // consumerHeaders are the steps that describe the consumer to the upstream. They read its name in identityHeader.
 type consumerHeaders struct{ ids, groups, username []step }
 
-// describeConsumer adds the steps of [consumerHeaders] to the chain. They are built once for all routes.
-func (ch *chain) describeConsumer(rules acl) {
+// addConsumerHeaderSteps adds the steps of [consumerHeaders] to the chain. They are built once for all routes.
+func (ch *chain) addConsumerHeaderSteps(rules acl) {
 	c := ch.route.conv
 	if ch.identity.namePlaceholder == "" {
 		return

@@ -12,7 +12,7 @@ import (
 )
 
 // convertJWT returns one jwt step for each credential of the consumers that the rules admit.
-func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMethod) {
+func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (m authMethod) {
 	config := p.config
 	c := p.conv
 	claim := cmp.Or(config.text("key_claim_name"), "iss")
@@ -43,7 +43,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 		c.report(Omitted, config.line("cookie_names"), "%s: only the first of cookie_names is read", p.label)
 	}
 
-	encoded := config.flag("secret_is_base64", false)
+	secretIsBase64 := config.boolean("secret_is_base64", false)
 	var logins []login
 	var unusable []*Finding
 	for _, cons := range c.consumersByList[jwtList] {
@@ -53,7 +53,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 			}
 
 			name := cred.text("key")
-			key, problem := c.jwtKey(cons, cred, encoded)
+			key, problem := c.jwtKey(cons, cred, secretIsBase64)
 			if _, ok := caddyfileToken(literalRegexp(name)); problem == "" && (name == "" || !ok) {
 				problem = "has no usable key, the value that the claim " + claim + " must have"
 			}
@@ -81,7 +81,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 	}
 
 	switch {
-	case m.verify == nil && unusable != nil && sole:
+	case m.verify == nil && unusable != nil && soleMethod:
 		for _, f := range unusable {
 			f.Severity = Blocked
 		}
@@ -93,10 +93,10 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 			resource.MaxSteps-1,
 		))
 		m.verify = m.verify[:1]
-	case claim == "iss" && !sole:
+	case claim == "iss" && !soleMethod:
 		m.identify = []step{identifyBy("{http.auth.user.iss}", logins).onlyIf("{http.auth.user.iss} != ''")}
 	case claim == "iss" ||
-		(sole && !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer })):
+		(soleMethod && !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer })):
 		m.identify = []step{identifyBy("{http.auth.user.iss}", logins)}
 	default:
 		m.lacksIdentityHeader = true
@@ -110,7 +110,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, sole bool) (m authMeth
 
 // jwtKey checks the key of a JWT credential, or returns why it is unusable. The function that it returns stores the
 // secret, if there is one, and returns the option that verifies the credential's tokens.
-func (c *converter) jwtKey(cons *consumer, cred *object, encoded bool) (key func() option, problem string) {
+func (c *converter) jwtKey(cons *consumer, cred *object, secretIsBase64 bool) (key func() option, problem string) {
 	algorithm := cmp.Or(cred.text("algorithm"), "HS256")
 	minimum, symmetric := map[string]int{"HS256": 32, "HS384": 48, "HS512": 64}[algorithm]
 	if !symmetric {
@@ -123,10 +123,10 @@ func (c *converter) jwtKey(cons *consumer, cred *object, encoded bool) (key func
 
 	var secret expanded
 	if node := cred.scalar("secret"); node != nil {
-		secret = c.require(node)
+		secret = c.expandRequired(node)
 		c.rejectReference(node.Line, cred.label+": secret", secret)
 	}
-	if encoded {
+	if secretIsBase64 {
 		text := strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(secret.text)
 		decoded, err := base64.RawStdEncoding.DecodeString(text)
 		if err != nil || !utf8.Valid(decoded) {
@@ -140,6 +140,6 @@ func (c *converter) jwtKey(cons *consumer, cred *object, encoded bool) (key func
 			", which RFC 7518 forbids; replace it here and at the issuer"
 	}
 	return func() option {
-		return option{"secret", c.addSecret(cred.start, cons.name+"-jwt", secret.text, secret.variable)}
+		return option{"secret", c.ensureSecret(cred.start, cons.name+"-jwt", secret.text, secret.variable)}
 	}, ""
 }

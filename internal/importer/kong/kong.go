@@ -143,7 +143,7 @@ type converter struct {
 	errs         []*manifest.Error
 	seenErrors   map[messageKey]bool
 	seenFindings map[messageKey]*Finding
-	names        map[resource.Key]int // how often each name was requested
+	nameRequests map[resource.Key]int // how often each name was requested
 	secrets      map[string]string    // names by value
 	modules      map[string]string    // names by source
 	hashes       map[[2]string]string // by user name and password
@@ -181,7 +181,7 @@ func newConverter(options Options) *converter {
 		},
 		seenErrors:    map[messageKey]bool{},
 		seenFindings:  map[messageKey]*Finding{},
-		names:         map[resource.Key]int{},
+		nameRequests:  map[resource.Key]int{},
 		rendered:      map[string]string{},
 		renderedLines: map[int]bool{},
 		secrets:       map[string]string{},
@@ -193,7 +193,7 @@ func newConverter(options Options) *converter {
 // Convert converts one or more files in YAML or JSON. The error joins a [*manifest.Error] for each problem.
 func Convert(files []File, options Options) (*Result, error) {
 	c := newConverter(options)
-	all, err := c.read(files)
+	all, err := c.readFiles(files)
 	if err != nil {
 		return nil, err
 	}
@@ -226,7 +226,7 @@ func Convert(files []File, options Options) (*Result, error) {
 func (c *converter) validate() {
 	for _, obj := range c.Objects {
 		if err := obj.Validate(); err != nil {
-			c.fail(
+			c.addError(
 				c.Positions[obj].Line, "%s %s: %s", obj.Key().Kind, obj.Key().Name,
 				strings.ReplaceAll(err.Error(), "\n", "; "),
 			)
@@ -250,8 +250,8 @@ func (c *converter) joinErrors() error {
 	return errors.Join(errs...)
 }
 
-// fail records an error in the file.
-func (c *converter) fail(line int, format string, args ...any) {
+// addError records an error in the file.
+func (c *converter) addError(line int, format string, args ...any) {
 	key := messageKey{line: line, text: fmt.Sprintf(format, args...)}
 	if !c.seenErrors[key] {
 		c.seenErrors[key] = true
@@ -269,8 +269,8 @@ func (c *converter) report(severity Severity, line int, format string, args ...a
 	return c.seenFindings[key]
 }
 
-// add adds a converted resource, with the line that it comes from.
-func (c *converter) add(line int, obj resource.Object) {
+// addResource adds a converted resource, with the line that it comes from.
+func (c *converter) addResource(line int, obj resource.Object) {
 	c.Objects = append(c.Objects, obj)
 	c.Positions[obj] = Position{Line: line}
 }
@@ -286,15 +286,15 @@ func validName(kind, wanted string) string {
 // uniqueName returns a valid, unused name for a resource that is as close as possible to the wanted one.
 func (c *converter) uniqueName(kind, wanted string) string {
 	key := resource.Key{Kind: kind, Name: validName(kind, wanted)}
-	c.names[key]++
-	if n := c.names[key]; n > 1 {
+	c.nameRequests[key]++
+	if n := c.nameRequests[key]; n > 1 {
 		for {
-			numbered := resource.Key{Kind: kind, Name: key.Name + "-" + strconv.Itoa(c.names[key])}
-			if c.names[numbered] == 0 {
-				c.names[numbered]++
+			numbered := resource.Key{Kind: kind, Name: key.Name + "-" + strconv.Itoa(c.nameRequests[key])}
+			if c.nameRequests[numbered] == 0 {
+				c.nameRequests[numbered]++
 				return numbered.Name
 			}
-			c.names[key]++
+			c.nameRequests[key]++
 		}
 	}
 	return key.Name
@@ -309,11 +309,11 @@ func (c *converter) uniqueNameReported(kind, wanted string, line int) string {
 	return name
 }
 
-// addSecret stores a value once, and returns the name of its secret.
-func (c *converter) addSecret(line int, name, value, variable string) string {
+// ensureSecret stores a value once, and returns the name of its secret.
+func (c *converter) ensureSecret(line int, name, value, variable string) string {
 	if c.secrets[value] == "" {
 		s := &resource.Secret{Name: c.uniqueName("secret", name), Namespace: c.Namespace, Data: value}
-		c.add(line, s)
+		c.addResource(line, s)
 		c.secrets[value] = s.Name
 		c.sources[s.Key()] = variable
 	}

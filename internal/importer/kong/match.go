@@ -42,8 +42,8 @@ var (
 	methodName   = regexp.MustCompile(`^[A-Z][A-Z-]*$`)
 )
 
-// matches returns the ways in which the route of a chain matches requests.
-func (c *converter) matches(ch *chain) (all []*match) {
+// matchesOf returns the ways in which the route of a chain matches requests.
+func (c *converter) matchesOf(ch *chain) (all []*match) {
 	r := ch.route
 	if r.has("expression") {
 		return c.expressionMatches(ch)
@@ -180,7 +180,7 @@ func (m *match) readHeaders() {
 		}
 
 		m.rank.headers++
-		r.reportDropped("headers", key.Value)
+		r.reportHeadersDroppedByCaddy("headers", key.Value)
 		expr, ok := withoutRegexpBraces("(?i)" + strings.Join(alternatives, "|"))
 		switch {
 		case sensitiveName.MatchString(key.Value):

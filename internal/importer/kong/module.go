@@ -25,8 +25,8 @@ function secret(name: string): string {
 // whole query again.
 const repairQuery = `ctx.request().query = query.toString().replace(/^\?|;|%(?![0-9a-f]{2})/gi, encodeURIComponent);`
 
-// transformerModule adds a step with a generated module that applies edits to a request.
-func (c *converter) transformerModule(p *plugin, result *conversion, edits []edit) {
+// addTransformerModule adds a step with a generated module that applies edits to a request.
+func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []edit) {
 	owner := "global" // the names must not collide with those that another file brings into the namespace
 	switch {
 	case p.route != nil:
@@ -99,7 +99,7 @@ func (c *converter) transformerModule(p *plugin, result *conversion, edits []edi
 			Payload:   []byte(source),
 			Type:      resource.TypeScript,
 		}
-		c.add(p.start, m)
+		c.addResource(p.start, m)
 		c.modules[source] = m.Name
 	}
 	result.steps = append(result.steps, step{policy: "module", options: c.modules[source], local: true})
@@ -134,7 +134,7 @@ func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool)
 		if publicLiteral.MatchString(text) {
 			return string(encode(text))
 		}
-		return "secret(" + string(encode(c.addSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, ""))) + ")"
+		return "secret(" + string(encode(c.ensureSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, ""))) + ")"
 	}
 	return l.template(e.value.text)
 }

@@ -25,8 +25,8 @@ type object struct {
 	omitted []string // paths of fields
 }
 
-// resolve follows aliases, and returns nil for null.
-func resolve(node *yaml.Node) *yaml.Node {
+// resolveAlias follows aliases, and returns nil for null.
+func resolveAlias(node *yaml.Node) *yaml.Node {
 	for node != nil && node.Kind == yaml.AliasNode {
 		node = node.Alias
 	}
@@ -39,14 +39,14 @@ func resolve(node *yaml.Node) *yaml.Node {
 // object reads a mapping, which may be nil.
 func (c *converter) object(label string, node *yaml.Node) *object {
 	o := &object{conv: c, label: label, values: map[string]*yaml.Node{}, lines: map[string]int{}}
-	node = resolve(node)
+	node = resolveAlias(node)
 	if node == nil {
 		return o
 	}
 
 	o.start = node.Line
 	if node.Kind != yaml.MappingNode && !isEmpty(node) {
-		c.fail(node.Line, "%s must be a mapping", label)
+		c.addError(node.Line, "%s must be a mapping", label)
 	}
 	o.merge(node)
 	return o
@@ -54,7 +54,7 @@ func (c *converter) object(label string, node *yaml.Node) *object {
 
 // merge adds the fields of a mapping that the object does not have yet.
 func (o *object) merge(node *yaml.Node) {
-	node = resolve(node)
+	node = resolveAlias(node)
 	if node == nil || node.Kind != yaml.MappingNode {
 		return
 	}
@@ -62,7 +62,7 @@ func (o *object) merge(node *yaml.Node) {
 	var merged []*yaml.Node
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := node.Content[i]
-		value := resolve(node.Content[i+1])
+		value := resolveAlias(node.Content[i+1])
 		if key.Kind == yaml.AliasNode {
 			key = key.Alias
 		}
@@ -86,7 +86,7 @@ func (o *object) merge(node *yaml.Node) {
 
 // isEmpty reports whether a value has no content. Lua does not distinguish an empty list from an empty mapping.
 func isEmpty(node *yaml.Node) bool {
-	node = resolve(node)
+	node = resolveAlias(node)
 	if node == nil {
 		return true
 	}
@@ -112,7 +112,7 @@ func (o *object) line(name string) int {
 
 // invalid records an error about a field. problem continues a sentence that begins with the field's name.
 func (o *object) invalid(name, problem string) {
-	o.conv.fail(o.line(name), "%s: %s %s", o.label, name, problem)
+	o.conv.addError(o.line(name), "%s: %s %s", o.label, name, problem)
 }
 
 // scalar returns a field that must be a single value, or nil.
@@ -128,7 +128,7 @@ func (o *object) scalar(name string) *yaml.Node {
 // text reads a string, with its variables expanded. They must be set.
 func (o *object) text(name string) string {
 	if node := o.scalar(name); node != nil {
-		return o.conv.require(node).text
+		return o.conv.expandRequired(node).text
 	}
 	return ""
 }
@@ -150,7 +150,7 @@ func (o *object) choice(name string, values ...string) string {
 	return values[max(slices.Index(values, text), 0)]
 }
 
-func (o *object) flag(name string, fallback bool) bool {
+func (o *object) boolean(name string, fallback bool) bool {
 	if o.node(name) == nil {
 		return fallback
 	}
@@ -192,9 +192,9 @@ func (o *object) items(name string) (all []*yaml.Node) {
 	}
 
 	for _, item := range node.Content {
-		item = resolve(item)
+		item = resolveAlias(item)
 		if item != nil {
-			all = append(all, o.conv.spread(node, item)...)
+			all = append(all, o.conv.expandListItem(node, item)...)
 		}
 	}
 	return all
@@ -204,7 +204,7 @@ func (o *object) items(name string) (all []*yaml.Node) {
 func (o *object) scalars(name string) []*yaml.Node {
 	return slices.DeleteFunc(o.items(name), func(item *yaml.Node) bool {
 		if item.Kind != yaml.ScalarNode {
-			o.conv.fail(
+			o.conv.addError(
 				item.Line, "%s: %s must be a list of strings; put a value with a colon in quotes", o.label, name,
 			)
 		}
@@ -215,13 +215,13 @@ func (o *object) scalars(name string) []*yaml.Node {
 // texts reads a list of strings. A variable may stand for the whole list.
 func (o *object) texts(name string) (all []string) {
 	if node := o.node(name); node != nil && marker.MatchString(node.Value) {
-		if yaml.Unmarshal([]byte(o.conv.require(node).text), &all) != nil {
+		if yaml.Unmarshal([]byte(o.conv.expandRequired(node).text), &all) != nil {
 			o.invalid(name, "must be a list")
 		}
 		return all
 	}
 	for _, item := range o.scalars(name) {
-		all = append(all, o.conv.require(item).text)
+		all = append(all, o.conv.expandRequired(item).text)
 	}
 	return all
 }

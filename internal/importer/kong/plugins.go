@@ -14,13 +14,13 @@ import (
 // convertCorrelationID converts the plugin correlation-id.
 func convertCorrelationID(p *plugin, result *conversion) {
 	name := cmp.Or(p.config.text("header_name"), "Kong-Request-ID")
-	echo := p.config.flag("echo_downstream", false)
+	echo := p.config.boolean("echo_downstream", false)
 	if !headerName.MatchString(name) {
 		p.reportUnsupported(result, false, "header_name")
 		return
 	}
 
-	p.config.reportDropped("header_name", name)
+	p.config.reportHeadersDroppedByCaddy("header_name", name)
 	generate := directives("request_header " + name + " {http.request.uuid}")
 	result.steps = []step{generate.onlyIf("{header." + name + "} == ''")}
 	// Error responses get only the first directive. The second, which is deferred, replaces the upstream's value.
@@ -85,7 +85,7 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 	case kind == "header" && strings.EqualFold(config.text("header_name"), "Host"):
 		by = "{host}"
 	case kind == "header" && headerName.MatchString(config.text("header_name")):
-		config.reportDropped("header_name", config.text("header_name"))
+		config.reportHeadersDroppedByCaddy("header_name", config.text("header_name"))
 		by = "{header." + config.text("header_name") + "}"
 	case kind == "credential" && ch.identity.namePlaceholder == userPlaceholder:
 		by = "{http.auth.user.key}"
@@ -171,7 +171,7 @@ func convertTermination(p *plugin, result *conversion) {
 		result.responds = true
 		s.guard = status >= 400
 	case headerName.MatchString(trigger):
-		config.reportDropped("trigger", trigger)
+		config.reportHeadersDroppedByCaddy("trigger", trigger)
 		s.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
 	default:
 		p.reportUnsupported(result, true, "trigger")
@@ -190,7 +190,7 @@ func convertRedirect(p *plugin, result *conversion) {
 		return
 	}
 
-	if p.config.flag("keep_incoming_path", false) {
+	if p.config.boolean("keep_incoming_path", false) {
 		location = u.Scheme + "://" + u.Host
 		suffix = "{uri}"
 	}

@@ -61,7 +61,7 @@ func (c *converter) prioritize(matches []*match) {
 		}
 
 		if len(m.when()) > resource.MaxWhen {
-			c.fail(
+			c.addError(
 				m.route.start,
 				"%s overlaps too many routes that take precedence in Kong; give it more specific paths or hosts",
 				m.route.label,

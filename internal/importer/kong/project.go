@@ -55,7 +55,7 @@ func (c *converter) rejectReference(line int, what string, value expanded) {
 
 	text := strings.TrimPrefix(strings.TrimSpace(value.text), "Bearer ")
 	if resource.Unexpanded(text) || foreignReference.MatchString(text) {
-		c.fail(
+		c.addError(
 			line, "%s looks like a reference that was not expanded; put the value into a variable, and write ${NAME}",
 			what,
 		)

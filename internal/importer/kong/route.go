@@ -34,7 +34,7 @@ func (c *converter) convertRoutes() {
 		default:
 			ch := c.newChain(r)
 			chains = append(chains, ch)
-			matches = append(matches, c.matches(ch)...)
+			matches = append(matches, c.matchesOf(ch)...)
 		}
 	}
 
@@ -77,7 +77,7 @@ func (c *converter) convertRoutes() {
 		if variant != nil {
 			variant.routes = append(variant.routes, out)
 		}
-		c.add(m.route.start, out.Route)
+		c.addResource(m.route.start, out.Route)
 	}
 
 	// A service without routes is converted too.

@@ -48,7 +48,7 @@ func (c *converter) loadService(o *object) {
 	s := &service{object: o}
 	s.name = c.uniqueNameReported("service", o.text("name"), o.start)
 	o.label = "service " + s.name
-	s.enabled = o.flag("enabled", true)
+	s.enabled = o.boolean("enabled", true)
 
 	o.checkFields("service")
 	s.readAddress()
@@ -137,14 +137,14 @@ func (s *service) readSettings() {
 		)
 	}
 
-	s.settings.TLSSkipVerify = !s.flag("tls_verify", true) && s.scheme == "https"
+	s.settings.TLSSkipVerify = !s.boolean("tls_verify", true) && s.scheme == "https"
 	if u := s.conv.upstreams[s.host]; u != nil {
 		s.blocks = append(s.blocks, u.blocks...)
 	}
 
 	if cert, ok := resolveRefField[*object](s.object, "client_certificate", "certificate"); ok {
 		pair := strings.TrimSpace(cert.text("cert")) + "\n" + strings.TrimSpace(cert.text("key"))
-		s.settings.ClientCertificate = s.conv.addSecret(cert.start, s.name+"-client", pair, "")
+		s.settings.ClientCertificate = s.conv.ensureSecret(cert.start, s.name+"-client", pair, "")
 	}
 }
 
@@ -182,6 +182,6 @@ func (s *service) variant(path string, preserveHost bool) *serviceVariant {
 	}
 
 	s.variants = append(s.variants, v)
-	s.conv.add(s.start, v.Service)
+	s.conv.addResource(s.start, v.Service)
 	return v
 }

@@ -32,7 +32,7 @@ func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) 
 		section := p.config.child(action)
 		for _, target := range targets {
 			for _, node := range section.scalars(target) {
-				e := edit{action: action, target: target, value: template{p.conv.require(node), node.Line}}
+				e := edit{action: action, target: target, value: template{p.conv.expandRequired(node), node.Line}}
 				e.value.external = e.value.external || p.conv.hasRendered(node)
 				name, value, _ := strings.Cut(e.value.text, ":")
 				e.name = strings.TrimSpace(name)
@@ -76,7 +76,7 @@ func readURI(p *plugin, result *conversion, section *object) {
 			Blocked, node.Line, "%s: uri has ${%s}, which Kong does not replace; write $(uri_captures.%[2]s)",
 			section.label, unset,
 		))
-	} else if uri := p.conv.require(node); uri.text != "" {
+	} else if uri := p.conv.expandRequired(node); uri.text != "" {
 		result.uri = &template{uri, node.Line}
 	}
 }
@@ -96,7 +96,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		result.changesIdentity = result.changesIdentity || strings.EqualFold(e.name, identityHeader) ||
 			strings.EqualFold(e.value.text, identityHeader)
 		if e.target == "headers" && (e.action == "rename" || e.action == "replace") {
-			p.config.reportDropped(e.action, e.name)
+			p.config.reportHeadersDroppedByCaddy(e.action, e.name)
 		}
 
 		if e.target != "headers" || !strings.EqualFold(e.name, "Host") {
@@ -120,7 +120,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		return !hasDirective || !plainValue
 	}
 	if slices.ContainsFunc(edits, needsModule) {
-		p.conv.transformerModule(p, result, edits)
+		p.conv.addTransformerModule(p, result, edits)
 		return
 	}
 

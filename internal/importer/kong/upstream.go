@@ -103,7 +103,7 @@ func (u *upstream) selectionPolicy() options {
 	case hashOn == "ip":
 		return options{{"policy", "client_ip_hash"}}
 	case hashOn == "header":
-		u.reportDropped("hash_on_header", u.text("hash_on_header"))
+		u.reportHeadersDroppedByCaddy("hash_on_header", u.text("hash_on_header"))
 		return options{{"policy", "header"}, {"field", u.text("hash_on_header")}}
 	case hashOn == "consumer":
 		return options{{"policy", "header"}, {"field", identityHeader}}

@@ -131,8 +131,9 @@ func (c *converter) render(found []byte, line int) []byte {
 	return []byte(value)
 }
 
-// spread returns the elements that an item of a list stands for. In [$NAMES], there can be several, as after envsubst.
-func (c *converter) spread(list, item *yaml.Node) []*yaml.Node {
+// expandListItem returns the elements that an item of a list stands for. In [$NAMES], there can be several, as after
+// envsubst.
+func (c *converter) expandListItem(list, item *yaml.Node) []*yaml.Node {
 	if list.Style&yaml.FlowStyle == 0 || item.Kind != yaml.ScalarNode || item.Style != 0 {
 		return []*yaml.Node{item}
 	}
@@ -144,7 +145,7 @@ func (c *converter) spread(list, item *yaml.Node) []*yaml.Node {
 
 	parsed, err := parseYAML([]byte("[" + e.text + "]"))
 	if err != nil {
-		c.fail(
+		c.addError(
 			item.Line,
 			"the value of a variable is not a valid part of a list; if it is one element, put the variable in quotes",
 		)
@@ -216,7 +217,7 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 	}
 
 	if strings.HasPrefix(node.Value, "{vault://") {
-		c.fail(node.Line, "only the vault env can be read; replace the reference with a variable such as ${NAME}")
+		c.addError(node.Line, "only the vault env can be read; replace the reference with a variable such as ${NAME}")
 	}
 
 	e.text = marker.ReplaceAllStringFunc(node.Value, func(found string) string {
@@ -226,7 +227,7 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 		}
 		v := c.variables[i]
 		if v.name == "" {
-			c.fail(node.Line, `unsupported template; write ${{ env "DECK_NAME" }}`)
+			c.addError(node.Line, `unsupported template; write ${{ env "DECK_NAME" }}`)
 			return ""
 		}
 
@@ -245,11 +246,11 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 	return e
 }
 
-// require is like expand, but a variable without a value is an error.
-func (c *converter) require(node *yaml.Node) expanded {
+// expandRequired is like expand, but a variable without a value is an error.
+func (c *converter) expandRequired(node *yaml.Node) expanded {
 	e := c.expand(node)
 	if e.unset != "" {
-		c.fail(
+		c.addError(
 			node.Line,
 			"the environment variable %s is not set; export it, or write $$ for a literal dollar sign",
 			e.unset,
