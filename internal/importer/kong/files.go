@@ -58,6 +58,8 @@ func (c *converter) readFiles(files []File) (*object, error) {
 		file := c.object("the file", root)
 		for _, key := range file.keys {
 			name := key.Value
+			// A field that several files have is joined if it is a list, merged if it is a mapping, and must otherwise
+			// be equal.
 			switch earlier, value := all.values[name], file.values[name]; {
 			case isEmpty(value):
 			case !slices.Contains(known, name):

@@ -54,7 +54,7 @@ func (ch *chain) addConsumerHeaderSteps(rules acl) {
 		)}
 	}
 
-	// In the remaining case, key-auth itself sends the tags as the groups.
+	// The groups need steps of their own, unless key-auth sends the consumer's tags and those equal the groups.
 	if rules.sendGroups && (c.groupsDiffer || ch.identity.namePlaceholder != userPlaceholder) {
 		if c.headers.groups == nil {
 			c.headers.groups = c.mapHeader("X-Consumer-Groups", aclList, func(u *consumer) string {
@@ -66,10 +66,11 @@ func (ch *chain) addConsumerHeaderSteps(rules acl) {
 	ch.steps = slices.Concat(ch.steps, c.headers.ids, c.headers.username)
 }
 
-// mapHeader returns the steps that set a header to a field of the consumer. The result is not nil.
+// mapHeader returns the steps that set a header to a field of the authenticated consumer. If the values cannot be
+// written as directives, it reports that and returns no steps. The result is never nil, so that callers can cache it.
 func (c *converter) mapHeader(header, field string, valueOf func(*consumer) string) []step {
 	var values []string
-	names := map[string][]string{}
+	names := map[string][]string{} // patterns for the consumers' names, by value
 	size := 0
 
 	for _, cons := range c.consumers {
@@ -77,7 +78,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 		if text == "" {
 			continue
 		}
-		value, ok := caddyfileToken(strings.ReplaceAll(text, "$", "$$"))
+		value, ok := caddyfileToken(strings.ReplaceAll(text, "$", "$$")) // $$ is a literal $ in a replacement
 		size += len(cons.name)
 		if names[value] == nil {
 			values = append(values, value)
@@ -110,8 +111,8 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 	}
 }
 
-// restoreUsernames returns the step that puts the usernames that are not valid names into identityHeader. A username
-// can equal only the name of an earlier consumer, so no value is replaced twice.
+// restoreUsernames returns the step that replaces a consumer's name in identityHeader with its username in Kong, where
+// the two differ. A username can equal only the name of an earlier consumer, so no value is replaced twice.
 func (c *converter) restoreUsernames() []step {
 	var lines []string
 	size := 0

@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// convertJWT returns one jwt step for each credential of the consumers that the rules admit.
+// convertJWT returns one jwt step for each credential of the consumers that the rules admit. soleMethod says that no
+// other plugin can accept the request instead.
 func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (m authMethod) {
 	config := p.config
 	c := p.conv
@@ -81,6 +82,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (m au
 	}
 
 	switch {
+	// No credential is usable and there is no other way in, so the route is closed.
 	case m.verify == nil && unusable != nil && soleMethod:
 		for _, f := range unusable {
 			f.Severity = Blocked
@@ -93,8 +95,9 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (m au
 			resource.MaxSteps-1,
 		))
 		m.verify = m.verify[:1]
-	case claim == "iss" && !soleMethod:
+	case claim == "iss" && !soleMethod: // another method may have accepted the request, and set no issuer
 		m.identify = []step{identifyBy("{http.auth.user.iss}", logins).onlyIf("{http.auth.user.iss} != ''")}
+		// The issuer identifies the consumer, or there is only one consumer.
 	case claim == "iss" ||
 		(soleMethod && !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer })):
 		m.identify = []step{identifyBy("{http.auth.user.iss}", logins)}

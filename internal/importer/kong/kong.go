@@ -6,11 +6,12 @@
 //
 // [Convert] in kong.go runs the stages in order:
 //
-//   - Reading: files.go and object.go read the YAML. entities.go and consumers.go load the entities, and checkfields.go
-//     checks them against Kong's schema in fields.go.
+//   - Reading: files.go and object.go read the YAML, and variables.go expands environment variables. entities.go and
+//     consumers.go load the entities, and checkfields.go checks them against Kong's schema in fields.go.
 //   - Plugins: chain.go converts the plugins of each route to steps. Authentication is in auth.go, basicauth.go and
-//     jwt.go, and other plugins are in files such as cors.go and cache.go.
-//   - Matching: match.go, path.go and expression.go convert how routes match requests.
+//     jwt.go, and the X-Consumer-* and X-Forwarded-* headers in headers.go. module.go translates Lua templates, and other
+//     plugins are in files such as cors.go and cache.go.
+//   - Matching: match.go, path.go and expression.go convert how routes match requests, and route.go writes the routes.
 package kong
 
 import (

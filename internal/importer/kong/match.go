@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// match is one way to match a Kong route: one of its paths, or one alternative of its expression. Kong ranks them
-// separately.
+// match is one way to match a Kong route: one of its paths, or one alternative of its expression. Each has its own
+// rank: its precedence in Kong's router.
 type match struct {
 	*chain
 	path       pathRule
@@ -42,7 +42,8 @@ var (
 	methodName   = regexp.MustCompile(`^[A-Z][A-Z-]*$`)
 )
 
-// matchesOf returns the ways in which the route of a chain matches requests.
+// matchesOf returns the ways in which the route of a chain matches requests: one for each path, with the route's
+// methods, hosts, headers and SNIs.
 func (c *converter) matchesOf(ch *chain) (all []*match) {
 	r := ch.route
 	if r.has("expression") {

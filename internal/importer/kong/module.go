@@ -25,7 +25,8 @@ function secret(name: string): string {
 // whole query again.
 const repairQuery = `ctx.request().query = query.toString().replace(/^\?|;|%(?![0-9a-f]{2})/gi, encodeURIComponent);`
 
-// addTransformerModule adds a step with a generated module that applies edits to a request.
+// addTransformerModule generates a TypeScript module that applies the edits of a request-transformer, and adds a step
+// that runs it. Plugins with the same code share one module.
 func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []edit) {
 	owner := "global" // the names must not collide with those that another file brings into the namespace
 	switch {
@@ -37,7 +38,7 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 		owner = p.consumer.name
 	}
 
-	var values, statements []string
+	var values, statements []string // the code that computes each distinct value, and that of each edit
 	for _, e := range edits {
 		target := "headers"
 		name := string(encode(e.name))
@@ -116,7 +117,7 @@ var (
 // comparisons, and, or, not, concatenation, and the methods sub, lower and upper.
 type luaCompiler struct {
 	exprParser
-	literal func(string) string
+	literal func(string) string // compiles a string
 }
 
 // compileTemplate returns an expression for a value in which $(…) is Lua.
@@ -134,7 +135,7 @@ func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool)
 		if publicLiteral.MatchString(text) {
 			return string(encode(text))
 		}
-		return "secret(" + string(encode(c.ensureSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, ""))) + ")"
+		return "secret(" + string(encode(c.ensureSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, ""))) + ")" // "": it comes from no variable
 	}
 	return l.template(e.value.text)
 }
@@ -175,7 +176,7 @@ func (l *luaCompiler) binary(level int) string {
 	}
 	code := l.binary(level + 1)
 	for {
-		i := slices.IndexFunc(luaOperators[level], func(op [2]string) bool { return l.accept(op[0]) })
+		i := slices.IndexFunc(luaOperators[level], func(op [2]string) bool { return l.accept(op[0]) }) // op[0] is Lua's, op[1] TypeScript's
 		if i < 0 {
 			return code
 		}
@@ -214,7 +215,7 @@ func (l *luaCompiler) operand() (code string) {
 			code = "ctx.request().host"
 		}
 	case first == "query_params":
-		// query.get skips a value with ;
+		// query.get would skip a value that contains a semicolon.
 		code = "new URLSearchParams(query.toString()).get(" + string(encode(l.field())) + ")"
 	default:
 		l.failed = true

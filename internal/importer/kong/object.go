@@ -21,8 +21,8 @@ type object struct {
 	lines  map[string]int
 
 	// These are set by checkFields.
-	blocks  []*Finding
-	omitted []string // paths of fields
+	blocks  []*Finding // findings for which the routes that depend on the object are closed
+	omitted []string   // paths of fields
 }
 
 // resolveAlias follows aliases, and returns nil for null.
@@ -52,7 +52,8 @@ func (c *converter) object(label string, node *yaml.Node) *object {
 	return o
 }
 
-// merge adds the fields of a mapping that the object does not have yet.
+// merge adds those fields of a YAML mapping that the object does not have yet, including the fields that the mapping
+// includes with <<.
 func (o *object) merge(node *yaml.Node) {
 	node = resolveAlias(node)
 	if node == nil || node.Kind != yaml.MappingNode {
