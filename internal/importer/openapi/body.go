@@ -129,9 +129,9 @@ func (c *checks) moveJSONSchemaToBody() {
 
 // isBinary reports whether a converted schema describes a file, or a list of files.
 func isBinary(schema any) bool {
-	return slices.ContainsFunc(flatten(schema), func(keywords object) bool {
+	return slices.ContainsFunc(applicableSchemas(schema), func(keywords object) bool {
 		return keywords["format"] == "binary" ||
-			slices.ContainsFunc(flatten(keywords["items"]), func(item object) bool {
+			slices.ContainsFunc(applicableSchemas(keywords["items"]), func(item object) bool {
 				return item["format"] == "binary"
 			})
 	})
@@ -139,7 +139,7 @@ func isBinary(schema any) bool {
 
 // addEncoding adds the styles of the fields of a form, which say how their arrays and objects are serialized.
 func (r *reader) addEncoding(c *checks, s source, media string, schema any, encodings openapi3.Encodings) {
-	for _, keywords := range flatten(schema) {
+	for _, keywords := range applicableSchemas(schema) {
 		properties, _ := keywords["properties"].(object)
 		for _, name := range slices.Sorted(maps.Keys(properties)) {
 			property := properties[name]
@@ -161,7 +161,7 @@ func (r *reader) addEncoding(c *checks, s source, media string, schema any, enco
 			}
 
 			if encoding.AllowReserved && media == urlEncoded {
-				style = merged(style, object{"allow_reserved": true})
+				style = mergeInto(style, object{"allow_reserved": true})
 			}
 			if style != nil {
 				c.styles["body."+name] = style
@@ -181,7 +181,7 @@ func (r *reader) addSwaggerForm(c *checks, content openapi3.Content, form *opena
 			style = nil
 		}
 		if form.Properties[name].Value.AllowEmptyValue {
-			style = merged(style, object{"allow_empty": true})
+			style = mergeInto(style, object{"allow_empty": true})
 		}
 		properties[name] = schema
 		if style != nil {

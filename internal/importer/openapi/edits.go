@@ -78,23 +78,23 @@ var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
 func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key) bool) error {
 	stored := map[string]bool{}
 	wasSecured := false
-	onlyKong := digestOf([]step{{"caddy": encode(closedByKong)}}) // which is written without --security too
+	kongOnlyDigest := digestOf([]step{{"caddy": encode(closedByKong)}}) // which is written without --security too
 	for _, route := range existing {
 		stored[route.Name] = true
-		if digest := recordedDigest(route.Tags); owns(route.Key()) && digest != "" && digest != onlyKong {
+		if digest := recordedDigest(route.Tags); owns(route.Key()) && digest != "" && digest != kongOnlyDigest {
 			wasSecured = wasSecured ||
-				indexOf(stepsOf(route.Use), slices.Concat(authenticators, []string{"caddy", "module"})...) >= 0
+				indexOfPolicy(stepsOf(route.Use), slices.Concat(authenticators, []string{"caddy", "module"})...) >= 0
 		}
 	}
 
-	flagForgotten := wasSecured && !f.secured
+	flagForgotten := wasSecured && !f.securityFlag
 	if !flagForgotten {
 		return nil
 	}
 
 	for _, route := range f.Routes {
 		// A stored route that has a digest but no guards has lost them by the user's own edit.
-		lacking := !stored[route.Name] || (f.listed[route] && recordedDigest(route.Tags) == "")
+		lacking := !stored[route.Name] || (f.hasRequirements[route] && recordedDigest(route.Tags) == "")
 		if lacking && !f.openToEveryone[route] && guardsOf(route.Use) == nil {
 			return fmt.Errorf(
 				"the route %s would have no authentication, although an earlier import enforced the security requirements; pass --security",
@@ -105,16 +105,17 @@ func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key
 	return nil
 }
 
-// isGuard reports whether a step is of a kind that an import writes for access: authentication, or a response with 501.
-func isGuard(s step) bool {
-	return indexOf([]step{s}, authenticators...) == 0 || isDirective(closedByScheme)(s) || isDirective(closedByKong)(s)
+// isImportedGuardKind reports whether a step is of a kind that an import writes for access: authentication, or a
+// response with 501.
+func isImportedGuardKind(s step) bool {
+	return indexOfPolicy([]step{s}, authenticators...) == 0 || isDirective(closedByScheme)(s) || isDirective(closedByKong)(s)
 }
 
 // guardsOf returns the steps of the kinds that an import writes for access.
 func guardsOf(use json.RawMessage) (guards []step) {
 	for _, s := range stepsOf(use) {
 		delete(s, "guard")
-		if isGuard(s) {
+		if isImportedGuardKind(s) {
 			guards = append(guards, s)
 		}
 	}
@@ -126,8 +127,8 @@ func guardsOf(use json.RawMessage) (guards []step) {
 func (f *Found) updateGuards(place string, route *resource.Route, imported []step, prune bool) {
 	steps := stepsOf(route.Use)
 	recorded := recordedDigest(route.Tags)
-	changed := recorded != digestOf(imported)
-	unedited := recorded == digestOf(guardsOf(route.Use))
+	descriptionChanged := recorded != digestOf(imported)
+	routeUnedited := recorded == digestOf(guardsOf(route.Use))
 
 	// Guards go after any leading cors and ip steps.
 	position := 0
@@ -135,14 +136,14 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 		position++
 	}
 
-	guarded := slices.ContainsFunc(steps, isGuard)
+	guarded := slices.ContainsFunc(steps, isImportedGuardKind)
 	if imported != nil && imported[0]["caddy"] != nil { // the user may have replaced the step that responds 501
-		guarded = guarded || indexOf(steps, "caddy", "module") >= 0
+		guarded = guarded || indexOfPolicy(steps, "caddy", "module") >= 0
 	}
 
-	outdatedImport := changed && unedited && recorded != ""
+	outdatedImport := descriptionChanged && routeUnedited && recorded != ""
 	switch {
-	case outdatedImport && (f.secured || indexOf(steps, authenticators...) < 0):
+	case outdatedImport && (f.securityFlag || indexOfPolicy(steps, authenticators...) < 0):
 		if imported == nil && !prune {
 			f.Warnings = append(f.Warnings, Warning{
 				Rule: lint.ImportKeepsEdit, Place: place, Resource: route.Key(),
@@ -150,23 +151,23 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 			})
 			return
 		}
-		position = slices.IndexFunc(steps, isGuard)
-		steps = slices.Insert(slices.DeleteFunc(steps, isGuard), position, imported...)
+		position = slices.IndexFunc(steps, isImportedGuardKind)
+		steps = slices.Insert(slices.DeleteFunc(steps, isImportedGuardKind), position, imported...)
 	case imported == nil:
 		return
 	case !guarded:
 		steps = slices.Insert(steps, position, imported...)
-	case changed && slices.ContainsFunc(imported, isDirective(closedByKong)) &&
+	case descriptionChanged && slices.ContainsFunc(imported, isDirective(closedByKong)) &&
 		!slices.ContainsFunc(steps, isDirective(closedByKong)):
 		steps = slices.Insert(steps, 0, step{"caddy": encode(closedByKong)})
 	case slices.ContainsFunc(imported, func(want step) bool {
-		return !slices.ContainsFunc(steps, func(s step) bool { return includes(s, want) })
+		return !slices.ContainsFunc(steps, func(s step) bool { return stepIncludes(s, want) })
 	}):
 		problem := "keeps the authentication of its existing route, which differs from the document"
 		f.Warnings = append(f.Warnings, Warning{
 			Rule: lint.ImportKeepsEdit, Place: place, Problem: problem, Resource: route.Key(),
 		})
-		f.Incomplete = f.Incomplete || (changed && recorded != "")
+		f.Incomplete = f.Incomplete || (descriptionChanged && recorded != "")
 		return
 	}
 
@@ -177,8 +178,8 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 	}
 }
 
-// includes reports whether a step always runs, and has at least the options of another.
-func includes(have, want step) bool {
+// stepIncludes reports whether a step always runs, and has at least the options of another.
+func stepIncludes(have, want step) bool {
 	for policy, options := range want {
 		for name, data := range optionsOf(options) {
 			a, _ := decode(optionsOf(have[policy])[name])

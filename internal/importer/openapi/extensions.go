@@ -28,7 +28,7 @@ var (
 
 // reportKongExtensions warns about the extensions of openapi2kong in some objects, and reports whether one may be a
 // guard.
-func (r *reader) reportKongExtensions(objects ...node) (found bool) {
+func (r *reader) reportKongExtensions(objects ...node) (mayGuard bool) {
 	const advice = "; convert the description with deck file openapi2kong, and import the result"
 	for _, n := range objects {
 		for _, key := range slices.Sorted(maps.Keys(n.object())) {
@@ -46,26 +46,26 @@ func (r *reader) reportKongExtensions(objects ...node) (found bool) {
 			switch {
 			case strings.HasPrefix(name, "plugin-") && extension.member("enabled").value == false:
 			case onlySettings || slices.Contains(kongHarmless, name):
-				r.skip(extension.place, "is not converted"+advice)
+				r.warnNotImported(extension.place, "is not converted"+advice)
 			default:
-				r.skip(extension.place, "is not converted and may be a guard, so its routes respond 501"+advice)
-				found = true
+				r.warnNotImported(extension.place, "is not converted and may be a guard, so its routes respond 501"+advice)
+				mayGuard = true
 			}
 		}
 	}
-	return found
+	return mayGuard
 }
 
 // access is what a description says about the clients of an operation.
 type access struct {
-	open   bool // it admits everyone on purpose
-	closed bool // it has a guard for Kong
-	listed bool // it has security requirements
+	open            bool // it admits everyone on purpose
+	hasKongGuard    bool // it has a guard for Kong
+	hasRequirements bool // it has security requirements
 }
 
-// accessOf reads the security requirements of an operation. A description that has none at all may just be silent, so
+// readAccess reads the security requirements of an operation. A description that has none at all may just be silent, so
 // it counts as open only if the user has asked for its security.
-func (r *reader) accessOf(op node, path ...node) (a access) {
+func (r *reader) readAccess(op node, path ...node) (a access) {
 	root := node{value: r.files[""].root}
 	schemes := root.member("components").member("securitySchemes")
 	requirements := op.member("security")
@@ -79,7 +79,7 @@ func (r *reader) accessOf(op node, path ...node) (a access) {
 	list, isList := requirements.value.([]any)
 	declaredOpen := isList && len(list) == 0 // security: []
 	a.open = declaredOpen || (requirements.value == nil && r.options.Security)
-	a.listed = len(list) > 0
+	a.hasRequirements = len(list) > 0
 
 	objects := append([]node{root, op}, path...)
 	for _, requirement := range requirements.items() {
@@ -101,7 +101,7 @@ func (r *reader) accessOf(op node, path ...node) (a access) {
 		}
 	}
 
-	a.closed = r.reportKongExtensions(objects...)
-	a.open = a.open && !a.closed
+	a.hasKongGuard = r.reportKongExtensions(objects...)
+	a.open = a.open && !a.hasKongGuard
 	return a
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// flatten returns a converted schema and those that can apply to the same value.
-func flatten(schema any) (schemas []object) {
+// applicableSchemas returns a converted schema and those that can apply to the same value.
+func applicableSchemas(schema any) (schemas []object) {
 	seen := map[*definition]bool{}
 	for queue := []any{schema}; len(queue) > 0; queue = queue[1:] {
 		keywords, _ := queue[0].(object)
@@ -25,7 +25,7 @@ func flatten(schema any) (schemas []object) {
 
 // allowsType reports whether a converted schema names a type.
 func allowsType(schema any, typ string) bool {
-	return slices.ContainsFunc(flatten(schema), func(keywords object) bool {
+	return slices.ContainsFunc(applicableSchemas(schema), func(keywords object) bool {
 		list, _ := keywords["type"].([]any)
 		implied := typ == "object" && keywords["type"] == nil && keywords["properties"] != nil
 		return keywords["type"] == typ || slices.Contains(list, any(typ)) || implied
@@ -34,14 +34,14 @@ func allowsType(schema any, typ string) bool {
 
 // isNestedArray reports whether a converted schema is that of an array of arrays or objects.
 func isNestedArray(schema any) bool {
-	return slices.ContainsFunc(flatten(schema), func(keywords object) bool {
+	return slices.ContainsFunc(applicableSchemas(schema), func(keywords object) bool {
 		return allowsType(keywords["items"], "object") || allowsType(keywords["items"], "array")
 	})
 }
 
 // acceptsAnyString reports whether a converted schema accepts every string.
 func acceptsAnyString(schema any) bool {
-	return schema != false && !slices.ContainsFunc(flatten(schema), func(keywords object) bool {
+	return schema != false && !slices.ContainsFunc(applicableSchemas(schema), func(keywords object) bool {
 		for keyword, value := range keywords {
 			switch {
 			case keyword == "type" && value == "string", keyword == "format" && value == "binary",

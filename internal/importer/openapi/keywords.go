@@ -60,7 +60,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		switch {
 		case slices.Contains(annotatingFormats, text):
 			return ""
-		case text == "time" && !r.refSiblings:
+		case text == "time" && !r.isVersion31:
 			// The schema's own pattern is converted later, and replaces this one.
 			keyword = "pattern"
 			value = timeOfDay

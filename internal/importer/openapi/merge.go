@@ -20,11 +20,11 @@ type step = map[string]json.RawMessage
 // route exists already.
 func (f *Found) Merge(existing []*resource.Route, followsDescription func(resource.Key) bool) (anyExists bool) {
 	byClaim := map[string]*resource.Route{}
-	taken := nameSet{}
+	takenNames := nameSet{}
 	byName := map[string]*resource.Route{}
 	byPath := map[string]*resource.Route{}
 	for _, route := range existing {
-		taken[route.Name] = 1
+		takenNames[route.Name] = 1
 		byName[route.Name] = route
 		byPath[route.Methods[0]+route.Paths[0]] = route
 		for _, claim := range route.Claims() {
@@ -36,8 +36,8 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 	matched := map[*resource.Route]bool{} // the stored routes that have the requests of an imported one
 	for _, route := range f.Routes {
 		matched[byClaim[route.Claims()[0].Token]] = true
-		nameInUse[route.Name] = taken[route.Name] > 0
-		taken[route.Name] = 1
+		nameInUse[route.Name] = takenNames[route.Name] > 0
+		takenNames[route.Name] = 1
 	}
 
 	for i, route := range f.Routes {
@@ -50,7 +50,7 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 			// The user has added hosts or a condition since the import. A second route would lack those and its guards.
 			old = sameName
 		}
-		owned := old != nil && followsDescription(old.Key())
+		follows := old != nil && followsDescription(old.Key())
 
 		// A new variant must not bypass the steps of the route that now has its requests, so it starts as a copy of
 		// that route.
@@ -58,11 +58,11 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
 			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
 				old = new(*base)
-				owned = followsDescription(base.Key())
+				follows = followsDescription(base.Key())
 				old.Name = route.Name
 				old.When = route.When
 				if nameInUse[route.Name] {
-					old.Name = taken.unique(route.Name)
+					old.Name = takenNames.unique(route.Name)
 				}
 				if base.When != "" && !variantCondition.MatchString(base.When) {
 					old.When += " && (" + base.When + ")"
@@ -75,7 +75,7 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 			route.Tags = withDigest(route.Tags, guardsOf(route.Use))
 			if nameInUse[route.Name] {
 				namesake := byName[route.Name]
-				route.Name = taken.unique(route.Name)
+				route.Name = takenNames.unique(route.Name)
 				if namesake.Service == route.Service {
 					f.Warnings = append(f.Warnings, Warning{
 						Rule: lint.ImportChangesAccess, Place: place, Resource: route.Key(),
@@ -98,10 +98,10 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 			f.Kept = append(f.Kept, old.Key())
 		default:
 			merged := *old
-			if owned && followsDescription(resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}) {
+			if follows && followsDescription(resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}) {
 				merged.Service = route.Service
 			}
-			f.Routes[i] = f.update(place, merged, route, owned)
+			f.Routes[i] = f.updatedRoute(place, merged, route, follows)
 			anyExists = true
 		}
 	}
@@ -136,9 +136,10 @@ func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Ke
 // variantCondition matches the conditions that separateVariants writes.
 var variantCondition = regexp.MustCompile(`^(query\(\{'[^']+': '[^']+'\}\)| && |!\(|\))+$`)
 
-// update returns an existing route with the changes of the description. With prune, the route may lose its guards.
-func (f *Found) update(place string, route resource.Route, imported *resource.Route, prune bool) *resource.Route {
-	route.Use = withValidate(
+// updatedRoute returns an existing route with the changes of the description. With prune, the route may lose its
+// guards.
+func (f *Found) updatedRoute(place string, route resource.Route, imported *resource.Route, prune bool) *resource.Route {
+	route.Use = replaceValidateStep(
 		encode(slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefault))),
 		withParameterNames(imported, route.Paths[0]),
 	)
@@ -159,7 +160,7 @@ func (f *Found) update(place string, route resource.Route, imported *resource.Ro
 		route.Tags = slices.DeleteFunc(slices.Clone(route.Tags), func(tag string) bool { return tag == publicTag })
 	}
 
-	f.listed[&route] = f.listed[imported]
+	f.hasRequirements[&route] = f.hasRequirements[imported]
 	f.updateGuards(place, &route, guardsOf(imported.Use), prune)
 	return &route
 }
@@ -168,7 +169,7 @@ func (f *Found) update(place string, route resource.Route, imported *resource.Ro
 // path parameters. Renaming those instead could break its modules.
 func withParameterNames(imported *resource.Route, pattern string) json.RawMessage {
 	steps := stepsOf(imported.Use)
-	index := indexOf(steps, "validate")
+	index := indexOfPolicy(steps, "validate")
 	from := parameterNames(imported.Paths[0])
 	to := parameterNames(pattern)
 	if index < 0 || len(from) != len(to) || slices.Equal(from, to) {
@@ -232,20 +233,20 @@ func optionsOf(data json.RawMessage) (options step) {
 	return options
 }
 
-// indexOf returns the index of the first step with one of the policies, or -1.
-func indexOf(steps []step, policies ...string) int {
+// indexOfPolicy returns the index of the first step with one of the policies, or -1.
+func indexOfPolicy(steps []step, policies ...string) int {
 	return slices.IndexFunc(steps, func(s step) bool {
 		return slices.ContainsFunc(policies, func(name string) bool { return s[name] != nil })
 	})
 }
 
-// withValidate replaces the first validate step of a use list with that of imported, or removes it if imported has
-// none. The option max_body stays.
-func withValidate(use, imported json.RawMessage) json.RawMessage {
+// replaceValidateStep replaces the first validate step of a use list with that of imported, or removes it if imported
+// has none. The option max_body stays.
+func replaceValidateStep(use, imported json.RawMessage) json.RawMessage {
 	steps := stepsOf(use)
 	importedSteps := stepsOf(imported)
-	oldIndex := indexOf(steps, "validate")
-	importedIndex := indexOf(importedSteps, "validate")
+	oldIndex := indexOfPolicy(steps, "validate")
+	importedIndex := indexOfPolicy(importedSteps, "validate")
 
 	switch {
 	case oldIndex >= 0 && importedIndex >= 0:

@@ -78,7 +78,7 @@ func (r *reader) pickFields(from node, fields object) object {
 	return to
 }
 
-func (r *reader) warnUnknown(n node, known []string) {
+func (r *reader) warnOfUnknownFields(n node, known []string) {
 	for _, name := range slices.Sorted(maps.Keys(n.object())) {
 		if !slices.Contains(known, name) && !strings.HasPrefix(name, "x-") {
 			r.warn(lint.OpenAPIIgnored, n.member(name).place, "is ignored: it is an unknown field")
@@ -101,23 +101,23 @@ func (r *reader) sourceOf(extensions map[string]any) (s source, ok bool) {
 	return s, ok
 }
 
-// readHead returns the model of the security of a description, and for Swagger 2.0 also of its server.
-func (r *reader) readHead(root node) (*openapi3.T, error) {
+// readSecurityAndServer returns the model of the security of a description, and for Swagger 2.0 also of its server.
+func (r *reader) readSecurityAndServer(root node) (*openapi3.T, error) {
 	schemes := object{}
-	from := root.member("components").member("securitySchemes")
+	schemesNode := root.member("components").member("securitySchemes")
 	if r.swagger {
-		from = root.member("securityDefinitions")
+		schemesNode = root.member("securityDefinitions")
 	}
 
 	var security any
 	if r.options.Security {
 		security = root.member("security").value
-		for _, name := range slices.Sorted(maps.Keys(from.object())) {
-			scheme := r.pickFields(r.follow(from.member(name), true), schemeFields)
+		for _, name := range slices.Sorted(maps.Keys(schemesNode.object())) {
+			scheme := r.pickFields(r.follow(schemesNode.member(name), true), schemeFields)
 			scheme["flow"] = "implicit" // the flow does not matter, but the library needs one
 			schemes[name] = scheme
 		}
-	} else if len(from.object())+len(root.member("security").items()) > 0 {
+	} else if len(schemesNode.object())+len(root.member("security").items()) > 0 {
 		r.warn(
 			lint.OpenAPISecurity, "security", "is not imported; pass --security, or use a policy such as jwt or oidc",
 		)
@@ -142,11 +142,11 @@ func (r *reader) readHead(root node) (*openapi3.T, error) {
 		outline["schemes"] = []string{"http"}
 	}
 
-	var old openapi2.T
-	if err := json.Unmarshal(encode(outline), &old); err != nil {
+	var v2 openapi2.T
+	if err := json.Unmarshal(encode(outline), &v2); err != nil {
 		return nil, err
 	}
-	return openapi2conv.ToV3(&old)
+	return openapi2conv.ToV3(&v2)
 }
 
 // stringsIn returns the strings in a list.
@@ -161,7 +161,7 @@ func stringsIn(list node) (values []string) {
 
 // operationModel returns the model of an operation, with the parameters of its path.
 func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, error) {
-	r.warnUnknown(op, otherOperationFields)
+	r.warnOfUnknownFields(op, otherOperationFields)
 	outline := object{"operationId": op.member("operationId").text()}
 	if r.options.Security {
 		outline["security"] = op.member("security").value
@@ -169,7 +169,7 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 
 	// The operation's own parameters come first, so they override those of its path.
 	var parameters []object
-	seen := map[[2]any]bool{}
+	seenByLocationAndName := map[[2]any]bool{}
 	for _, list := range []node{op.member("parameters"), pathParameters} {
 		if _, ok := list.value.([]any); !ok && list.value != nil {
 			r.warn(lint.OpenAPIIgnored, list.place, "is ignored: it must be a list")
@@ -184,9 +184,9 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 			if p["in"] == "header" {
 				key[1] = strings.ToLower(fmt.Sprint(p["name"]))
 			}
-			if !seen[key] {
+			if !seenByLocationAndName[key] {
 				parameters = append(parameters, p)
-				seen[key] = true
+				seenByLocationAndName[key] = true
 			}
 		}
 	}
@@ -217,19 +217,19 @@ func (r *reader) swaggerOperation(op node, outline object) (*openapi3.Operation,
 		)
 	}
 
-	var old openapi2.Operation
-	if err := json.Unmarshal(encode(outline), &old); err != nil {
+	var v2 openapi2.Operation
+	if err := json.Unmarshal(encode(outline), &v2); err != nil {
 		return nil, err
 	}
 
-	old.Consumes = stringsIn(op.member("consumes"))
-	model, err := openapi2conv.ToV3Operation(new(openapi3.Components), nil, &old, r.consumes)
+	v2.Consumes = stringsIn(op.member("consumes"))
+	model, err := openapi2conv.ToV3Operation(new(openapi3.Components), nil, &v2, r.consumes)
 	if err != nil {
 		r.warn(lint.OpenAPIUnchecked, op.place, "has a body that is not checked: "+err.Error())
-		old.Parameters = slices.DeleteFunc(old.Parameters, func(p *openapi2.Parameter) bool {
+		v2.Parameters = slices.DeleteFunc(v2.Parameters, func(p *openapi2.Parameter) bool {
 			return p.In == "body" || p.In == "formData"
 		})
-		return openapi2conv.ToV3Operation(new(openapi3.Components), nil, &old, r.consumes)
+		return openapi2conv.ToV3Operation(new(openapi3.Components), nil, &v2, r.consumes)
 	}
 	return model, nil
 }
@@ -268,7 +268,7 @@ func (r *reader) parameterOutline(n node) object {
 		s.schema = node{value: keywords, file: n.file, place: n.place}
 		s.collectionFormat = cmp.Or(n.member("collectionFormat").text(), "csv")
 	case !r.swagger:
-		r.warnUnknown(n, otherParameterFields)
+		r.warnOfUnknownFields(n, otherParameterFields)
 		if content := n.member("content"); s.schema.value == nil && content.value != nil {
 			p["content"] = r.contentOutline(content)
 		}
@@ -280,7 +280,7 @@ func (r *reader) parameterOutline(n node) object {
 func (r *reader) requestBodyOutline(n node) object {
 	body := r.pickFields(n, object{"required": false})
 	if content := n.member("content"); content.object() == nil {
-		r.reject(n.place, "has no content")
+		r.addError(n.place, "has no content")
 	} else {
 		body["content"] = r.contentOutline(content)
 	}
@@ -295,7 +295,7 @@ func (r *reader) contentOutline(n node) object {
 		for _, field := range slices.Sorted(maps.Keys(media.member("encoding").object())) {
 			encoding[field] = r.pickFields(media.member("encoding").member(field), encodingFields)
 		}
-		r.warnUnknown(media, []string{"schema", "encoding", "example", "examples"})
+		r.warnOfUnknownFields(media, []string{"schema", "encoding", "example", "examples"})
 		content[name] = object{
 			"schema": r.addSource(source{place: media.place, schema: media.member("schema")}), "encoding": encoding,
 		}

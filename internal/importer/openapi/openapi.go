@@ -55,10 +55,10 @@ type Found struct {
 	// Incomplete is true if an operation has no route or one that responds 501, or if an extension is not converted.
 	Incomplete bool
 
-	secured        bool                     // Options.Security
-	openToEveryone map[*resource.Route]bool // those that admit everyone on purpose
-	listed         map[*resource.Route]bool // those with security requirements
-	hasQuery       map[*resource.Route]bool // those with a query in their path template
+	securityFlag    bool                     // Options.Security
+	openToEveryone  map[*resource.Route]bool // those that admit everyone on purpose
+	hasRequirements map[*resource.Route]bool // those with security requirements
+	hasQuery        map[*resource.Route]bool // those with a query in their path template
 }
 
 // Warning is about one place of a description.
@@ -84,7 +84,7 @@ var otherPathFields = []string{"$ref", "summary", "description", "servers", "par
 type reader struct {
 	options     Options
 	swagger     bool     // version 2.0
-	refSiblings bool     // keywords beside $ref count, as they do from version 3.1
+	isVersion31 bool     // keywords beside $ref count, as they do from version 3.1
 	consumes    []string // the default media types of Swagger 2.0
 	doc         *openapi3.T
 	files       map[string]file
@@ -96,8 +96,8 @@ type reader struct {
 	serviceNames nameSet
 
 	found      *Found
-	candidates []candidate
-	names      nameSet
+	drafts     []routeDraft
+	routeNames nameSet
 	claimed    map[string]*resource.Route
 	reported   map[Warning]bool
 	errs       []error
@@ -114,18 +114,18 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	r := &reader{
 		options: options, files: map[string]file{"": {root: value}},
 		found: &Found{
-			secured:        options.Security,
-			openToEveryone: map[*resource.Route]bool{},
-			listed:         map[*resource.Route]bool{},
-			hasQuery:       map[*resource.Route]bool{},
+			securityFlag:    options.Security,
+			openToEveryone:  map[*resource.Route]bool{},
+			hasRequirements: map[*resource.Route]bool{},
+			hasQuery:        map[*resource.Route]bool{},
 		},
 		services: map[string]string{}, serviceNames: nameSet{},
-		names: nameSet{}, claimed: map[string]*resource.Route{}, reported: map[Warning]bool{},
+		routeNames: nameSet{}, claimed: map[string]*resource.Route{}, reported: map[Warning]bool{},
 	}
 
 	switch version := fmt.Sprint(root.member("openapi").value); {
 	case strings.HasPrefix(version, "3."):
-		r.refSiblings = !strings.HasPrefix(version, "3.0")
+		r.isVersion31 = !strings.HasPrefix(version, "3.0")
 	case slices.Contains([]string{"2.0", "2"}, fmt.Sprint(root.member("swagger").value)):
 		r.swagger = true
 		r.consumes = stringsIn(root.member("consumes"))
@@ -137,7 +137,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	}
 
 	var err error
-	if r.doc, err = r.readHead(root); err != nil {
+	if r.doc, err = r.readSecurityAndServer(root); err != nil {
 		return nil, fmt.Errorf("security is invalid: %w", err)
 	}
 
@@ -149,10 +149,10 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 		paths = r.follow(paths, false)
 	}
 	if len(paths.object()) == 0 {
-		r.reject("paths", "is missing or empty, so there is nothing to import")
+		r.addError("paths", "is missing or empty, so there is nothing to import")
 	}
 	if root.member("x-ms-paths").value != nil {
-		r.skip("x-ms-paths", "is not imported")
+		r.warnNotImported("x-ms-paths", "is not imported")
 	}
 
 	for _, path := range slices.Sorted(maps.Keys(paths.object())) {
@@ -160,19 +160,19 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 		case strings.HasPrefix(path, "/"):
 			r.readPath(path, paths.member(path))
 		case !strings.HasPrefix(path, "x-"):
-			r.reject("paths."+path, "must begin with /")
+			r.addError("paths."+path, "must begin with /")
 		}
 	}
 
 	r.separateVariants()
-	for _, c := range r.candidates {
-		r.claim(c.place, c.Route)
+	for _, c := range r.drafts {
+		r.addUnlessClaimed(c.place, c.Route)
 	}
 	return r.found, errors.Join(r.errs...)
 }
 
-// reject records an error that prevents the import, because routes would be missing or unguarded.
-func (r *reader) reject(place, problem string) {
+// addError records an error that prevents the import, because routes would be missing or unguarded.
+func (r *reader) addError(place, problem string) {
 	if w := (Warning{Place: place, Problem: problem}); !r.reported[w] {
 		r.errs = append(r.errs, fmt.Errorf("%s %s", place, problem))
 		r.reported[w] = true
@@ -201,7 +201,7 @@ func (r *reader) readPath(path string, n node) {
 	for _, name := range slices.Sorted(maps.Keys(item.object())) {
 		isKnown := slices.Contains(methods, name) || slices.Contains(otherPathFields, name)
 		if !isKnown && !strings.HasPrefix(name, "x-") {
-			r.reject(item.member(name).place, "is not a method"+resource.Hint(name, "the methods are", methods))
+			r.addError(item.member(name).place, "is not a method"+resource.Hint(name, "the methods are", methods))
 		}
 	}
 
@@ -217,39 +217,39 @@ func (r *reader) readPath(path string, n node) {
 		place := n.member(method).place
 		model, err := r.operationModel(op, field("parameters"))
 		if err != nil {
-			r.reject(place, "is invalid: "+err.Error())
+			r.addError(place, "is invalid: "+err.Error())
 			continue
 		}
 
-		name := nameOf(model.OperationID, nameOf(method+path, method))
+		name := nameFrom(model.OperationID, nameFrom(method+path, method))
 		service, base := r.serverOf(op.member("servers"), field("servers"))
 		route := &resource.Route{
-			Name:      r.names.unique(name),
+			Name:      r.routeNames.unique(name),
 			Namespace: r.options.Namespace,
 			Service:   service,
 			Methods:   []string{strings.ToUpper(method)},
 		}
-		r.completeRoute(place, base+path, route, model, r.accessOf(op, n, item, field(method)))
+		r.completeRoute(place, base+path, route, model, r.readAccess(op, n, item, field(method)))
 	}
 }
 
 // completeRoute completes the route of an operation.
 func (r *reader) completeRoute(place, template string, route *resource.Route, op *openapi3.Operation, a access) {
-	var checked map[string]bool
-	route.Paths, checked = r.patterns(template, op)
+	var pathParams map[string]bool
+	route.Paths, pathParams = r.patterns(template, op)
 	if err := route.Validate(); err != nil {
-		r.skip(place, "cannot be a route: "+err.Error())
+		r.warnNotImported(place, "cannot be a route: "+err.Error())
 		return
 	}
 
 	steps, credentials := r.authentication(place, op)
 	r.found.openToEveryone[route] = a.open
-	r.found.listed[route] = a.listed
-	if a.closed {
+	r.found.hasRequirements[route] = a.hasRequirements
+	if a.hasKongGuard {
 		steps = slices.Insert(steps, 0, object{"caddy": closedByKong})
 	}
 
-	if options := r.validateOptions(place, op, checked, credentials); options != nil {
+	if options := r.validateOptions(place, op, pathParams, credentials); options != nil {
 		steps = append(steps, object{"validate": options})
 	}
 	if steps != nil {
@@ -258,17 +258,17 @@ func (r *reader) completeRoute(place, template string, route *resource.Route, op
 
 	if err := route.Validate(); err != nil { // the schemas can be nested too deeply
 		r.warn(lint.OpenAPIUnchecked, place, "is not checked: "+err.Error())
-		route.Use = withValidate(encode(steps), nil)
+		route.Use = replaceValidateStep(encode(steps), nil)
 	}
 
 	query, _, _ := strings.Cut(strings.TrimPrefix(template[len(withoutQuery(template)):], "?"), "#")
-	r.candidates = append(r.candidates, candidate{route, place, query})
+	r.drafts = append(r.drafts, routeDraft{route, place, query})
 	r.found.hasQuery[route] = query != ""
 }
 
-// claim adds a route, unless another one has its requests. A second pattern is only a fallback, and is dropped if
-// another route has it.
-func (r *reader) claim(place string, route *resource.Route) {
+// addUnlessClaimed adds a route, unless another one has its requests. A second pattern is only a fallback, and is
+// dropped if another route has it.
+func (r *reader) addUnlessClaimed(place string, route *resource.Route) {
 	claims := route.Claims()
 	if first := r.claimed[claims[0].Token]; first != nil {
 		r.shareRoute(place, first, route)
@@ -284,8 +284,8 @@ func (r *reader) claim(place string, route *resource.Route) {
 	r.found.Routes = append(r.found.Routes, route)
 }
 
-// skip warns about something that is not imported, and marks the import as incomplete.
-func (r *reader) skip(place, problem string) {
+// warnNotImported warns about something that is not imported, and marks the import as incomplete.
+func (r *reader) warnNotImported(place, problem string) {
 	r.warn(lint.OpenAPIIgnored, place, problem)
 	r.found.Incomplete = true
 }
@@ -304,14 +304,14 @@ func (r *reader) shareRoute(place string, first, second *resource.Route) {
 
 	r.found.openToEveryone[first] = r.found.openToEveryone[first] && r.found.openToEveryone[second]
 	if first.Service != second.Service {
-		r.skip(place, "matches the same requests as an operation of another server, which gets them")
+		r.warnNotImported(place, "matches the same requests as an operation of another server, which gets them")
 	}
 	if string(first.Use) == string(second.Use) {
 		return
 	}
 
-	guards := withValidate(first.Use, nil)
-	secondGuards := withValidate(second.Use, nil)
+	guards := replaceValidateStep(first.Use, nil)
+	secondGuards := replaceValidateStep(second.Use, nil)
 	first.Use = guards
 	if string(guards) != string(secondGuards) {
 		first.Use = encode(append(stepsOf(guards), stepsOf(secondGuards)...))

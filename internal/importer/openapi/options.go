@@ -93,10 +93,10 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 		return
 	}
 	if p.AllowEmptyValue && option == "query" && (style != nil || !acceptsAnyString(schema)) {
-		style = merged(style, object{"allow_empty": true})
+		style = mergeInto(style, object{"allow_empty": true})
 	}
 	if p.AllowReserved && option == "query" {
-		style = merged(style, object{"allow_reserved": true})
+		style = mergeInto(style, object{"allow_reserved": true})
 	}
 	if style != nil {
 		c.styles[option+"."+name] = style
@@ -127,35 +127,35 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	}
 }
 
-// merged copies the members of a into b, and returns b. a may be nil.
-func merged(a, b object) object {
+// mergeInto copies the members of a into b, and returns b. a may be nil.
+func mergeInto(a, b object) object {
 	maps.Copy(b, a)
 	return b
 }
 
 // styleOf returns the schema to check a field with, and the field's entry in the option styles, or nil if it needs
 // none. name is the field's style. The schema accepts everything if the serialization is undefined.
-func (r *reader) styleOf(s source, option, name string, explode *bool, schema any) (any, object) {
+func (r *reader) styleOf(s source, option, styleName string, explode *bool, schema any) (any, object) {
 	defaultStyle := stylesOf[option][0]
-	name = cmp.Or(name, defaultStyle)
-	if !slices.Contains(stylesOf[option], name) {
+	styleName = cmp.Or(styleName, defaultStyle)
+	if !slices.Contains(stylesOf[option], styleName) {
 		r.warn(
 			lint.OpenAPIUnchecked,
 			s.place,
-			"is not checked: its style is invalid"+resource.Hint(name, "the styles are", stylesOf[option]),
+			"is not checked: its style is invalid"+resource.Hint(styleName, "the styles are", stylesOf[option]),
 		)
 		return true, nil
 	}
 
 	if s.collectionFormat != "" && allowsType(schema, "array") {
-		name = cmp.Or(collectionFormats[s.collectionFormat], defaultStyle)
+		styleName = cmp.Or(collectionFormats[s.collectionFormat], defaultStyle)
 		explode = new(s.collectionFormat == "multi")
 	}
 
-	exploded := *cmp.Or(explode, new(name == "form"))
+	exploded := *cmp.Or(explode, new(styleName == "form"))
 	switch isObject := allowsType(schema, "object"); {
-	case name == "deepObject":
-		return schema, object{"style": name}
+	case styleName == "deepObject":
+		return schema, object{"style": styleName}
 	case isNestedArray(schema) && option != "body":
 		r.warn(
 			lint.OpenAPIUnchecked,
@@ -163,13 +163,13 @@ func (r *reader) styleOf(s source, option, name string, explode *bool, schema an
 			"is not checked: only deepObject and JSON can serialize a list of lists or objects",
 		)
 		return true, nil
-	case name == "label" || name == "matrix", isObject: // needs the entry below
+	case styleName == "label" || styleName == "matrix", isObject: // needs the entry below
 	case !allowsType(schema, "array"), exploded && defaultStyle == "form":
 		return schema, nil
 	}
 
-	style := object{"style": name}
-	if exploded != (name == "form") {
+	style := object{"style": styleName}
+	if exploded != (styleName == "form") {
 		style["explode"] = exploded
 	}
 	return schema, style

@@ -22,8 +22,8 @@ var (
 	wildcards = strings.NewReplacer("[^/]+", "*", ".+", "**", ".*", "**")
 )
 
-// nameOf makes a resource name of a text.
-func nameOf(text, fallback string) string {
+// nameFrom makes a resource name of a text.
+func nameFrom(text, fallback string) string {
 	name := strings.Trim(nonNameCharacters.ReplaceAllString(text, "-"), "-_")
 	return cmp.Or(name[:min(len(name), resource.MaxNameLength-4)], fallback)
 }

@@ -149,7 +149,7 @@ func (r *reader) convert(n node, at *target) any {
 		} else {
 			to[lossyKeyword] = true
 		}
-		if !r.refSiblings {
+		if !r.isVersion31 {
 			return to
 		}
 	}

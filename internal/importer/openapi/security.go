@@ -59,7 +59,7 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 		steps = alternatives[0]
 		used = alternatives[0]
 	default:
-		r.skip(
+		r.warnNotImported(
 			place, "responds 501: no policy can enforce its security requirements; replace the first step of its route",
 		)
 		steps = []object{{"caddy": closedByScheme}}
@@ -89,7 +89,7 @@ func (r *reader) schemeStep(name string, scopes []string) object {
 
 	ref := r.doc.Components.SecuritySchemes[name]
 	if ref == nil {
-		r.reject(place, "is required by an operation, but not defined")
+		r.addError(place, "is required by an operation, but not defined")
 		return nil
 	}
 
@@ -111,7 +111,7 @@ func (r *reader) schemeStep(name string, scopes []string) object {
 		issuer, ok := strings.CutSuffix(scheme.OpenIdConnectUrl, "/.well-known/openid-configuration")
 		options["issuer"] = issuer
 		if !ok || !strings.Contains(issuer, "://") {
-			r.reject(place, "does not name the issuer of its tokens; pass --issuer")
+			r.addError(place, "does not name the issuer of its tokens; pass --issuer")
 			return nil
 		}
 	}

@@ -72,7 +72,7 @@ func (r *reader) addMainService(root node) {
 		}
 	}
 
-	name := cmp.Or(r.options.Service, nameOf(root.member("info").member("title").text(), "api"))
+	name := cmp.Or(r.options.Service, nameFrom(root.member("info").member("title").text(), "api"))
 	r.found.Service = &resource.Service{Name: name, Namespace: r.options.Namespace, Retries: 3}
 	r.origin, r.base = r.firstServer(list)
 	if r.origin != "" && r.options.Service == "" {
@@ -97,7 +97,7 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 		return main, base
 	case r.services[origin] == "":
 		_, host, _ := strings.Cut(origin, "://")
-		r.services[origin] = r.serviceNames.unique(nameOf(main[:min(len(main), 64)]+"-"+host, main))
+		r.services[origin] = r.serviceNames.unique(nameFrom(main[:min(len(main), 64)]+"-"+host, main))
 		r.found.Others = append(r.found.Others, &resource.Service{
 			Name: r.services[origin], Namespace: r.options.Namespace, URLs: []string{origin}, Retries: 3,
 		})

@@ -143,7 +143,7 @@ func (r *reader) follow(n node, optional bool) node {
 	for range maxReferences {
 		ref, isRef := n.object()["$ref"].(string)
 		if n.object() == nil {
-			r.reject(place, "must be an object")
+			r.addError(place, "must be an object")
 			return node{}
 		}
 		if !isRef {
@@ -157,10 +157,10 @@ func (r *reader) follow(n node, optional bool) node {
 			return node{}
 		}
 		if err != nil {
-			r.reject(place, err.Error())
+			r.addError(place, err.Error())
 			return node{}
 		}
 	}
-	r.reject(place, "refers to itself")
+	r.addError(place, "refers to itself")
 	return node{}
 }

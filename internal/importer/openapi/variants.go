@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// candidate is the route of an operation, before those for the same requests are combined.
-type candidate struct {
+// routeDraft is the route of an operation, before those for the same requests are combined.
+type routeDraft struct {
 	*resource.Route
 	place, query string
 }
@@ -23,7 +23,7 @@ const maxVariants = 64
 var queryWord = regexp.MustCompile(`^[\w$.:,/@\[\] -]+$`)
 
 // conditions returns a condition for each parameter in the query of a path template, or nil.
-func (c candidate) conditions() (conditions []string) {
+func (c routeDraft) conditions() (conditions []string) {
 	values, err := url.ParseQuery(c.query)
 	for name, list := range values {
 		value := list[0]
@@ -43,12 +43,12 @@ func (c candidate) conditions() (conditions []string) {
 // separateVariants gives conditions to the operations that differ only by a query. The most specific query wins.
 func (r *reader) separateVariants() {
 	variants := map[string][][]string{}
-	for _, c := range r.candidates {
+	for _, c := range r.drafts {
 		token := c.Claims()[0].Token
 		variants[token] = append(variants[token], c.conditions())
 	}
 
-	for _, c := range r.candidates {
+	for _, c := range r.drafts {
 		own := c.conditions()
 		siblings := variants[c.Claims()[0].Token]
 		if own == nil || len(siblings) == 1 || len(siblings) > maxVariants {
@@ -101,7 +101,7 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 	for _, route := range slices.Concat(existing, f.Routes) {
 		stored[route.Claims()[0].Token] = route
 		taken[route.Name] = 1
-		if indexOf(stepsOf(route.Use), "cors") >= 0 { // the cors step responds to preflights itself
+		if indexOfPolicy(stepsOf(route.Use), "cors") >= 0 { // the cors step responds to preflights itself
 			done[preflight(route).Claims()[0].Token] = true
 		}
 	}
@@ -120,7 +120,7 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 				added.Service = route.Service
 			}
 		} else {
-			added.Name = taken.unique(nameOf(route.Name+"-preflight", ""))
+			added.Name = taken.unique(nameFrom(route.Name+"-preflight", ""))
 		}
 
 		f.Routes = append(f.Routes, added)
