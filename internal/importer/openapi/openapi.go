@@ -262,7 +262,7 @@ func (r *reader) completeRoute(place, template string, route *resource.Route, op
 	}
 
 	query, _, _ := strings.Cut(strings.TrimPrefix(template[len(withoutQuery(template)):], "?"), "#")
-	r.drafts = append(r.drafts, routeDraft{route, place, query})
+	r.drafts = append(r.drafts, routeDraft{Route: route, place: place, query: query})
 	r.found.hasQuery[route] = query != ""
 }
 
