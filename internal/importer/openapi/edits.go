@@ -48,6 +48,7 @@ func withDigest[T any](tags []string, written []T) []string {
 func (f *Found) MergeService(old, imported *resource.Service, prune bool) *resource.Service {
 	merged := *cmp.Or(old, imported)
 	urlsChanged := imported.URLs != nil && !slices.Equal(merged.URLs, imported.URLs)
+	// If the recorded digest still fits the URLs, the user has not edited them.
 	if urlsChanged && recordedDigest(merged.Tags) == digestOf(merged.URLs) {
 		if prune {
 			merged.URLs = imported.URLs
@@ -73,8 +74,8 @@ func (f *Found) Edited(service *resource.Service) bool {
 
 var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
 
-// CheckSecurity keeps a forgotten --security from leaving routes unguarded in an API whose authentication an earlier
-// import has written. It is called after Merge.
+// CheckSecurity returns an error if a forgotten --security would leave routes unguarded, in an API whose authentication
+// an earlier import has written. owns reports whether that import has made a route. It is called after Merge.
 func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key) bool) error {
 	stored := map[string]bool{}
 	wasSecured := false
@@ -123,7 +124,8 @@ func guardsOf(use json.RawMessage) (guards []step) {
 }
 
 // updateGuards adds the imported guards to a route that has none, and replaces those of an earlier import that the user
-// has not edited. Only with prune does it leave a route without any.
+// has not edited. Only with prune does it leave a route without any. A tag of the route has the digest of the guards
+// that the last import wrote.
 func (f *Found) updateGuards(place string, route *resource.Route, imported []step, prune bool) {
 	steps := stepsOf(route.Use)
 	recorded := recordedDigest(route.Tags)
@@ -143,6 +145,7 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 
 	outdatedImport := descriptionChanged && routeUnedited && recorded != ""
 	switch {
+	// Without --security, imported has no authentication, so it must not replace any.
 	case outdatedImport && (f.securityFlag || indexOfPolicy(steps, authenticators...) < 0):
 		if imported == nil && !prune {
 			f.Warnings = append(f.Warnings, Warning{
@@ -157,9 +160,11 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 		return
 	case !guarded:
 		steps = slices.Insert(steps, position, imported...)
+		// The description has gained a guard for Kong, which cannot be converted, so the route is closed.
 	case descriptionChanged && slices.ContainsFunc(imported, isDirective(closedByKong)) &&
 		!slices.ContainsFunc(steps, isDirective(closedByKong)):
 		steps = slices.Insert(steps, 0, step{"caddy": encode(closedByKong)})
+		// The route lacks one of the imported guards, but has others, so it stays as it is.
 	case slices.ContainsFunc(imported, func(want step) bool {
 		return !slices.ContainsFunc(steps, func(s step) bool { return stepIncludes(s, want) })
 	}):

@@ -26,8 +26,8 @@ var (
 	}
 )
 
-// reportKongExtensions warns about the extensions of openapi2kong in some objects, and reports whether one may be a
-// guard.
+// reportKongExtensions warns about the x-kong extensions in some objects, which are for Kong's tool openapi2kong. It
+// reports whether one may be a guard.
 func (r *reader) reportKongExtensions(objects ...node) (mayGuard bool) {
 	const advice = "; convert the description with deck file openapi2kong, and import the result"
 	for _, n := range objects {
@@ -44,7 +44,7 @@ func (r *reader) reportKongExtensions(objects ...node) (mayGuard bool) {
 			}
 
 			switch {
-			case strings.HasPrefix(name, "plugin-") && extension.member("enabled").value == false:
+			case strings.HasPrefix(name, "plugin-") && extension.member("enabled").value == false: // disabled
 			case onlySettings || slices.Contains(kongHarmless, name):
 				r.warnNotImported(extension.place, "is not converted"+advice)
 			default:
@@ -59,14 +59,15 @@ func (r *reader) reportKongExtensions(objects ...node) (mayGuard bool) {
 // access is what a description says about the clients of an operation.
 type access struct {
 	open            bool // it admits everyone on purpose
-	hasKongGuard    bool // it has a guard for Kong
-	hasRequirements bool // it has security requirements
+	hasKongGuard    bool
+	hasRequirements bool
 }
 
-// readAccess reads the security requirements of an operation. A description that has none at all may just be silent, so
-// it counts as open only if the user has asked for its security.
+// readAccess reads the security requirements of an operation, and warns about its x-kong extensions. path has the other
+// objects that may have those. A description without any requirements may just be silent, so it counts as open only if
+// the user has passed --security.
 func (r *reader) readAccess(op node, path ...node) (a access) {
-	root := node{value: r.files[""].root}
+	root := node{value: r.files[""].root} // "" is the main file
 	schemes := root.member("components").member("securitySchemes")
 	requirements := op.member("security")
 	if r.swagger {
@@ -83,6 +84,7 @@ func (r *reader) readAccess(op node, path ...node) (a access) {
 
 	objects := append([]node{root, op}, path...)
 	for _, requirement := range requirements.items() {
+		// An empty requirement, {}, makes authentication optional.
 		a.open = a.open || (requirement.object() != nil && len(requirement.object()) == 0)
 		for _, name := range slices.Sorted(maps.Keys(requirement.object())) {
 			scheme := schemes.member(name)

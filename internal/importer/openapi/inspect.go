@@ -42,6 +42,7 @@ func isNestedArray(schema any) bool {
 // acceptsAnyString reports whether a converted schema accepts every string.
 func acceptsAnyString(schema any) bool {
 	return schema != false && !slices.ContainsFunc(applicableSchemas(schema), func(keywords object) bool {
+		// Any keyword but the following may reject a string.
 		for keyword, value := range keywords {
 			switch {
 			case keyword == "type" && value == "string", keyword == "format" && value == "binary",

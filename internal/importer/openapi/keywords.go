@@ -106,7 +106,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		}
 		problem = problemUnless(isNumber, "it must be a number")
 	case "minimum", "maximum":
-		if exclusive := "exclusiveM" + keyword[1:]; from[exclusive] == true {
+		if exclusive := "exclusiveM" + keyword[1:]; from[exclusive] == true { // exclusiveMinimum or exclusiveMaximum, as a flag before 3.1
 			keyword = exclusive
 		}
 		problem = problemUnless(isNumber, "it must be a number")
@@ -144,6 +144,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		problem = "the content of files is not read"
 	}
 
+	// The keyword is replaced by the mark that the schema accepts more than the description does.
 	if problem != "" {
 		keyword = lossyKeyword
 		value = true

@@ -14,17 +14,19 @@ import (
 // step is an element of a use list.
 type step = map[string]json.RawMessage
 
-// Merge replaces imported routes by those that the namespace has for the same requests. Their first validate step
-// follows the description, and so does their authentication unless the user has edited it. The resources for which
-// followsDescription is true can also lose their authentication, or get another service. Merge reports whether any
-// route exists already.
+// Merge replaces each imported route by an updated copy of the existing route for the same requests, if there is one.
+// Its first validate step follows the description, and so does its authentication unless the user has edited it. The
+// resources for which followsDescription is true can also lose their authentication, or get another service. Merge
+// reports whether any route exists already.
 func (f *Found) Merge(existing []*resource.Route, followsDescription func(resource.Key) bool) (anyExists bool) {
+	// A claim stands for the requests that one pattern of a route matches. Routes for the same requests have equal
+	// tokens.
 	byClaim := map[string]*resource.Route{}
 	takenNames := nameSet{}
 	byName := map[string]*resource.Route{}
 	byPath := map[string]*resource.Route{}
 	for _, route := range existing {
-		takenNames[route.Name] = 1
+		takenNames[route.Name] = 1 // 1: taken, without a number appended so far
 		byName[route.Name] = route
 		byPath[route.Methods[0]+route.Paths[0]] = route
 		for _, claim := range route.Claims() {
@@ -52,8 +54,8 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 		}
 		follows := old != nil && followsDescription(old.Key())
 
-		// A new variant must not bypass the steps of the route that now has its requests, so it starts as a copy of
-		// that route.
+		// A variant is an operation that differs from another only by a query, and so has a condition. A new one must
+		// not bypass the steps of the route that now has its requests, so it starts as a copy of that route.
 		if old == nil && route.When != "" {
 			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
 			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
@@ -64,7 +66,7 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 				if nameInUse[route.Name] {
 					old.Name = takenNames.unique(route.Name)
 				}
-				if base.When != "" && !variantCondition.MatchString(base.When) {
+				if base.When != "" && !variantCondition.MatchString(base.When) { // keep a condition that the user has written
 					old.When += " && (" + base.When + ")"
 				}
 			}
@@ -93,7 +95,7 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 				Rule: lint.ImportConflict, Place: place, Resource: old.Key(),
 				Problem: "is skipped, because the route " + old.Name + " also covers other paths or methods",
 			})
-			f.Routes[i] = nil
+			f.Routes[i] = nil // removed below
 			f.Incomplete = f.Incomplete || guardsOf(route.Use) != nil
 			f.Kept = append(f.Kept, old.Key())
 		default:
@@ -133,12 +135,13 @@ func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Ke
 	})
 }
 
-// variantCondition matches the conditions that separateVariants writes.
+// variantCondition matches the conditions that separateVariants writes, for operations that differ only by a query.
 var variantCondition = regexp.MustCompile(`^(query\(\{'[^']+': '[^']+'\}\)| && |!\(|\))+$`)
 
 // updatedRoute returns an existing route with the changes of the description. With prune, the route may lose its
 // guards.
 func (f *Found) updatedRoute(place string, route resource.Route, imported *resource.Route, prune bool) *resource.Route {
+	// A step by which an earlier import has closed the route for denyByDefault is removed. It is added again if needed.
 	route.Use = replaceValidateStep(
 		encode(slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefault))),
 		withParameterNames(imported, route.Paths[0]),
@@ -155,6 +158,7 @@ func (f *Found) updatedRoute(place string, route resource.Route, imported *resou
 	}
 
 	f.openToEveryone[&route] = f.openToEveryone[imported]
+	// A route that an import has made public stops being so if the description no longer opens it.
 	if !f.openToEveryone[imported] && slices.Contains(route.Tags, publicTag) {
 		route.Public = false
 		route.Tags = slices.DeleteFunc(slices.Clone(route.Tags), func(tag string) bool { return tag == publicTag })

@@ -137,6 +137,7 @@ func (r *reader) readSecurityAndServer(root node) (*openapi3.T, error) {
 		r.warn(lint.OpenAPIServer, "host", "is ignored: it must have no scheme and no path")
 		delete(outline, "host")
 	}
+	// Without this, the library chooses HTTPS.
 	listed := stringsIn(root.member("schemes"))
 	if slices.Contains(listed, "http") && !slices.Contains(listed, "https") {
 		outline["schemes"] = []string{"http"}
@@ -234,7 +235,8 @@ func (r *reader) swaggerOperation(op node, outline object) (*openapi3.Operation,
 	return model, nil
 }
 
-// parameterOutline returns the outline of a parameter, or nil.
+// parameterOutline returns the outline of a parameter: the fields that the library needs, with a reference in place of
+// its schema. It returns nil for a parameter that cannot be checked.
 func (r *reader) parameterOutline(n node) object {
 	if n.value == nil {
 		return nil

@@ -1,13 +1,16 @@
 // Package openapi converts an API description to services and routes. It reads Swagger 2.0, OpenAPI 3.0 and 3.1. The
 // routes check requests with the validate policy, and optionally authenticate them. The package uses no network.
 //
-// openapi.go has [Read], which makes a route for each operation. model.go prepares the description for kin-openapi, and
-// paths.go turns path templates into patterns. security.go, extensions.go and deny.go decide who may use a route.
+// openapi.go has [Read], which makes a route for each operation. source.go follows references, and model.go prepares
+// the description for kin-openapi. servers.go makes the services, paths.go turns path templates into patterns, and
+// variants.go separates operations that differ only by a query. security.go (--security), extensions.go (x-kong) and
+// deny.go (denyByDefault) decide who may use a route.
 //
 // options.go and body.go build the options of validate. schema.go, keywords.go and discriminator.go convert schemas,
 // inspect.go answers questions about converted ones, and assemble.go fits them into a route.
 //
-// merge.go and edits.go combine the result with stored routes and services, and keep the user's edits.
+// merge.go and edits.go combine the result with stored routes and services, and keep the user's edits. Package reimport
+// decides what to delete, and internal/cli/importexport has the command.
 package openapi
 
 import (
@@ -84,7 +87,7 @@ var otherPathFields = []string{"$ref", "summary", "description", "servers", "par
 type reader struct {
 	options     Options
 	swagger     bool     // version 2.0
-	isVersion31 bool     // keywords beside $ref count, as they do from version 3.1
+	isVersion31 bool     // or later, where keywords beside $ref count
 	consumes    []string // the default media types of Swagger 2.0
 	doc         *openapi3.T
 	files       map[string]file
@@ -98,12 +101,12 @@ type reader struct {
 	found      *Found
 	drafts     []routeDraft
 	routeNames nameSet
-	claimed    map[string]*resource.Route
+	claimed    map[string]*resource.Route // by the token of a claim: the requests that a pattern matches
 	reported   map[Warning]bool
 	errs       []error
 }
 
-// Read reads a description that has been converted to JSON.
+// Read converts a description, given as JSON, to services and routes. It reports all errors that it finds together.
 func Read(data json.RawMessage, options Options) (*Found, error) {
 	value, _ := decode(data)
 	root := node{value: value}
@@ -112,7 +115,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	}
 
 	r := &reader{
-		options: options, files: map[string]file{"": {root: value}},
+		options: options, files: map[string]file{"": {root: value}}, // "" is the main file
 		found: &Found{
 			securityFlag:    options.Security,
 			openToEveryone:  map[*resource.Route]bool{},
@@ -233,7 +236,8 @@ func (r *reader) readPath(path string, n node) {
 	}
 }
 
-// completeRoute completes the route of an operation.
+// completeRoute gives the route of an operation its paths, its authentication and its validate step, and adds it to the
+// drafts. template is its path in the description.
 func (r *reader) completeRoute(place, template string, route *resource.Route, op *openapi3.Operation, a access) {
 	var pathParams map[string]bool
 	route.Paths, pathParams = r.patterns(template, op)
@@ -258,7 +262,7 @@ func (r *reader) completeRoute(place, template string, route *resource.Route, op
 
 	if err := route.Validate(); err != nil { // the schemas can be nested too deeply
 		r.warn(lint.OpenAPIUnchecked, place, "is not checked: "+err.Error())
-		route.Use = replaceValidateStep(encode(steps), nil)
+		route.Use = replaceValidateStep(encode(steps), nil) // nil removes the step
 	}
 
 	query, _, _ := strings.Cut(strings.TrimPrefix(template[len(withoutQuery(template)):], "?"), "#")
@@ -293,9 +297,10 @@ func (r *reader) warnNotImported(place, problem string) {
 // shareRoute handles an operation whose requests another one matches, such as /a/{id} and /a/{name}. They share the
 // first route, which keeps the guards of both and no validate step unless their steps are equal.
 func (r *reader) shareRoute(place string, first, second *resource.Route) {
+	// The two collide only through the fallback pattern of the first, so each keeps just its own pattern.
 	if len(first.Paths) > 1 &&
 		!resource.ParsePattern(first.Paths[0]).Equivalent(resource.ParsePattern(second.Paths[0])) {
-		first.Paths = first.Paths[:1] // the second pattern was only a fallback
+		first.Paths = first.Paths[:1]
 		r.claimed[second.Claims()[0].Token] = second
 		second.Paths = second.Paths[:1]
 		r.found.Routes = append(r.found.Routes, second)
@@ -310,6 +315,7 @@ func (r *reader) shareRoute(place string, first, second *resource.Route) {
 		return
 	}
 
+	// Without their validate steps, only their guards remain.
 	guards := replaceValidateStep(first.Use, nil)
 	secondGuards := replaceValidateStep(second.Use, nil)
 	first.Use = guards

@@ -73,8 +73,9 @@ func (r *reader) validateOptions(
 // addParameter adds the schema and the style of a parameter to the checks. option is that of its location.
 func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parameter) {
 	s, _ := r.sourceOf(p.Extensions)
-	schema := r.convert(s.schema, nil)
+	schema := r.convert(s.schema, nil) // nil: it is not a named definition
 	var style object
+	// The parameter has a media type instead of a style. Only the first one counts.
 	if len(p.Content) > 0 {
 		media := slices.Min(slices.Collect(maps.Keys(p.Content)))
 		inner, _ := r.sourceOf(p.Content[media].Schema.Value.Extensions)
@@ -90,7 +91,7 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	}
 
 	if option == "path" && style == nil && acceptsAnyString(schema) {
-		return
+		return // there is nothing to check
 	}
 	if p.AllowEmptyValue && option == "query" && (style != nil || !acceptsAnyString(schema)) {
 		style = mergeInto(style, object{"allow_empty": true})
@@ -134,7 +135,7 @@ func mergeInto(a, b object) object {
 }
 
 // styleOf returns the schema to check a field with, and the field's entry in the option styles, or nil if it needs
-// none. name is the field's style. The schema accepts everything if the serialization is undefined.
+// none. A style says how a value is serialized. If that is undefined, the schema is true, which accepts everything.
 func (r *reader) styleOf(s source, option, styleName string, explode *bool, schema any) (any, object) {
 	defaultStyle := stylesOf[option][0]
 	styleName = cmp.Or(styleName, defaultStyle)
@@ -152,7 +153,7 @@ func (r *reader) styleOf(s source, option, styleName string, explode *bool, sche
 		explode = new(s.collectionFormat == "multi")
 	}
 
-	exploded := *cmp.Or(explode, new(styleName == "form"))
+	exploded := *cmp.Or(explode, new(styleName == "form")) // by default, only the style form explodes
 	switch isObject := allowsType(schema, "object"); {
 	case styleName == "deepObject":
 		return schema, object{"style": styleName}
@@ -180,6 +181,7 @@ func (r *reader) styleOf(s source, option, styleName string, explode *bool, sche
 func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMessage {
 	a := &assembly{maxDepth: unlimited}
 	options := c.encode(a)
+	// If a schema accepts too much, keywords such as not and oneOf could reject valid values, so they are loosened.
 	if options != nil && a.lossy {
 		options = c.encode(&assembly{maxDepth: unlimited, loose: true})
 	}
@@ -208,7 +210,7 @@ func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMe
 	}
 
 	for _, schema := range options.schemas {
-		if _, err := resource.NewRequestSchema(schema, true); err != nil {
+		if _, err := resource.NewRequestSchema(schema, true); err != nil { // true: patterns are those of ECMAScript
 			r.warn(lint.OpenAPIUnchecked, place, "is not checked: "+strings.ReplaceAll(err.Error(), "\n", "; "))
 			return nil
 		}
