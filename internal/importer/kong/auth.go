@@ -285,7 +285,7 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 		return
 	}
 
-	guest := directives("request_header "+identityHeader+" "+anonymous.name, "request_header X-Anonymous-Consumer true")
+	guest := caddyStep("request_header "+identityHeader+" "+anonymous.name, "request_header X-Anonymous-Consumer true")
 	ch.steps = append(ch.steps, guest.onlyIf(headerPlaceholder+" == ''"))
 	ch.route.conv.report(
 		Omitted, plugins[0].config.line("anonymous"),
@@ -334,7 +334,7 @@ func convertKeyAuth(p *plugin, rules acl) authMethod {
 			denied[i] = literalRegexp(tag)
 		}
 		m.after = []step{
-			directives("error 403").onlyIf(
+			caddyStep("error 403").onlyIf(
 				"{http.auth.user.tags}.matches(" + quote("(^| )("+strings.Join(denied, "|")+")( |$)") + ")",
 			),
 		}
@@ -355,10 +355,10 @@ func identifyBy(placeholder string, logins []login) step {
 
 	// The simple cases: all logins belong to one consumer, or each has the name of its consumer.
 	if !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer }) {
-		return directives(set + logins[0].consumer.name)
+		return caddyStep(set + logins[0].consumer.name)
 	}
 	if !slices.ContainsFunc(logins, func(l login) bool { return l.name != l.consumer.name }) {
-		return directives(set + placeholder)
+		return caddyStep(set + placeholder)
 	}
 
 	// Otherwise the header is set to =LOGIN, and one replacement for each login turns that into its consumer's name.
@@ -367,5 +367,5 @@ func identifyBy(placeholder string, logins []login) step {
 		find, _ := caddyfileToken("^=" + literalRegexp(l.name) + "$") // the callers have rejected other names
 		lines = append(lines, set+find+" "+l.consumer.name)
 	}
-	return directives(lines...)
+	return caddyStep(lines...)
 }

@@ -71,10 +71,10 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 	if logins == nil {
 		return m
 	}
-	m.verify = []step{directives(append(lines, "}")...)}
+	m.verify = []step{caddyStep(append(lines, "}")...)}
 	m.identify = []step{identifyBy(userPlaceholder, logins)}
 	if hide {
-		m.after = []step{directives("request_header -Authorization")}
+		m.after = []step{caddyStep("request_header -Authorization")}
 	}
 	return m
 }

@@ -76,8 +76,8 @@ func convertCache(p *plugin, result *conversion) {
 		cacheRule,
 	)
 	result.steps = []step{
-		directives("header -" + cacheRule),
+		caddyStep("header -" + cacheRule),
 		{policy: "cache", options: options{}, when: "{header.Authorization} == '' && {header.Cookie} == ''"},
-		directives(rules...),
+		caddyStep(rules...),
 	}
 }

@@ -144,9 +144,9 @@ func (ch *chain) requireTLS(protocols []string) {
 		return
 	}
 
-	s := directives(`error "Please use HTTPS protocol" 426`)
+	s := caddyStep(`error "Please use HTTPS protocol" 426`)
 	if status/100 == 3 {
-		s = directives("redir https://{host}{uri} " + strconv.Itoa(status))
+		s = caddyStep("redir https://{host}{uri} " + strconv.Itoa(status))
 	}
 	s.local = true
 	tlsAtProxy := and(trustedProxy, "{header.X-Forwarded-Proto} == 'https'")
@@ -210,7 +210,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 			continue
 		}
 
-		key := string(encode(result.steps))
+		key := string(toJSON(result.steps))
 		if consumers[key] == nil {
 			order = append(order, key)
 			steps[key] = result.steps

@@ -86,7 +86,7 @@ func (c *converter) expressionMatches(ch *chain) (all []*match) {
 // addPredicate adds a predicate to the match, as a field of the route if possible, and otherwise as a condition. It
 // returns false if the match is then not exact.
 func (m *match) addPredicate(p predicate) (ok bool) {
-	firstPath := p.field == "http.path" && m.path.test == "" // the match has no rule for the path yet
+	firstPath := p.field == "http.path" && m.path.condition == "" // the match has no rule for the path yet
 	setsMethod := p.field == "http.method" && p.operator == "==" && m.methods == nil
 	setsHost := p.field == "http.host" && p.operator == "==" && m.hosts == nil
 	anchored := strings.HasPrefix(p.value, "^") && !strings.Contains(p.value, "|") // in ^a|b, only a is anchored
@@ -217,10 +217,10 @@ func (p predicate) toCondition(lower bool) string {
 		if p.field == "http.path" {
 			// The expression cannot be converted if it depends on escaped delimiters. %2F is the exception, because the
 			// gateway itself checks a path both with and without it.
-			if rule, _ := regexpRule(expr); strings.Trim(rule.missed, "/") != "" {
+			if rule, _ := regexpRule(expr); strings.Trim(rule.encodedOnlyChars, "/") != "" {
 				return ""
 			}
-			expr = matchDelimiters(expr)
+			expr = widenClassesForDelimiters(expr)
 		}
 	}
 

@@ -70,7 +70,7 @@ func TestFieldsAreAccountedFor(t *testing.T) {
 				return f.Line == 2 && f.Severity > Differs && strings.Contains(f.Problem, path)
 			})
 
-			all := string(encode(result.Objects))
+			all := string(toJSON(result.Objects))
 			closed := strings.Contains(all, `\" 501`) || (!strings.Contains(all, `"hash"`) && path != "ttl")
 			if named != (class >= omitted) || named != (result.Incomplete() > 0) ||
 				closed != (class == blocking && kind != "certificate") {

@@ -16,7 +16,7 @@ const trustedProxy = "{vars.trusted_proxy} == true"
 
 // forwardedSteps returns the steps that set forwardedHeaders, and X-Forwarded-Port unless a trusted proxy has sent it.
 func forwardedSteps() []step {
-	port := directives("request_header X-Forwarded-Port {http.request.local.port}")
+	port := caddyStep("request_header X-Forwarded-Port {http.request.local.port}")
 	return []step{
 		{policy: "caddy", options: forwardedHeaders},
 		port.onlyIf(not(and(trustedProxy, "header({'X-Forwarded-Port': '*'})"))),
@@ -107,7 +107,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 		lines = append(lines, "request_header "+header+" `^=("+strings.Join(names[value], "|")+")$` "+value)
 	}
 	return []step{
-		directives(lines...), directives("request_header -" + header).onlyIf("{header." + header + "}.startsWith('=')"),
+		caddyStep(lines...), caddyStep("request_header -" + header).onlyIf("{header." + header + "}.startsWith('=')"),
 	}
 }
 
@@ -141,5 +141,5 @@ func (c *converter) restoreUsernames() []step {
 	if lines == nil {
 		return nil
 	}
-	return []step{directives(lines...)}
+	return []step{caddyStep(lines...)}
 }

@@ -107,7 +107,7 @@ func (m *match) readPath(path string) {
 		r.invalid("paths", "must begin with / or, for a regular expression, with ~/")
 	default:
 		m.path = prefixRule(path)
-		m.rank.length = len(m.path.literal)
+		m.rank.length = len(m.path.literalPrefix)
 		if strings.ContainsAny(path, "*{([") {
 			c.report(
 				Differs, r.line("paths"),
@@ -203,8 +203,8 @@ func (m *match) readHeaders() {
 // when returns the condition of the route.
 func (m *match) when() string {
 	conditions := slices.Concat(m.conditions, m.exclusions)
-	if m.path.partial {
-		conditions = slices.Insert(conditions, 0, m.path.test)
+	if m.path.needsCondition {
+		conditions = slices.Insert(conditions, 0, m.path.condition)
 	}
 	return and(conditions...)
 }

@@ -41,12 +41,12 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 	var values, statements []string // the code that computes each distinct value, and that of each edit
 	for _, e := range edits {
 		target := "headers"
-		name := string(encode(e.name))
+		name := string(toJSON(e.name))
 		if e.target == "querystring" {
 			target = "query"
 		}
 
-		value := string(encode(e.value.text))
+		value := string(toJSON(e.value.text))
 		if e.action != "remove" && e.action != "rename" {
 			code, ok := c.compileTemplate(owner, e)
 			if !ok {
@@ -122,7 +122,7 @@ type luaCompiler struct {
 
 // compileTemplate returns an expression for a value in which $(…) is Lua.
 func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool) {
-	l := &luaCompiler{literal: func(text string) string { return string(encode(text)) }}
+	l := &luaCompiler{literal: func(text string) string { return string(toJSON(text)) }}
 	if code, ok = l.template(e.value.text); !ok || !e.isSecret() {
 		return code, ok
 	}
@@ -133,9 +133,9 @@ func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool)
 	// The second pass stores secrets, now that they are certain to be used.
 	l.literal = func(text string) string {
 		if publicLiteral.MatchString(text) {
-			return string(encode(text))
+			return string(toJSON(text))
 		}
-		return "secret(" + string(encode(c.ensureSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, ""))) + ")" // "": it comes from no variable
+		return "secret(" + string(toJSON(c.ensureSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, ""))) + ")" // "": it comes from no variable
 	}
 	return l.template(e.value.text)
 }
@@ -210,13 +210,13 @@ func (l *luaCompiler) operand() (code string) {
 		code = l.literal(first[1 : len(first)-1])
 	case first == "headers":
 		name := strings.ReplaceAll(l.field(), "_", "-")
-		code = "headers.get(" + string(encode(name)) + ")"
+		code = "headers.get(" + string(toJSON(name)) + ")"
 		if strings.EqualFold(name, "Host") {
 			code = "ctx.request().host"
 		}
 	case first == "query_params":
 		// query.get would skip a value that contains a semicolon.
-		code = "new URLSearchParams(query.toString()).get(" + string(encode(l.field())) + ")"
+		code = "new URLSearchParams(query.toString()).get(" + string(toJSON(l.field())) + ")"
 	default:
 		l.failed = true
 	}

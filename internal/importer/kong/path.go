@@ -15,19 +15,19 @@ import (
 
 // pathRule is how a Kong route matches paths, expressed as a route's pattern and, if that is not enough, a condition.
 type pathRule struct {
-	literal string // what every matching path begins with
-	pattern string
-	test    string // the rule as a condition; empty for the prefix /
-	partial bool   // whether the pattern matches more than the rule, so that the route needs the test
-	exact   bool   // whether the rule matches only the literal
+	literalPrefix  string // what every matching path begins with
+	pattern        string
+	condition      string // the rule as a condition; empty for the prefix /
+	needsCondition bool   // whether the pattern matches more than the rule, so that the route needs the test
+	exact          bool   // whether the rule matches only the literal
 
 	// These are set for a regular expression.
-	regexp   string
-	params   map[string]string // the pattern's parameters, by the name and number of their group
-	consumes bool              // whether the expression covers what the wildcard matches
-	// missed has the reserved characters that the expression matches only when percent-encoded. Kong leaves those
-	// encoded, so the test, which sees the decoded path, misses paths that Kong matches.
-	missed string
+	regexp     string
+	params     map[string]string // the pattern's parameters, by the name and number of their group
+	coversRest bool              // whether the expression covers what the wildcard matches
+	// encodedOnlyChars has the reserved characters that the expression matches only when percent-encoded. Kong leaves
+	// those encoded, so the test, which sees the decoded path, misses paths that Kong matches.
+	encodedOnlyChars string
 }
 
 var (
@@ -39,9 +39,9 @@ var (
 // prefixRule returns the rule for paths that begin with prefix.
 func prefixRule(prefix string) pathRule {
 	literal := urlpath.Normalize(slashes.ReplaceAllString(prefix, "/"))
-	rule := pathRule{literal: literal, pattern: patternEscape.Replace(literal) + "*"}
+	rule := pathRule{literalPrefix: literal, pattern: patternEscape.Replace(literal) + "*"}
 	if literal != "/" {
-		rule.test = compare("{path}", "startsWith", unescape(literal))
+		rule.condition = compare("{path}", "startsWith", unescape(literal))
 	}
 	return rule
 }
@@ -50,10 +50,10 @@ func prefixRule(prefix string) pathRule {
 func exactRule(path string) pathRule {
 	literal := urlpath.Normalize(path)
 	return pathRule{
-		literal: literal,
-		pattern: patternEscape.Replace(literal),
-		test:    compare("{path}", "==", unescape(literal)),
-		exact:   true,
+		literalPrefix: literal,
+		pattern:       patternEscape.Replace(literal),
+		condition:     compare("{path}", "==", unescape(literal)),
+		exact:         true,
 	}
 }
 
@@ -66,16 +66,18 @@ func unescape(path string) string {
 
 func (p pathRule) isPrefix() bool { return p.regexp == "" && !p.exact }
 
-// matches reports whether the pattern may match a path.
-func (p pathRule) matches(path string) bool {
-	if p.regexp != "" && !p.partial {
+// mayMatch reports whether the pattern may match a path.
+func (p pathRule) mayMatch(path string) bool {
+	if p.regexp != "" && !p.needsCondition {
 		return regexp.MustCompile(p.regexp).MatchString(unescape(path))
 	}
-	return strings.HasPrefix(path, p.literal)
+	return strings.HasPrefix(path, p.literalPrefix)
 }
 
-// plainWildcard reports whether the pattern is the literal followed by *.
-func (p pathRule) plainWildcard() bool { return p.pattern == patternEscape.Replace(p.literal)+"*" }
+// isPlainWildcard reports whether the pattern is the literal followed by *.
+func (p pathRule) isPlainWildcard() bool {
+	return p.pattern == patternEscape.Replace(p.literalPrefix)+"*"
+}
 
 // leadingLiteral matches the part of any regular expression that needs no parser.
 var leadingLiteral = regexp.MustCompile(`^(?:/[\w-]+)*/`)
@@ -91,7 +93,7 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 	if strings.Contains(strings.ReplaceAll(expr, `\.`, ""), ".") {
 		anchoredExpr = "(?s)" + anchoredExpr // the decoded path can have a line feed
 	}
-	anchoredExpr = matchDelimiters(anchoredExpr)
+	anchoredExpr = widenClassesForDelimiters(anchoredExpr)
 
 	source, ok := withoutRegexpBraces(anchoredExpr)
 	if !ok || percentEscape.MatchString(expr) { // a condition sees the decoded path
@@ -109,20 +111,20 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 		rule = prefixRule(string(parts[0].Rune))
 	}
 	rule.regexp = source
-	rule.test = "{path}.matches(" + quote(source) + ")"
-	rule.partial = !rule.toPattern(parts)
+	rule.condition = "{path}.matches(" + quote(source) + ")"
+	rule.needsCondition = !rule.trySetPattern(parts)
 
 	for _, r := range "/!*'();:@&=+$,[]" {
 		if matchesOnlyEncoded(re, r) != nil {
-			rule.missed += string(r)
+			rule.encodedOnlyChars += string(r)
 		}
 	}
 	return rule, true
 }
 
-// encodedTest returns a condition that the regular expression matches the percent-encoded path. Only {uri} has that,
-// so the expression must stop at the query.
-func (p pathRule) encodedTest() (condition string, ok bool) {
+// encodedCondition returns a condition that the regular expression matches the percent-encoded path. Only {uri} has
+// that, so the expression must stop at the query.
+func (p pathRule) encodedCondition() (condition string, ok bool) {
 	parse := func(expr string) *syntax.Regexp {
 		re, _ := syntax.Parse(expr, syntax.Perl) // regexpRule has checked it
 		return re
@@ -170,8 +172,9 @@ func matchesOnlyEncoded(re *syntax.Regexp, r rune) (classes []*syntax.Regexp) {
 	return classes
 }
 
-// matchDelimiters adds # and ? to classes such as [^#?/]. A decoded path has them where Kong sees %23 and %3F.
-func matchDelimiters(expr string) string {
+// widenClassesForDelimiters adds # and ? to classes such as [^#?/]. A decoded path has them where Kong sees %23 and
+// %3F.
+func widenClassesForDelimiters(expr string) string {
 	re, err := syntax.Parse(expr, syntax.Perl)
 	if err != nil {
 		return expr
@@ -203,12 +206,12 @@ func isLiteral(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpLiteral && re.Flags&syntax.FoldCase == 0
 }
 
-// toPattern sets the pattern from the parts of a regular expression, and reports whether that was possible. It is if
-// each variable part is a whole segment, or the rest of the path.
-func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
+// trySetPattern sets the pattern from the parts of a regular expression, and reports whether that was possible. It is
+// if each variable part is a whole segment, or the rest of the path.
+func (p *pathRule) trySetPattern(parts []*syntax.Regexp) bool {
 	pattern := ""
 	params := map[string]string{}
-	consumes := false
+	coversRest := false
 	anchoredAtEnd := len(parts) > 0 && parts[len(parts)-1].Op == syntax.OpEndText
 	if anchoredAtEnd {
 		parts = parts[:len(parts)-1]
@@ -230,7 +233,7 @@ func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 		case last && inner.Op == syntax.OpStar && inner.Sub[0].Op == syntax.OpAnyChar:
 			name = "*"
 			anchoredAtEnd = false
-			consumes = true
+			coversRest = true
 		case !strings.HasSuffix(pattern, "/") || !isSegment(inner),
 			last && !anchoredAtEnd, !last && (!isLiteral(parts[i+1]) || parts[i+1].Rune[0] != '/'):
 			return false
@@ -259,7 +262,7 @@ func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
 
 	p.pattern = pattern
 	p.params = params
-	p.consumes = consumes
+	p.coversRest = coversRest
 	return true
 }
 

@@ -21,12 +21,12 @@ func convertCorrelationID(p *plugin, result *conversion) {
 	}
 
 	p.config.reportHeadersDroppedByCaddy("header_name", name)
-	generate := directives("request_header " + name + " {http.request.uuid}")
+	generate := caddyStep("request_header " + name + " {http.request.uuid}")
 	result.steps = []step{generate.onlyIf("{header." + name + "} == ''")}
 	// Error responses get only the first directive. The second, which is deferred, replaces the upstream's value.
 	if echo {
 		result.steps = append(
-			result.steps, directives("header "+name+" {header."+name+"}", "header >"+name+" {header."+name+"}"),
+			result.steps, caddyStep("header "+name+" {header."+name+"}", "header >"+name+" {header."+name+"}"),
 		)
 	}
 }
@@ -57,7 +57,7 @@ func convertSizeLimit(p *plugin, result *conversion) {
 		p.reportUnsupported(result, true, "allowed_payload_size")
 		return
 	}
-	result.steps = []step{directives("request_body {", "  max_size "+strconv.Itoa(size)+unit, "}")}
+	result.steps = []step{caddyStep("request_body {", "  max_size "+strconv.Itoa(size)+unit, "}")}
 }
 
 // convertRateLimit converts the plugin rate-limiting to one step for each period. It names each limit after the
@@ -146,7 +146,7 @@ func convertTermination(p *plugin, result *conversion) {
 		message = http.StatusText(status)
 	}
 	if body == "" && message != "" {
-		body = string(encode(options{{"message", message}}))
+		body = string(toJSON(options{{"message", message}}))
 		contentType = ""
 	}
 
@@ -159,11 +159,11 @@ func convertTermination(p *plugin, result *conversion) {
 		body = ""
 	}
 
-	s := directives("header Content-Type "+quotedType, fmt.Sprintf("respond * `%s` %d", body, status))
+	s := caddyStep("header Content-Type "+quotedType, fmt.Sprintf("respond * `%s` %d", body, status))
 	if body == "" && status >= 400 {
-		s = directives("error " + strconv.Itoa(status))
+		s = caddyStep("error " + strconv.Itoa(status))
 	} else if body == "" {
-		s = directives("respond " + strconv.Itoa(status))
+		s = caddyStep("respond " + strconv.Itoa(status))
 	}
 
 	switch trigger := config.text("trigger"); {
@@ -199,7 +199,7 @@ func convertRedirect(p *plugin, result *conversion) {
 		p.reportUnsupported(result, true, "location")
 		return
 	}
-	result.steps = []step{directives("redir " + location + suffix + " " + strconv.Itoa(status))}
+	result.steps = []step{caddyStep("redir " + location + suffix + " " + strconv.Itoa(status))}
 	result.responds = true
 }
 
@@ -235,7 +235,7 @@ func convertFunction(p *plugin, result *conversion) {
 			switch {
 			case key.Value == "access" && dropsHeader:
 				result.steps = append(
-					result.steps, directives("request_header -"+header).onlyIf("{header."+header+`}.matches('^\\s*$')`),
+					result.steps, caddyStep("request_header -"+header).onlyIf("{header."+header+`}.matches('^\\s*$')`),
 				)
 			case key.Value == "log",
 				key.Value == "header_filter" && !mayReject.MatchString(code) && !marker.MatchString(code):

@@ -14,15 +14,15 @@ import (
 // prefers the most specific host, then the most specific pattern. Where the two can disagree, the route that loses in
 // Kong gets a condition that excludes the requests of the winner.
 
-// demoted is the rank of a match that responds 501 only to requests that no other route takes.
-const demoted = -1
+// demotedRank is the rank of a match that responds 501 only to requests that no other route takes.
+const demotedRank = -1
 
 // prioritize makes the gateway choose the same match as Kong for every request.
 func (c *converter) prioritize(matches []*match) {
 	for _, m := range matches {
 		if m.inexact != nil && !m.guarded {
 			// It protects nothing, so it need not take requests from routes that work.
-			m.rank = rank{expression: demoted}
+			m.rank = rank{expression: demotedRank}
 		}
 	}
 
@@ -39,11 +39,11 @@ func (c *converter) prioritize(matches []*match) {
 			switch winner := ordered[j]; {
 			case m.shadowed || winner.shadowed || !mayOverlap(winner, m):
 			case winner.rank == m.rank && !matchAlike(winner, m):
-			case sameResult(winner, m) && !samePattern(winner, m):
+			case servesAlike(winner, m) && !samePattern(winner, m):
 			case isTriedFirst(winner, m):
-				m.excludeEncoded(winner, winner.path.partial)
+				m.excludeEncoded(winner, winner.path.needsCondition)
 			case sameHostClass(winner, m) && samePattern(winner, m) &&
-				(winner.path.partial || winner.conditions != nil):
+				(winner.path.needsCondition || winner.conditions != nil):
 				m.excludeEncoded(winner, true)
 				// Routes with conditions are tried in order of name, and before the one without. So m needs to exclude
 				// the winner only if it has a condition itself.
@@ -93,7 +93,7 @@ func findRivals(ordered []*match) [][]int {
 			buckets = append([]string{someHost}, m.hosts...)
 		}
 		for _, host := range buckets {
-			index[[2]string{host, m.path.literal}] = append(index[[2]string{host, m.path.literal}], i)
+			index[[2]string{host, m.path.literalPrefix}] = append(index[[2]string{host, m.path.literalPrefix}], i)
 		}
 	}
 
@@ -104,9 +104,9 @@ func findRivals(ordered []*match) [][]int {
 		if hasOnlyExactHosts(m) {
 			buckets = append([]string{anyHost}, m.hosts...)
 		}
-		for end := range len(m.path.literal) {
+		for end := range len(m.path.literalPrefix) {
 			for _, host := range buckets {
-				for _, j := range index[[2]string{host, m.path.literal[:end+1]}] {
+				for _, j := range index[[2]string{host, m.path.literalPrefix[:end+1]}] {
 					other := ordered[j]
 					earlierTwin := j < i && other.rank == m.rank && samePattern(other, m)
 					if other.rank != m.rank || (earlierTwin && slices.Equal(other.conditions, m.conditions)) {
@@ -121,18 +121,18 @@ func findRivals(ordered []*match) [][]int {
 
 // matchAlike reports whether two matches test the path in the same way, and have the same conditions.
 func matchAlike(a, b *match) bool {
-	return samePattern(a, b) && a.path.test == b.path.test && slices.Equal(a.conditions, b.conditions)
+	return samePattern(a, b) && a.path.condition == b.path.condition && slices.Equal(a.conditions, b.conditions)
 }
 
-// sameResult reports whether it makes no difference to a request that m serves it instead of winner.
-func sameResult(winner, m *match) bool {
+// servesAlike reports whether it makes no difference to a request that m serves it instead of winner.
+func servesAlike(winner, m *match) bool {
 	return winner.chain == m.chain && !m.stripsPath && m.uri == nil
 }
 
 // mayOverlap reports whether a request may match both a and b, given that the literal of one is a prefix of the
 // other's.
 func mayOverlap(a, b *match) bool {
-	endsBefore := func(x, y *match) bool { return x.path.exact && len(x.path.literal) < len(y.path.literal) }
+	endsBefore := func(x, y *match) bool { return x.path.exact && len(x.path.literalPrefix) < len(y.path.literalPrefix) }
 	if endsBefore(a, b) || endsBefore(b, a) {
 		return false
 	}
@@ -153,7 +153,7 @@ func patternsOverlap(a, b *match) bool {
 		overlap.Path(resource.ParsePattern(a.path.pattern)), overlap.Path(resource.ParsePattern(b.path.pattern)),
 	}
 	example, found := overlap.Find(sets[0], sets[1], &budget, func(string) *overlap.Set { return nil })
-	return budget.Exhausted() || (found && a.path.matches(example) && b.path.matches(example))
+	return budget.Exhausted() || (found && a.path.mayMatch(example) && b.path.mayMatch(example))
 }
 
 // coversHost reports whether hosts, which are nil for any host, include host, directly or by a wildcard.
@@ -198,7 +198,7 @@ func samePattern(a, b *match) bool {
 		return true
 	}
 	bothRegexps := a.path.regexp != "" && b.path.regexp != ""
-	return bothRegexps && a.path.literal == b.path.literal &&
+	return bothRegexps && a.path.literalPrefix == b.path.literalPrefix &&
 		resource.ParsePattern(a.path.pattern).Equivalent(resource.ParsePattern(b.path.pattern))
 }
 
@@ -209,55 +209,55 @@ func isTriedFirst(a, b *match) bool {
 		return true
 	}
 
-	longerPrefix := len(a.path.literal) > len(b.path.literal)
-	narrowerRest := a.path.literal == b.path.literal && !a.path.plainWildcard() && b.path.plainWildcard()
+	longerPrefix := len(a.path.literalPrefix) > len(b.path.literalPrefix)
+	narrowerRest := a.path.literalPrefix == b.path.literalPrefix && !a.path.isPlainWildcard() && b.path.isPlainWildcard()
 	return sameHostClass(a, b) && (longerPrefix || narrowerRest)
 }
 
 // yieldTo changes m so that it leaves to the winner all requests that both match, and reports notable cases.
 func (c *converter) yieldTo(m, winner *match) {
-	var tests []string // what the winner requires beyond m
-	impliesPath := winner.path.isPrefix() && strings.HasPrefix(m.path.literal, winner.path.literal)
-	if !impliesPath && winner.path.test != m.path.test {
-		tests = append(tests, winner.path.test)
+	var required []string // what the winner requires beyond m
+	impliesPath := winner.path.isPrefix() && strings.HasPrefix(m.path.literalPrefix, winner.path.literalPrefix)
+	if !impliesPath && winner.path.condition != m.path.condition {
+		required = append(required, winner.path.condition)
 	}
 
 	isOutsideWinner := func(host string) bool { return !coversHost(winner.hosts, host) }
 	if winner.hosts != nil && (m.hosts == nil || slices.ContainsFunc(m.hosts, isOutsideWinner)) {
-		tests = append(tests, hostTest("{host}", winner.hosts))
+		required = append(required, hostTest("{host}", winner.hosts))
 	}
 
 	for _, condition := range winner.conditions {
 		if !slices.Contains(m.conditions, condition) {
-			tests = append(tests, condition)
+			required = append(required, condition)
 		}
 	}
 
 	switch {
-	case winner.inexact != nil && tests == nil && winner.methods == nil:
+	case winner.inexact != nil && required == nil && winner.methods == nil:
 		m.shadowed = true
 		c.report(
 			Omitted, m.route.start, "%s is left out for %s, because route %s may take its requests", m.route.label,
 			m.path.pattern, winner.route.name,
 		)
 		return
-	case tests == nil && winner.methods == nil:
+	case required == nil && winner.methods == nil:
 		m.shadowed = true
-	case tests == nil && m.methods != nil:
+	case required == nil && m.methods != nil:
 		m.methods = slices.DeleteFunc(slices.Clone(m.methods), func(method string) bool {
 			return slices.Contains(winner.methods, method)
 		})
 		m.shadowed = len(m.methods) == 0
 	default:
 		if winner.methods != nil {
-			tests = append(tests, "method("+quoteAll(winner.methods)+")")
+			required = append(required, "method("+quoteAll(winner.methods)+")")
 		}
-		m.exclude(and(tests...))
+		m.exclude(and(required...))
 	}
 
 	switch {
 	case m.chain == winner.chain:
-	case m.shadowed && m.rank.expression == demoted:
+	case m.shadowed && m.rank.expression == demotedRank:
 		c.report(
 			Omitted, m.route.start, "%s is left out for %s; route %s gets its requests", m.route.label, m.path.pattern,
 			winner.route.name,
@@ -289,20 +289,20 @@ func (m *match) exclude(condition string) {
 }
 
 // excludeEncoded keeps m from taking the requests that a guarded winner misses because of percent-encoding; see
-// [pathRule.missed]. byTest says that the winner is selected by its test. Its pattern, unlike its test, does not miss
-// an encoded slash.
-func (m *match) excludeEncoded(winner *match, byTest bool) {
+// [pathRule.encodedOnlyChars]. byTest says that the winner is selected by its test. Its pattern, unlike its test, does
+// not miss an encoded slash.
+func (m *match) excludeEncoded(winner *match, byCondition bool) {
 	var escapes []string
-	for _, r := range winner.path.missed {
-		if byTest || r != '/' {
+	for _, r := range winner.path.encodedOnlyChars {
+		if byCondition || r != '/' {
 			escapes = append(escapes, strconv.FormatInt(int64(r), 16))
 		}
 	}
 
 	mayAvoidGuard := winner.guarded && winner.chain != m.chain
-	if mayAvoidGuard && escapes != nil && winner.path.test != m.path.test {
+	if mayAvoidGuard && escapes != nil && winner.path.condition != m.path.condition {
 		m.exclude(and(
-			prefixRule(winner.path.literal).test, "{uri}.matches('(?i)^[^?]*%("+strings.Join(escapes, "|")+")')",
+			prefixRule(winner.path.literalPrefix).condition, "{uri}.matches('(?i)^[^?]*%("+strings.Join(escapes, "|")+")')",
 		))
 	}
 }

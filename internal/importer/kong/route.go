@@ -55,7 +55,7 @@ func (c *converter) convertRoutes() {
 		}
 
 		out, variant, blocks := c.convertMatch(m)
-		key := fmt.Sprintf("%p %s %s", m.route, encode(out.Route), encode(out.steps))
+		key := fmt.Sprintf("%p %s %s", m.route, toJSON(out.Route), toJSON(out.steps))
 		maxPaths := min(resource.MaxPaths, resource.MaxHostPaths/max(len(m.hosts), 1))
 		if twin := merged[key]; twin != nil && len(twin.Paths) < maxPaths {
 			twin.Paths = append(twin.Paths, m.path.pattern)
@@ -83,7 +83,7 @@ func (c *converter) convertRoutes() {
 	// A service without routes is converted too.
 	for _, s := range c.services {
 		if s.variants == nil && s.enabled && s.scheme != "" && len(s.addresses()) > 0 {
-			s.variant(s.path, false)
+			s.ensureVariant(s.path, false)
 		}
 		for _, variant := range s.variants {
 			variant.hoistSteps()
@@ -92,7 +92,7 @@ func (c *converter) convertRoutes() {
 
 	for _, out := range outputs {
 		if len(out.steps) > 0 {
-			out.Use = encode(out.steps)
+			out.Use = toJSON(out.steps)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 		if problem != nil {
 			blocks = append(blocks, problem)
 		}
-		variant = r.service.variant(path, m.preserveHost)
+		variant = r.service.ensureVariant(path, m.preserveHost)
 		out.Service = variant.Name
 		if m.preserveHost {
 			out.PreserveHost = resource.On
@@ -128,7 +128,7 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 		out.steps = append(out.steps, guardStep("error 503"))
 	}
 
-	if len(out.steps) >= resource.MaxSteps || len(encode(out.steps)) > resource.MaxUseSize-1024 {
+	if len(out.steps) >= resource.MaxSteps || len(toJSON(out.steps)) > resource.MaxUseSize-1024 {
 		blocks = append(
 			blocks, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.label),
 		)
@@ -172,12 +172,12 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	r := m.route
 	rule := m.path
 	base := m.route.service.path
-	strips := m.stripsPath && (rule.test != "" || m.concatenates)
+	strips := m.stripsPath && (rule.condition != "" || m.concatenates)
 
-	s := directives("request_header -X-Forwarded-Prefix")
-	stripsFixedPrefix := strips && rule.regexp == "" && rule.literal != "/"
-	if prefix, ok := caddyfileToken(patternEscape.Replace(rule.literal)); ok && stripsFixedPrefix {
-		s = directives("request_header X-Forwarded-Prefix " + prefix)
+	s := caddyStep("request_header -X-Forwarded-Prefix")
+	stripsFixedPrefix := strips && rule.regexp == "" && rule.literalPrefix != "/"
+	if prefix, ok := caddyfileToken(patternEscape.Replace(rule.literalPrefix)); ok && stripsFixedPrefix {
+		s = caddyStep("request_header X-Forwarded-Prefix " + prefix)
 		s.local = true
 	}
 	out.steps = slices.Insert(out.steps, 0, s)
@@ -199,19 +199,19 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 			)
 		}
 		if !strips {
-			base += rule.literal[1:]
+			base += rule.literalPrefix[1:]
 		}
 		out.Rewrite = patternEscape.Replace(base) + "{*}"
 		return "", nil
 	case !strips:
 		return base, nil
-	case rule.partial:
+	case rule.needsCondition:
 		if !out.replacePath(rule, "/?", "/") {
 			return base, r.conv.report(
 				Blocked, r.line("paths"), "%s: strip_path cannot be converted for this regular expression", r.label,
 			)
 		}
-	case rule.consumes:
+	case rule.coversRest:
 		out.Rewrite = "/"
 	default:
 		out.StripPath = true
@@ -221,7 +221,7 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	switch trimmed := strings.TrimSuffix(base, "/"); {
 	case base == "" || m.concatenates:
 		return base, nil
-	case strings.HasSuffix(strings.TrimSuffix(rule.pattern, "*"), "/") && !rule.partial && !rule.consumes:
+	case strings.HasSuffix(strings.TrimSuffix(rule.pattern, "*"), "/") && !rule.needsCondition && !rule.coversRest:
 		return trimmed + "/", nil
 	default:
 		return trimmed, nil
@@ -234,7 +234,7 @@ const dropParents = `uri path_regexp (?i)(/([.]|%2e)([.]|%2e))+(/|$) /`
 // replacePath adds a last step that replaces what the rule's regular expression and a suffix match. The route matches
 // the decoded path and that step the encoded one, so a first step rejects the paths that would pass unchanged.
 func (out *pendingRoute) replacePath(rule pathRule, suffix, replacement string) bool {
-	encoded, ok := rule.encodedTest()
+	encoded, ok := rule.encodedCondition()
 	if !ok {
 		return false
 	}
@@ -242,10 +242,10 @@ func (out *pendingRoute) replacePath(rule pathRule, suffix, replacement string) 
 	find, ok := caddyfileToken(rule.regexp + suffix)
 	replace, replaceOK := caddyfileToken(replacement)
 	if ok && replaceOK {
-		reject := directives(
+		reject := caddyStep(
 			`error "ambiguous percent-encoding in the path" 400`,
-		).onlyIf(and("{uri}.contains('%')", rule.test, not(encoded)))
-		s := directives("uri path_regexp "+find+" "+replace, dropParents)
+		).onlyIf(and("{uri}.contains('%')", rule.condition, not(encoded)))
+		s := caddyStep("uri path_regexp "+find+" "+replace, dropParents)
 		s.local = true
 		out.steps = slices.Concat([]step{reject}, out.steps, []step{s})
 	}
@@ -274,7 +274,7 @@ func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
 		return b.String() + template[done:]
 	}
 
-	if !rule.partial || fixed == template {
+	if !rule.needsCondition || fixed == template {
 		rewrite := substitute(func(group, _ string) string {
 			ok = ok && rule.params[group] != ""
 			return "{" + rule.params[group] + "}"
@@ -305,10 +305,10 @@ func (v *serviceVariant) hoistSteps() {
 	var shared []step
 	for len(v.routes) > 0 && len(v.routes[0].steps) > 0 {
 		last := v.routes[0].steps[len(v.routes[0].steps)-1]
-		encoded := encode(last)
+		encoded := toJSON(last)
 		endsDifferently := func(out *pendingRoute) bool {
 			n := len(out.steps)
-			return n == 0 || out.steps[n-1].local || !bytes.Equal(encode(out.steps[n-1]), encoded)
+			return n == 0 || out.steps[n-1].local || !bytes.Equal(toJSON(out.steps[n-1]), encoded)
 		}
 		if slices.ContainsFunc(v.routes, endsDifferently) {
 			break
@@ -321,6 +321,6 @@ func (v *serviceVariant) hoistSteps() {
 	}
 
 	if shared != nil {
-		v.Use = encode(shared)
+		v.Use = toJSON(shared)
 	}
 }

@@ -156,9 +156,9 @@ func (s *service) addresses() []string {
 	return []string{net.JoinHostPort(s.host, strconv.Itoa(s.port))}
 }
 
-// variant returns the resource whose URLs have the given path, and creates it on first use. With preserveHost, it lacks
-// the upstream's host_header.
-func (s *service) variant(path string, preserveHost bool) *serviceVariant {
+// ensureVariant returns the resource whose URLs have the given path, and creates it on first use. With preserveHost, it
+// lacks the upstream's host_header.
+func (s *service) ensureVariant(path string, preserveHost bool) *serviceVariant {
 	u := s.conv.upstreams[s.host]
 	preserveHost = preserveHost && u != nil && u.has("host_header")
 	isWanted := func(v *serviceVariant) bool { return v.path == path && v.preserveHost == preserveHost }

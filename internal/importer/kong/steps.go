@@ -35,13 +35,13 @@ func (o *options) set(name string, value any) { *o = o.with(name, value) }
 func (o options) MarshalJSON() ([]byte, error) {
 	members := make([]string, len(o))
 	for i, m := range o {
-		members[i] = string(encode(m.name)) + ":" + string(encode(m.value))
+		members[i] = string(toJSON(m.name)) + ":" + string(toJSON(m.value))
 	}
 	return []byte("{" + strings.Join(members, ",") + "}"), nil
 }
 
-// encode returns a value as JSON.
-func encode(value any) json.RawMessage {
+// toJSON returns a value as JSON.
+func toJSON(value any) json.RawMessage {
 	data, err := resource.PlainJSON(value)
 	if err != nil {
 		panic(err) // the values are strings, integers, booleans and lists of them
@@ -63,8 +63,8 @@ func (s step) MarshalJSON() ([]byte, error) {
 	return options{{s.policy, s.options}}.with("when", s.when).with("guard", s.guard).MarshalJSON()
 }
 
-// directives returns a caddy step.
-func directives(lines ...string) step {
+// caddyStep returns a caddy step.
+func caddyStep(lines ...string) step {
 	text := strings.Join(lines, "\n")
 	if strings.Contains(text, "\n") {
 		text += "\n"
@@ -74,7 +74,7 @@ func directives(lines ...string) step {
 
 // guardStep returns a caddy step that is a guard.
 func guardStep(lines ...string) step {
-	s := directives(lines...)
+	s := caddyStep(lines...)
 	s.guard = true
 	return s
 }

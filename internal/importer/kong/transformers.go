@@ -88,7 +88,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		if !methodName.MatchString(method) {
 			p.config.invalid("http_method", "must be a method such as POST")
 		}
-		result.steps = append(result.steps, directives("method "+method))
+		result.steps = append(result.steps, caddyStep("method "+method))
 	}
 
 	// Edits of Host are converted here, and removed from the list.
@@ -103,7 +103,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 			return false
 		}
 		if host, ok := caddyfileToken(e.value.text); e.action == "replace" && ok && !strings.Contains(host, "$(") {
-			result.steps = append(result.steps, directives("request_header Host "+host))
+			result.steps = append(result.steps, caddyStep("request_header Host "+host))
 			result.preserveHost = true
 		} else if e.action == "replace" || e.action == "append" {
 			result.blocks = append(result.blocks, p.conv.report(
@@ -128,7 +128,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 	var lines []string
 	flush := func() {
 		if lines != nil {
-			result.steps = append(result.steps, directives(lines...))
+			result.steps = append(result.steps, caddyStep(lines...))
 			lines = nil
 		}
 	}
@@ -136,30 +136,30 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 	for i, e := range edits {
 		value, _ := caddyfileToken(e.value.text)
 		present := "header({" + quote(e.name) + ": '*'})"
-		sameHeader := func(action string, sameValue bool) func(edit) bool {
+		editsSameHeader := func(action string, sameValue bool) func(edit) bool {
 			return func(o edit) bool {
 				return o.action == action && strings.EqualFold(o.name, e.name) &&
 					(!sameValue || o.value.text == e.value.text)
 			}
 		}
 
-		firstAdd := slices.IndexFunc(edits, sameHeader("add", false))
+		firstAdd := slices.IndexFunc(edits, editsSameHeader("add", false))
 		switch {
 		case e.action == "remove":
 			lines = append(lines, "request_header -"+e.name)
 		case e.action == "append":
 			lines = append(lines, "request_header +"+e.name+" "+value)
-		case e.action == "add" && i == firstAdd && slices.ContainsFunc(edits, sameHeader("remove", false)),
+		case e.action == "add" && i == firstAdd && slices.ContainsFunc(edits, editsSameHeader("remove", false)),
 			// A replace and an add with the same value together set the header, so the add is skipped below.
 			e.action == "replace" && firstAdd >= 0 && edits[firstAdd].value.text == e.value.text:
 			lines = append(lines, "request_header "+e.name+" "+value)
-		case e.action == "add" && slices.ContainsFunc(edits, sameHeader("replace", true)) && i == firstAdd:
+		case e.action == "add" && slices.ContainsFunc(edits, editsSameHeader("replace", true)) && i == firstAdd:
 		case e.action == "add":
 			flush()
-			result.steps = append(result.steps, directives("request_header "+e.name+" "+value).onlyIf(not(present)))
+			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(not(present)))
 		default:
 			flush()
-			result.steps = append(result.steps, directives("request_header "+e.name+" "+value).onlyIf(present))
+			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(present))
 		}
 	}
 	flush()
@@ -188,6 +188,6 @@ func convertResponseTransformer(p *plugin, result *conversion) {
 	}
 	if lines != nil {
 		slices.Reverse(lines) // deferred directives run from last to first
-		result.steps = []step{directives(lines...)}
+		result.steps = []step{caddyStep(lines...)}
 	}
 }

@@ -82,7 +82,7 @@ func (u *upstream) proxy(scheme string, preserveHost bool) json.RawMessage {
 	if proxy == nil {
 		return nil
 	}
-	return encode(proxy)
+	return toJSON(proxy)
 }
 
 // selectionPolicy returns Caddy's selection policy for the upstream's algorithm, or nil for round robin.
