@@ -18,7 +18,7 @@ type pathRule struct {
 	literalPrefix  string // what every matching path begins with
 	pattern        string
 	condition      string // the rule as a condition; empty for the prefix /
-	needsCondition bool   // whether the pattern matches more than the rule, so that the route needs the test
+	needsCondition bool   // whether the pattern matches more than the rule, so that the route needs the condition
 	exact          bool   // whether the rule matches only the literal
 
 	// These are set for a regular expression.
@@ -26,7 +26,7 @@ type pathRule struct {
 	params     map[string]string // the pattern's parameters, by the name and number of their group
 	coversRest bool              // whether the expression covers what the wildcard matches
 	// encodedOnlyChars has the reserved characters that the expression matches only when percent-encoded. Kong leaves
-	// those encoded, so the test, which sees the decoded path, misses paths that Kong matches.
+	// those encoded, so the condition, which sees the decoded path, misses paths that Kong matches.
 	encodedOnlyChars string
 }
 
@@ -82,8 +82,8 @@ func (p pathRule) isPlainWildcard() bool {
 // leadingLiteral matches the part of any regular expression that needs no parser.
 var leadingLiteral = regexp.MustCompile(`^(?:/[\w-]+)*/`)
 
-// regexpRule converts a regular expression, which Kong anchors at the start of the path. If that fails, the rule is a
-// prefix that matches at least the same paths.
+// regexpRule converts a regular expression, which Kong anchors at the start of the path. If that fails, ok is false,
+// and the rule is a prefix that matches at least the same paths.
 func regexpRule(expr string) (rule pathRule, ok bool) {
 	expr = strings.TrimPrefix(expr, "^")
 	anchoredExpr := "^" + expr
@@ -234,6 +234,7 @@ func (p *pathRule) trySetPattern(parts []*syntax.Regexp) bool {
 			name = "*"
 			anchoredAtEnd = false
 			coversRest = true
+			// Any other variable part must be a whole segment: after a slash, and before a slash or the anchored end.
 		case !strings.HasSuffix(pattern, "/") || !isSegment(inner),
 			last && !anchoredAtEnd, !last && (!isLiteral(parts[i+1]) || parts[i+1].Rune[0] != '/'):
 			return false

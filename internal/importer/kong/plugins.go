@@ -16,7 +16,7 @@ func convertCorrelationID(p *plugin, result *conversion) {
 	name := cmp.Or(p.config.text("header_name"), "Kong-Request-ID")
 	echo := p.config.boolean("echo_downstream", false)
 	if !headerName.MatchString(name) {
-		p.reportUnsupported(result, false, "header_name")
+		p.reportUnsupported(result, false, "header_name") // false: it restricts no requests
 		return
 	}
 
@@ -54,7 +54,7 @@ func convertSizeLimit(p *plugin, result *conversion) {
 	unit := map[string]string{"megabytes": "MiB", "kilobytes": "KiB"}[kongUnit]
 	size := p.config.integer("allowed_payload_size", 128)
 	if size <= 0 { // Caddy would take that for no limit
-		p.reportUnsupported(result, true, "allowed_payload_size")
+		p.reportUnsupported(result, true, "allowed_payload_size") // true: it may restrict requests
 		return
 	}
 	result.steps = []step{caddyStep("request_body {", "  max_size "+strconv.Itoa(size)+unit, "}")}
@@ -72,6 +72,7 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 		name = "service-" + p.service.name
 	}
 
+	// by is the key by which requests are counted. If it is empty, the policy's default applies.
 	by := ""
 	kind := config.choice("limit_by", "consumer", "credential", "ip", "service", "header", "path", "consumer-group")
 	switch {
@@ -121,7 +122,7 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 	}
 
 	if result.steps == nil && config.has("year") {
-		p.reportUnsupported(result, true, "year")
+		p.reportUnsupported(result, true, "year") // true: it may restrict requests
 	} else if result.steps == nil {
 		config.invalid("minute", "or another period is required")
 	}
@@ -130,7 +131,8 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 // placeholderLike matches what Caddy would expand or reject in a response body. A JSON object does not match.
 var placeholderLike = regexp.MustCompile("\\{[^{}\"]+\\}|\\{\\$|\\\\[{}]|`")
 
-// convertTermination converts the plugin request-termination.
+// convertTermination converts the plugin request-termination to a step that responds, always or if a trigger is
+// present.
 func convertTermination(p *plugin, result *conversion) {
 	config := p.config
 	status := config.integer("status_code", 503)
@@ -174,7 +176,7 @@ func convertTermination(p *plugin, result *conversion) {
 		config.reportHeadersDroppedByCaddy("trigger", trigger)
 		s.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
 	default:
-		p.reportUnsupported(result, true, "trigger")
+		p.reportUnsupported(result, true, "trigger") // true: it may restrict requests
 	}
 	result.steps = []step{s}
 }
@@ -196,7 +198,7 @@ func convertRedirect(p *plugin, result *conversion) {
 	}
 
 	if quoted, _ := caddyfileToken(location); quoted != location || status/100 != 3 {
-		p.reportUnsupported(result, true, "location")
+		p.reportUnsupported(result, true, "location") // true: it may restrict requests
 		return
 	}
 	result.steps = []step{caddyStep("redir " + location + suffix + " " + strconv.Itoa(status))}

@@ -10,9 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Kong prefers the route with the most criteria, then regular expressions, then the longest prefix. The gateway
-// prefers the most specific host, then the most specific pattern. Where the two can disagree, the route that loses in
-// Kong gets a condition that excludes the requests of the winner.
+// Kong prefers the route with the most criteria, then regular expressions, then the longest prefix; that order is a
+// match's rank. The gateway prefers the most specific host, then the most specific pattern. Where the two can disagree,
+// the route that loses in Kong gets a condition that excludes the requests of the winner.
 
 // demotedRank is the rank of a match that responds 501 only to requests that no other route takes.
 const demotedRank = -1
@@ -36,12 +36,14 @@ func (c *converter) prioritize(matches []*match) {
 	for i, m := range ordered {
 		var ifConditional []*match
 		for _, j := range slices.Compact(slices.Sorted(slices.Values(rivals[i]))) {
+			// In the first three cases, nothing needs to change: the two share no request, Kong may pick either, or it
+			// makes no difference.
 			switch winner := ordered[j]; {
 			case m.shadowed || winner.shadowed || !mayOverlap(winner, m):
 			case winner.rank == m.rank && !matchAlike(winner, m):
 			case servesAlike(winner, m) && !samePattern(winner, m):
 			case isTriedFirst(winner, m):
-				m.excludeEncoded(winner, winner.path.needsCondition)
+				m.excludeEncoded(winner, winner.path.needsCondition) // the gateway agrees with Kong already
 			case sameHostClass(winner, m) && samePattern(winner, m) &&
 				(winner.path.needsCondition || winner.conditions != nil):
 				m.excludeEncoded(winner, true)
@@ -109,6 +111,7 @@ func findRivals(ordered []*match) [][]int {
 				for _, j := range index[[2]string{host, m.path.literalPrefix[:end+1]}] {
 					other := ordered[j]
 					earlierTwin := j < i && other.rank == m.rank && samePattern(other, m)
+					// Matches of equal rank compete only if they have the same pattern and conditions.
 					if other.rank != m.rank || (earlierTwin && slices.Equal(other.conditions, m.conditions)) {
 						rivals[max(i, j)] = append(rivals[max(i, j)], min(i, j))
 					}
@@ -214,7 +217,8 @@ func isTriedFirst(a, b *match) bool {
 	return sameHostClass(a, b) && (longerPrefix || narrowerRest)
 }
 
-// yieldTo changes m so that it leaves to the winner all requests that both match, and reports notable cases.
+// yieldTo changes m so that it leaves to the winner all requests that both match: it drops m altogether (shadowed),
+// removes methods, or adds an exclusion. It reports the cases that a user may not expect.
 func (c *converter) yieldTo(m, winner *match) {
 	var required []string // what the winner requires beyond m
 	impliesPath := winner.path.isPrefix() && strings.HasPrefix(m.path.literalPrefix, winner.path.literalPrefix)
@@ -289,8 +293,8 @@ func (m *match) exclude(condition string) {
 }
 
 // excludeEncoded keeps m from taking the requests that a guarded winner misses because of percent-encoding; see
-// [pathRule.encodedOnlyChars]. byTest says that the winner is selected by its test. Its pattern, unlike its test, does
-// not miss an encoded slash.
+// [pathRule.encodedOnlyChars]. byCondition says that the winner is selected by its path condition. Its pattern, unlike
+// that condition, does not miss an encoded slash.
 func (m *match) excludeEncoded(winner *match, byCondition bool) {
 	var escapes []string
 	for _, r := range winner.path.encodedOnlyChars {

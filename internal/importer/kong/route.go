@@ -83,7 +83,7 @@ func (c *converter) convertRoutes() {
 	// A service without routes is converted too.
 	for _, s := range c.services {
 		if s.variants == nil && s.enabled && s.scheme != "" && len(s.addresses()) > 0 {
-			s.ensureVariant(s.path, false)
+			s.ensureVariant(s.path, false) // false: without preserveHost
 		}
 		for _, variant := range s.variants {
 			variant.hoistSteps()
@@ -97,7 +97,8 @@ func (c *converter) convertRoutes() {
 	}
 }
 
-// convertMatch returns a route without name and paths, its service, and the reasons why it responds 501.
+// convertMatch returns a route without name and paths, the service resource that it uses (or nil), and the reasons why
+// it responds 501.
 func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceVariant, blocks []*Finding) {
 	r := m.route
 	out = &pendingRoute{
@@ -128,6 +129,7 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 		out.steps = append(out.steps, guardStep("error 503"))
 	}
 
+	// Room is left for the blocking step.
 	if len(out.steps) >= resource.MaxSteps || len(toJSON(out.steps)) > resource.MaxUseSize-1024 {
 		blocks = append(
 			blocks, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.label),
@@ -141,8 +143,10 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 	hasOpenPreflights := m.openPreflights && (m.methods == nil || slices.Contains(m.methods, "OPTIONS"))
 	admitsGuests := hasOpenPreflights || !slices.ContainsFunc(out.steps, func(s step) bool { return s.guard })
 	out.Public = c.DenyByDefault && blocks == nil && admitsGuests
+	// Only caddy steps need guard: true, and only under denyByDefault. The server knows which other policies are
+	// guards.
 	for i, s := range out.steps {
-		out.steps[i].guard = s.guard && s.policy == "caddy" && c.DenyByDefault // the server knows the other policies
+		out.steps[i].guard = s.guard && s.policy == "caddy" && c.DenyByDefault
 	}
 	return out, variant, blocks
 }
@@ -167,7 +171,8 @@ func (c *converter) blockingStep(blocks []*Finding) step {
 	return s
 }
 
-// convertPath sets how the route changes the path, and returns the path that the URLs of its service need.
+// convertPath sets how the route changes the path, from strip_path, path_handling and replace.uri. It returns the path
+// that the URLs of its service need, and a finding if the route must be closed.
 func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Finding) {
 	r := m.route
 	rule := m.path
@@ -206,7 +211,7 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	case !strips:
 		return base, nil
 	case rule.needsCondition:
-		if !out.replacePath(rule, "/?", "/") {
+		if !out.replacePath(rule, "/?", "/") { // an optional slash after the match is replaced too
 			return base, r.conv.report(
 				Blocked, r.line("paths"), "%s: strip_path cannot be converted for this regular expression", r.label,
 			)
@@ -254,7 +259,9 @@ func (out *pendingRoute) replacePath(rule pathRule, suffix, replacement string) 
 
 var uriCapture = regexp.MustCompile(`\$\(\s*uri_captures(?:\.(\w+)|\[\s*["']?(\w+)["']?\s*\])\s*\)`)
 
-// replaceURI converts the template of request-transformer's replace.uri, which is the whole upstream path.
+// replaceURI converts the template of request-transformer's replace.uri, which is the whole upstream path, and reports
+// whether that was possible. It uses the route's rewrite if the captures are parameters of its pattern, and otherwise a
+// step.
 func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
 	fixed := uriCapture.ReplaceAllString(template, "x")
 	if _, err := resource.ParseRewrite(fixed); err != nil || strings.ContainsAny(fixed, "${") {

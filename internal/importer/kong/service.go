@@ -28,7 +28,8 @@ type service struct {
 	variants []*serviceVariant
 }
 
-// serviceVariant is one of the service resources that a Kong service becomes.
+// serviceVariant is one of the service resources that a Kong service becomes. It needs several if its routes need
+// different URL paths or Host headers.
 type serviceVariant struct {
 	*resource.Service
 	path         string
@@ -72,7 +73,7 @@ func (s *service) readAddress() {
 		errsBefore := len(s.conv.errs)
 		u, err := url.Parse(s.text("url"))
 		if err != nil || u.Hostname() == "" {
-			if len(s.conv.errs) == errsBefore {
+			if len(s.conv.errs) == errsBefore { // an unset variable has not been reported already
 				s.invalid("url", "must be an absolute URL such as http://orders:8080")
 			}
 			return
@@ -116,7 +117,7 @@ func defaultPort(scheme string) int {
 
 // readSettings converts the retries, timeouts and TLS options.
 func (s *service) readSettings() {
-	const defaultTimeout = 60000
+	const defaultTimeout = 60000 // in milliseconds
 	milliseconds := func(n int) resource.Duration {
 		return resource.Duration(time.Duration(min(n, math.MaxInt32)) * time.Millisecond)
 	}
@@ -144,7 +145,7 @@ func (s *service) readSettings() {
 
 	if cert, ok := resolveRefField[*object](s.object, "client_certificate", "certificate"); ok {
 		pair := strings.TrimSpace(cert.text("cert")) + "\n" + strings.TrimSpace(cert.text("key"))
-		s.settings.ClientCertificate = s.conv.ensureSecret(cert.start, s.name+"-client", pair, "")
+		s.settings.ClientCertificate = s.conv.ensureSecret(cert.start, s.name+"-client", pair, "") // "": it comes from no variable
 	}
 }
 

@@ -71,7 +71,7 @@ func readURI(p *plugin, result *conversion, section *object) {
 	if node == nil {
 		return
 	}
-	if unset := p.conv.expand(node).unset; unset != strings.ToUpper(unset) { // a common misspelling of a capture
+	if unset := p.conv.expand(node).unset; unset != strings.ToUpper(unset) { // a variable in lower case is a common misspelling of a capture
 		result.blocks = append(result.blocks, p.conv.report(
 			Blocked, node.Line, "%s: uri has ${%s}, which Kong does not replace; write $(uri_captures.%[2]s)",
 			section.label, unset,
@@ -81,7 +81,8 @@ func readURI(p *plugin, result *conversion, section *object) {
 	}
 }
 
-// convertRequestTransformer uses directives for headers with fixed values, and a module for anything else.
+// convertRequestTransformer converts the plugin request-transformer. It uses directives for headers with fixed values,
+// and a module for anything else.
 func convertRequestTransformer(p *plugin, result *conversion) {
 	if method := p.config.text("http_method"); method != "" {
 		method = strings.ToUpper(method)
@@ -144,16 +145,17 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		}
 
 		firstAdd := slices.IndexFunc(edits, editsSameHeader("add", false))
+		// Kong's add sets a header only if it is absent, and replace only if it is present. The header is set without a
+		// condition if an add follows a remove, or if an add and a replace have the same value.
 		switch {
 		case e.action == "remove":
 			lines = append(lines, "request_header -"+e.name)
 		case e.action == "append":
 			lines = append(lines, "request_header +"+e.name+" "+value)
 		case e.action == "add" && i == firstAdd && slices.ContainsFunc(edits, editsSameHeader("remove", false)),
-			// A replace and an add with the same value together set the header, so the add is skipped below.
 			e.action == "replace" && firstAdd >= 0 && edits[firstAdd].value.text == e.value.text:
 			lines = append(lines, "request_header "+e.name+" "+value)
-		case e.action == "add" && slices.ContainsFunc(edits, editsSameHeader("replace", true)) && i == firstAdd:
+		case e.action == "add" && slices.ContainsFunc(edits, editsSameHeader("replace", true)) && i == firstAdd: // the replace has set it
 		case e.action == "add":
 			flush()
 			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(not(present)))
