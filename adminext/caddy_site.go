@@ -59,10 +59,9 @@ func (*Site) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_admin", New: func() caddy.Module { return new(Site) }}
 }
 
-// Provision validates the roles, hashes the static tokens, and warns if the API is open to other machines.
-//
-// Provision implements [caddy.Provisioner]. If a placeholder in a token expands to nothing, the error names the
-// placeholder. Errors never include a token's value.
+// Provision implements [caddy.Provisioner]. It validates the roles, hashes the static tokens, and warns if the API is
+// open to other machines. If a placeholder in a token expands to nothing, the error names the placeholder. Errors never
+// include a token's value.
 func (s *Site) Provision(ctx caddy.Context) error {
 	if err := s.checkRoles(); err != nil {
 		return err

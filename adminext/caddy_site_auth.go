@@ -30,7 +30,8 @@ func acceptsUnverifiedClients(server *caddyhttp.Server, name string) bool {
 	for _, policy := range server.TLSConnPolicies {
 		unevaluatedMatchers := len(policy.MatchersRaw)
 		var sni caddytls.MatchServerName
-		if name != "" && json.Unmarshal(policy.MatchersRaw["sni"], &sni) == nil { // "" stands for any name, which sni cannot decide
+		// The name "" stands for any name, for which the sni matcher decides nothing.
+		if name != "" && json.Unmarshal(policy.MatchersRaw["sni"], &sni) == nil {
 			if !sni.Match(&tls.ClientHelloInfo{ServerName: name}) {
 				continue
 			}

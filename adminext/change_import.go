@@ -137,7 +137,8 @@ func checkSameKongWorkspace(r *state.Reader, namespace string, result *kong.Resu
 
 // readUpload decodes the request body, fills in its defaults, and loads the namespace to import into.
 func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
-	data, err := readBodyUpTo(2*maxUpload, uploadHint, c.w, c.r) // allow for base64, which makes the file a third larger
+	// Allow for base64, which makes the file a third larger.
+	data, err := readBodyUpTo(2*maxUpload, uploadHint, c.w, c.r)
 	if err != nil {
 		return file, nil, err
 	}

@@ -22,7 +22,7 @@ func WithToken(r *http.Request) *http.Request {
 
 // NodePaths are the paths that are not about the resources of one kind.
 func NodePaths() (paths [][]string) {
-	for _, p := range fixedPaths {
+	for _, p := range nodePaths {
 		paths = append(paths, p.path)
 	}
 	return paths

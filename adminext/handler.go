@@ -309,7 +309,7 @@ func (c *call) findEndpoint() (endpoint, error) {
 // resolvePath returns the endpoints for a path, given as its segments after /dgate. If the path has a resource kind or
 // parameters, resolvePath stores them in c.kind and c.pathParams.
 func (c *call) resolvePath(segments []string) (methods, error) {
-	for _, p := range fixedPaths {
+	for _, p := range nodePaths {
 		if pathEquals(segments, p.path...) {
 			return p.methods, nil
 		}
@@ -319,7 +319,7 @@ func (c *call) resolvePath(segments []string) (methods, error) {
 	case pathEquals(segments, "schema", "resources"):
 		return methods{http.MethodGet: {run: resourceSchema, needsNoStore: true, need: permRead}}, nil
 	case pathEquals(segments, "schema", "openapi"):
-		// Listing this path in fixedPaths would cause an initialization cycle.
+		// Listing this path in nodePaths would cause an initialization cycle.
 
 		return methods{http.MethodGet: {run: openAPI, needsNoStore: true, need: permRead}}, nil
 	case len(segments) >= 3 && pathEquals(segments[:3], "api", "v1", "instances"):

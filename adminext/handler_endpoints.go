@@ -41,7 +41,7 @@ func allEndpoints() map[string]endpoint {
 		{"schema", "openapi"},
 	}
 
-	for _, p := range fixedPaths {
+	for _, p := range nodePaths {
 		paths = append(paths, p.path)
 	}
 	for name := range maps.Keys(raftAdminCommands) {

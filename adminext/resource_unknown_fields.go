@@ -74,7 +74,8 @@ func unknownFields(data []byte, t reflect.Type) (warnings lint.Findings) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		names = append(names, name)
 		if f.Type.Kind() == reflect.Struct {
-			warnings = append(warnings, unknownFields(members[name], f.Type).Under(name, name+": ")...) // prefix the nested fields with name
+			// Under puts name in front of the nested fields and their messages.
+			warnings = append(warnings, unknownFields(members[name], f.Type).Under(name, name+": ")...)
 		}
 	}
 	return append(lint.UnknownMembers(data, names), warnings...)

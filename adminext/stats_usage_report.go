@@ -44,7 +44,7 @@ func checkUsageParams(query url.Values) error {
 }
 
 // usageReport streams the usage of all consumers of a namespace, and then that of deleted consumers and of users who
-// have no API key.
+// are not consumers.
 func usageReport(c *call) (*reply, error) {
 	query := c.r.URL.Query()
 	if err := checkUsageParams(query); err != nil {

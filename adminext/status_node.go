@@ -17,9 +17,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// fixedPaths lists the endpoints that have a fixed path and are not specific to a resource kind. Each path is given as
+// nodePaths lists the endpoints that have a fixed path and are not specific to a resource kind. Each path is given as
 // its segments after /dgate.
-var fixedPaths = []struct {
+var nodePaths = []struct {
 	path    []string
 	methods methods
 }{

@@ -7,9 +7,23 @@
 //   - app.go: the app's options and its life cycle in Caddy
 //   - caddyfile.go, options.go, hosts.go, limits.go, sockets.go, backup.go and encryption.go: parsing and validating
 //     the options
-//   - resources.go, validate.go, firstload.go and bundles.go: reading, checking and applying the resource files
-//   - admin.go, operations.go, probes.go, health.go and usage.go: the methods that the admin API calls
+//   - resources.go: applying the resource files at a start or reload, and what happens if they conflict with the store
+//   - validate.go: checking those files for `caddy validate` and `caddy dgate check`
+//   - firstload.go and bundles.go: holding requests back until the files are loaded, and caching their modules
+//   - probes.go: when a node is ready for writes, for traffic, and for the next step of a rolling restart
+//   - admin.go, operations.go, health.go and usage.go: the status, members, join token, upstream health and usage that
+//     the admin API reports
 //   - aliases.go and version.go: aliases for the types of subpackages, and the output of `caddy version`
+//
+// # Subpackages
+//
+//   - node: what survives a reload, and its background work, such as canaries, schedules and backups
+//   - certs and storage: the certificates of domains, and Caddy's storage for them
+//   - cluster: the cluster option. Joining and replication are in package raftstorage.
+//   - command: `caddy dgate check`, `dev`, `init` and `test`
+//   - offline, moduletest and scratch: an in-memory gateway, and the tests and trial runs of modules that use it
+//   - adminguard: keeping scripts and services away from Caddy's admin endpoint
+//   - private: reading unexported fields of Caddy
 package caddymodule
 
 import (
@@ -142,11 +156,11 @@ type App struct {
 	allowedHosts   []resource.HostPattern // parsed from AllowedDomains
 
 	fileResources  manifest.Resources  // read from the resource files
-	files          change.Files        // the project of those files; load adds the objects
+	files          change.Files        // the project of those files; storeResourceFiles adds the resources
 	projectFiles   map[string][]string // see [manifest.Files.Projects]
-	bundles        *npm.Cache          // caches the bundled code of the modules in objects
+	bundles        *npm.Cache          // caches the bundled code of the modules in fileResources
 	moduleHashes   *change.ModuleCache // reused across reloads
-	mustRevalidate bool                // whether to validate objects again even if they are unchanged
+	mustRevalidate bool                // whether to validate fileResources again even if they are unchanged
 
 	background     sync.WaitGroup
 	stopBackground context.CancelFunc // cancels the background work; nil if there is none
@@ -214,7 +228,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		key = node.RunningKey(key)
 	}
 
-	// After a reload, keep the modules that the running configuration has already checked.
+	// After a reload, keep the running configuration's hashes of modules, so that unchanged code is not encoded again.
 	a.moduleHashes = new(change.ModuleCache)
 	if running := runningApp(); running != nil {
 		a.moduleHashes = running.moduleHashes

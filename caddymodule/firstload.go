@@ -7,7 +7,7 @@ import (
 )
 
 // FirstLoadDone implements [handlers.FileLoader]. After a start, requests are held back until the resource files have
-// been loaded for the first time, so that they do not get 404.
+// been loaded for the first time, because they would match no route.
 func (a *App) FirstLoadDone() <-chan struct{} {
 	if len(a.fileResources) == 0 {
 		return nil

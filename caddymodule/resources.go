@@ -168,7 +168,8 @@ func (a *App) conflictsOnlyWithStore(ctx context.Context, err error) bool {
 	if !slices.Contains(conflicts, resource.CodeOf(err)) {
 		return false
 	}
-	_, err = a.planOffline(ctx, changesTo(append(a.fileResources.Implied(), a.fileResources...))) // Implied adds the namespaces
+	// Implied returns the namespaces that the files use, but do not list.
+	_, err = a.planOffline(ctx, changesTo(append(a.fileResources.Implied(), a.fileResources...)))
 	return err == nil
 }
 

@@ -266,7 +266,8 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 		}
 
 		for d := range k.Domains() {
-			if d.Own != nil && resource.EndsSoon(d.Own, now) && !report(d.Key, "own", d.Own) { // Own is the custom certificate
+			// Own is the domain's custom certificate.
+			if d.Own != nil && resource.EndsSoon(d.Own, now) && !report(d.Key, "own", d.Own) {
 				return
 			}
 		}

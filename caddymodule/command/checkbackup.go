@@ -61,7 +61,8 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 
 	objs, level, err := readBackup(in)
 	if err != nil {
-		return printReport(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0, options) // 0 resources are valid
+		// An unreadable backup is reported as one error, with 0 resources.
+		return printReport(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0, options)
 	}
 
 	findings := findingsOf(nil, upgradeWarnings(objs, level), nil)

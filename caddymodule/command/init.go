@@ -102,7 +102,8 @@ func writeProject(dir string) (names []string, err error) {
 		}
 		names = append(names, entry.Name())
 	}
-	files["resources.yaml"] = bytes.Replace(files["resources.yaml"], []byte("PROJECT"), []byte(projectName(dir)), 1) // the template's stand-in for the name
+	// The template has the word PROJECT in place of the project's name.
+	files["resources.yaml"] = bytes.Replace(files["resources.yaml"], []byte("PROJECT"), []byte(projectName(dir)), 1)
 	names = append(names, declarationsFile, schemas.FileName)
 
 	var existing []string

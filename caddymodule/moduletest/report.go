@@ -178,7 +178,8 @@ type Line struct {
 // takeLines returns the lines that were logged since the last call.
 func takeLines(logs *observer.ObservedLogs) (lines []Line) {
 	for _, e := range logs.TakeAll() {
-		line := Line{Text: e.Message, Source: e.LoggerName[strings.LastIndexByte(e.LoggerName, '.')+1:]} // the last part of the logger's name
+		// The name of a module's logger ends with the name of the module.
+		line := Line{Text: e.Message, Source: e.LoggerName[strings.LastIndexByte(e.LoggerName, '.')+1:]}
 		for _, f := range e.Context {
 			if err, ok := f.Interface.(error); ok && f.Type == zapcore.ErrorType {
 				line.Text += ": " + err.Error()

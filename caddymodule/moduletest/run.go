@@ -76,7 +76,8 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		return result
 	}
 
-	hasOnly := slices.ContainsFunc(tests, func(t test.Test) bool { return t.Mode == "only" }) // test.only skips all other tests
+	// If any test is marked with only, all others are skipped.
+	hasOnly := slices.ContainsFunc(tests, func(t test.Test) bool { return t.Mode == "only" })
 	for number, t := range tests {
 		if !strings.Contains(t.Name, r.Filter) {
 			continue

@@ -107,7 +107,8 @@ func (n *Node) applyPurgesSince(recent []purge, handledID string) string {
 	}
 
 	applyPurge := n.settings.Load().Purge
-	firstUnseen := slices.IndexFunc(recent, func(p purge) bool { return p.ID == handledID }) + 1 // 0 if it is not listed
+	// This is 0 if handledID is not in the list.
+	firstUnseen := slices.IndexFunc(recent, func(p purge) bool { return p.ID == handledID }) + 1
 	mayHaveMissedSome := firstUnseen == 0 && (handledID != "" || len(recent) == maxPurges)
 	if mayHaveMissedSome {
 		applyPurge(nil) // nil clears the whole cache

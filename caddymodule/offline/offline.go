@@ -147,7 +147,8 @@ func (g *Gateway) Apply(ctx context.Context, resources manifest.Resources) error
 		changes[i].Object = res.Object
 	}
 
-	changes, _, err := change.WithRequired(g.node.Store.DB(), resources.Required(), changes) // also creates the namespaces that the files need
+	// WithRequired adds the changes that give the namespaces of the files their safe defaults.
+	changes, _, err := change.WithRequired(g.node.Store.DB(), resources.Required(), changes)
 	if err != nil {
 		return err
 	}

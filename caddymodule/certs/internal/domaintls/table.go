@@ -228,7 +228,8 @@ func (t *table) providingPattern(name string, now time.Time) (pattern string, ok
 		}
 	}
 
-	if dot := strings.IndexByte(name, '.'); decided.customCert != nil && dot > 0 { // a wildcard certificate covers one label
+	// A wildcard certificate covers one label.
+	if dot := strings.IndexByte(name, '.'); decided.customCert != nil && dot > 0 {
 		return name[dot:], true
 	}
 	return name, true
