@@ -64,9 +64,9 @@ func (a *autopilot) runAsLeader(ctx context.Context) {
 // [autopilot.runAsLeader].
 func (a *autopilot) runAsStandaloneLeader(ctx context.Context) {
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
-		memberRecords, _, err := a.readMemberRecords()
+		records, _, err := a.readMemberRecords()
 		if err == nil {
-			err = errors.Join(a.finishRecovery(ctx), a.raiseFeatureLevel(ctx, a.servers(), memberRecords))
+			err = errors.Join(a.finishRecovery(ctx), a.raiseFeatureLevel(ctx, a.servers(), records))
 		}
 		if err == nil || !sleep(ctx, pause) {
 			return

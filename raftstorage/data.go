@@ -76,7 +76,7 @@ func (d *data) configuration() (raft.Configuration, error) {
 			return none, fmt.Errorf("read log: %w", err)
 		}
 		if entry.Type == raft.LogConfiguration {
-			// Raft panics on a configuration that it cannot decode. Safely turns that into an error.
+			// Raft panics on a configuration that it cannot decode, so turn that into an error.
 			err := disk.Safely(func() error { known = raft.DecodeConfiguration(entry.Data); return nil })
 			return known, err
 		}

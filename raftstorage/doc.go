@@ -11,8 +11,9 @@
 // The package does not interpret commands (package state does), does not validate or compile resources, and knows
 // nothing of the admin API or Caddy: pooling nodes across config reloads is up to the caller.
 //
-// Two terms recur. A pulse is the status report that each member sends to the leader every few seconds. A spare is a
-// non-voter that may be promoted, unlike an edge.
+// Some terms recur. A pulse is the status report that each member sends to the leader every few seconds. A spare is a
+// non-voter that may be promoted, unlike an edge. The feature level is the version of the log's format, which rises
+// once all members are upgraded. The pledge is a file that records which cluster a node has promised to join.
 //
 // DESIGN.md in this directory explains the design.
 //
@@ -36,4 +37,23 @@
 //   - backup: backup and restore
 //   - locks: cluster-wide locks
 //   - logger: log output
+//
+// # Where to find a behavior
+//
+//   - Joining a cluster: membership_join.go on the new node, and autopilot_admit.go on the leader
+//   - Refusing to join because this node already has data: membership_join_with_data.go
+//   - Forming a new cluster with the option expect: membership_form.go, and package internal/form
+//   - Leaving, and removing a member: membership_remove.go; the leader's quorum check is in autopilot_remove.go
+//   - Promoting voters, and replacing one that is down: autopilot.go and autopilot_rules.go
+//   - Removing dead nodes: autopilot_dead.go
+//   - Transferring leadership when the leader's port is blocked: autopilot_blocked_leader.go
+//   - Noticing a new address, a removal or a divergence: membership_pulse.go
+//   - Rejecting a copy of a data directory: membership_duplicate_id.go and membership_stale_copy.go
+//   - Refusing new features until all nodes are upgraded: membership_level.go
+//   - Deciding whether a rolling restart may go on: node_rejoined.go
+//   - Setting damaged files aside: data_damaged.go; surviving a full disk: store_failure.go and package internal/disk
+//   - Tolerating a wrong clock: propose_clock.go
+//
+// Cluster secrets and join tokens are in package peer, and the storage of certificates is in package certstore.
+// Scheduled backups are in internal/store/backup at the root of the repository.
 package raftstorage

@@ -91,8 +91,8 @@ func (g storeLocks) Change(ctx context.Context, ops ...state.Op) (state.Outcome,
 	return g.s.propose(ctx, state.Command{Ops: ops})
 }
 
-// Current waits until this node has applied everything that is committed.
-func (g storeLocks) Current(ctx context.Context) error {
+// CatchUp waits until this node has applied everything that is committed.
+func (g storeLocks) CatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, g.s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
 	if err := g.s.awaitLeaderCommits(ctx); err != nil {

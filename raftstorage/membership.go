@@ -224,7 +224,7 @@ type memberRecord struct {
 	Ephemeral bool `json:"ephemeral,omitempty"`
 }
 
-// maxNonces limits how many process IDs (nonces) are kept per member, in memberRecord.Before and in [confirmed].
+// maxNonces limits the process IDs (nonces) kept per member, in memberRecord.Before and in [appliedByProcess].
 const maxNonces = 32
 
 func memberKey(id string) resource.Key { return resource.Key{Kind: state.Member, Name: id} }

@@ -23,22 +23,24 @@ type nodeInfo struct {
 	Member  bool `json:"member,omitempty"`
 	Servers int  `json:"servers,omitempty"`
 	// Untouched is true if the server's store has no user data.
-	Untouched     bool              `json:"untouched,omitempty"`
-	Expect        int               `json:"expect,omitempty"`
-	Edge          bool              `json:"edge,omitempty"`
-	Leader        string            `json:"leader,omitempty"`
-	LeaderAddress string            `json:"leader_address,omitempty"`
-	Version       string            `json:"version,omitempty"`
-	Level         int               `json:"level"`           // the highest feature level (log format version) that the server supports
-	Nonce         string            `json:"nonce,omitempty"` // identifies the reporting process
-	Last          uint64            `json:"last"`            // the last index of the log
-	Applied       uint64            `json:"applied"`
-	Hash          string            `json:"hash"`
-	Contact       int64             `json:"contact"`            // milliseconds since the last leader contact, or -1 if none
-	Storage       string            `json:"storage,omitempty"`  // the storage error, or ""
-	Replaced      string            `json:"replaced,omitempty"` // why the process has given up its server ID, or ""
-	Removed       bool              `json:"removed,omitempty"`
-	Problems      map[string]string `json:"problems,omitempty"` // by server ID; set only by the leader
+	Untouched     bool   `json:"untouched,omitempty"`
+	Expect        int    `json:"expect,omitempty"`
+	Edge          bool   `json:"edge,omitempty"`
+	Leader        string `json:"leader,omitempty"`
+	LeaderAddress string `json:"leader_address,omitempty"`
+	Version       string `json:"version,omitempty"`
+	// Level is the highest feature level (log format version) that the server supports.
+	Level   int    `json:"level"`
+	Nonce   string `json:"nonce,omitempty"` // identifies the reporting process
+	Last    uint64 `json:"last"`            // the last index of the log
+	Applied uint64 `json:"applied"`
+	Hash    string `json:"hash"`
+	// Contact is the time in milliseconds since the last leader contact, or -1 if none.
+	Contact  int64             `json:"contact"`
+	Storage  string            `json:"storage,omitempty"`  // the storage error, or ""
+	Replaced string            `json:"replaced,omitempty"` // why the process has given up its server ID, or ""
+	Removed  bool              `json:"removed,omitempty"`
+	Problems map[string]string `json:"problems,omitempty"` // by server ID; set only by the leader
 	// AppliedEntry and LastEntry identify the ends of the server's state and log, and Clock is its time. They are zero
 	// up to DGate 0.4.0.
 	AppliedEntry entryID   `json:"applied_entry,omitzero"`

@@ -31,7 +31,7 @@ type raftNode struct {
 	networked     bool               // the node has a cluster port
 
 	stopping atomic.Bool
-	submitMu sync.RWMutex    // read-locked during calls of runUnlessStopping, which finish waits for
+	submitMu sync.RWMutex    // read-locked during calls of runUnlessStopping, which drainProposals waits for
 	ctx      context.Context // canceled when the raftNode is stopped
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup

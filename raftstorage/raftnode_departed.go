@@ -20,11 +20,12 @@ func (rn *raftNode) forgetDeparted(ctx context.Context) {
 			_, found := findServer(servers, id)
 			return found
 		}
-		rn.transport.(*wire.Transport).Retain(isMember) // closes the connections to all others
+		rn.transport.(*wire.Transport).Retain(isMember) // closes the connections to former members
 
 		for id, w := range ms.contacts.knownAddresses() {
 			// A server that was seen recently may be in a configuration that this node has yet to receive.
-			if !isMember(id) && w.Age > ms.timing.deadEphemeral.Milliseconds() { // Age is how long ago its address was seen
+			// Age is how long ago its address was seen.
+			if !isMember(id) && w.Age > ms.timing.deadEphemeral.Milliseconds() {
 				ms.contacts.forget(id)
 			}
 		}

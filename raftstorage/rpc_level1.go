@@ -36,8 +36,8 @@ func (s *store) serveCompare(_ context.Context, _ peer.Identity, theirs comparis
 // recognize by the missing Beat counter.
 const levelSessionBeats = 2
 
-// Calls reports whether any member still renews its session with keepalive RPCs.
-func (g storeLocks) Calls() bool { return !g.s.membership.allSupportLevel(levelSessionBeats) }
+// NeedsKeepAlive reports whether any member still renews its session with keepalive RPCs.
+func (g storeLocks) NeedsKeepAlive() bool { return !g.s.membership.allSupportLevel(levelSessionBeats) }
 
 // KeepAlive renews a lock session with a keepalive RPC to the leader.
 func (g storeLocks) KeepAlive(ctx context.Context, session string) error {

@@ -172,7 +172,8 @@ func addScriptNames(set nameSet) error {
 		if found == nil {
 			found = scriptMember.FindStringSubmatch(code)
 		}
-		if depth := len(line) - len(code); found != nil && depth <= len(blocks) { // the indentation is the nesting depth
+		// The indentation is the nesting depth.
+		if depth := len(line) - len(code); found != nil && depth <= len(blocks) {
 			blocks = append(blocks[:depth], found[1]+found[2])
 			set.add("script", strings.Join(blocks, " "))
 			if base := scriptBase.FindStringSubmatch(code); base != nil {

@@ -69,30 +69,30 @@ func classifyInbound(err error) *refusal {
 		return r
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		return &refusal{reasonPlain, "it does not speak TLS; this port is for nodes of the cluster only", err}
+		return &refusal{reason: reasonPlain, text: "it does not speak TLS; this port is for nodes of the cluster only", err: err}
 	}
 	if isTimeout(err) {
-		return &refusal{reasonSilent, "it did not finish the handshake in time", err}
+		return &refusal{reason: reasonSilent, text: "it did not finish the handshake in time", err: err}
 	}
 	if isConnClosed(err) {
-		return &refusal{reasonSilent, "it closed the connection during the handshake", err}
+		return &refusal{reason: reasonSilent, text: "it closed the connection during the handshake", err: err}
 	}
 
 	// crypto/tls has no error values for these cases, so they are recognized by their text.
 	text := err.Error()
 	switch {
 	case strings.Contains(text, "application protocol"):
-		return &refusal{reasonProtocol, "it speaks none of the protocols " + RaftProtocol + " and " + RPCProtocol, err}
+		return &refusal{reason: reasonProtocol, text: "it speaks none of the protocols " + RaftProtocol + " and " + RPCProtocol, err: err}
 	case strings.Contains(text, "remote error"):
 		return &refusal{
-			reasonRefusedByPeer,
-			"it does not accept the certificate of this node: its secret, cluster name or clock differs; see its log",
-			err,
+			reason: reasonRefusedByPeer,
+			text:   "it does not accept the certificate of this node: its secret, cluster name or clock differs; see its log",
+			err:    err,
 		}
 	case strings.Contains(text, "certificate"):
-		return &refusal{reasonCertificate, "it has no certificate", err}
+		return &refusal{reason: reasonCertificate, text: "it has no certificate", err: err}
 	}
-	return &refusal{reasonOther, text, err}
+	return &refusal{reason: reasonOther, text: text, err: err}
 }
 
 // classifyOutbound adds the likely cause to the error of an outbound handshake. It returns unrecognized errors
@@ -103,14 +103,14 @@ func classifyOutbound(err error) error {
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		return &refusal{
-			reasonPlain, "it does not speak TLS; is this the cluster port (option listen of the cluster block)?", err,
+			reason: reasonPlain, text: "it does not speak TLS; is this the cluster port (option listen of the cluster block)?", err: err,
 		}
 	}
 	if isConnClosed(err) {
 		return &refusal{
-			reasonSilent,
-			"it closed the connection during the handshake; it may have too many connections, or this is not a cluster port",
-			err,
+			reason: reasonSilent,
+			text:   "it closed the connection during the handshake; it may have too many connections, or this is not a cluster port",
+			err:    err,
 		}
 	}
 
@@ -119,13 +119,13 @@ func classifyOutbound(err error) error {
 	switch {
 	case strings.Contains(text, "no application protocol"):
 		return &refusal{
-			reasonProtocol, "it speaks TLS, but is not a cluster port (option listen of the cluster block)", err,
+			reason: reasonProtocol, text: "it speaks TLS, but is not a cluster port (option listen of the cluster block)", err: err,
 		}
 	case strings.Contains(text, "remote error"):
 		return &refusal{
-			reasonRefusedByPeer,
-			"it does not accept the certificate of this node: its secret (option secret of the cluster block), cluster name or clock differs; see its log",
-			err,
+			reason: reasonRefusedByPeer,
+			text:   "it does not accept the certificate of this node: its secret (option secret of the cluster block), cluster name or clock differs; see its log",
+			err:    err,
 		}
 	}
 	return err

@@ -95,7 +95,7 @@ func (c *Credentials) reloadFiles(now time.Time) {
 		for p := range c.ports {
 			p.startGoroutine(func() {
 				p.logRejection(nil, &refusal{
-					reasonFiles, "failed to reload changed certificates; keeping the previous ones", err,
+					reason: reasonFiles, text: "failed to reload changed certificates; keeping the previous ones", err: err,
 				})
 			})
 		}

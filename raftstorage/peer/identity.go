@@ -61,7 +61,7 @@ type verifiedPeer struct {
 }
 
 // stillTrusts reports whether t trusts the already authenticated peer v: one of v's root CAs must be in t.roots, and
-// v's certificate must match t.name, if set.
+// v's certificate must match t.requiredName, if set.
 func (t *trust) stillTrusts(v verifiedPeer) bool {
 	return slices.ContainsFunc(v.roots, func(root string) bool { return t.roots[root] }) && t.checkName(v.leaf) == nil
 }

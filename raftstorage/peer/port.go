@@ -212,7 +212,8 @@ func (p *Port) acceptLoop() {
 			if p.ctx.Err() != nil {
 				return
 			}
-			p.logRejection(nil, &refusal{reasonOther, "failed to accept a connection", err}) // nil: no connection is at fault
+			// No particular connection is at fault, hence nil.
+			p.logRejection(nil, &refusal{reason: reasonOther, text: "failed to accept a connection", err: err})
 			select {
 			case <-time.After(acceptPause):
 			case <-p.ctx.Done():
@@ -282,7 +283,7 @@ func (p *Port) handleInbound(c *conn) {
 func (p *Port) serverHandshake(c *conn) error {
 	config, err := p.cred.tlsConfig(asClient, []string{RaftProtocol, RPCProtocol}, &c.peer)
 	if err != nil {
-		return &refusal{reasonOther, "this node is not in a cluster yet: " + err.Error(), err}
+		return &refusal{reason: reasonOther, text: "this node is not in a cluster yet: " + err.Error(), err: err}
 	}
 
 	ctx, cancel := context.WithTimeout(p.ctx, p.options.HandshakeTimeout)

@@ -194,7 +194,8 @@ func (f constantTestFinder) visit(node any) {
 // bindItem records the variable of a loop over a list.
 func (f constantTestFinder) bindItem(target ast.Node, list valueKind) {
 	item := kindUnknown
-	if entry, ok := target.(*ast.ArrayPattern); ok && len(entry.Elements) > 0 { // as in for (const [name, value] of headers)
+	// As in for (const [name, value] of headers).
+	if entry, ok := target.(*ast.ArrayPattern); ok && len(entry.Elements) > 0 {
 		target = entry.Elements[0]
 		if list == kindHeaders {
 			item = kindHeaderName

@@ -64,7 +64,8 @@ func (b *bundler) convertErrors(msgs []api.Message) error {
 		}
 
 		if location := m.Location; location != nil {
-			if message, ok := b.unresolved[importSite{location.File, m.Text}]; ok { // an import() or require() that was not resolved
+			// An import() or require() that was not resolved.
+			if message, ok := b.unresolved[importSite{location.File, m.Text}]; ok {
 				e.Kind = Import
 				e.Message = message
 			}

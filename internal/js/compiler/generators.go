@@ -34,7 +34,8 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 				method = nil
 			}
 		case *ast.BinaryExpression:
-			if id, ok := n.Right.(*ast.Identifier); ok && n.Operator == jstoken.INSTANCEOF { // as in value instanceof __await
+			// In "value instanceof __await", the right side names the helper.
+			if id, ok := n.Right.(*ast.Identifier); ok && n.Operator == jstoken.INSTANCEOF {
 				lastAwaitHelper = id.Name
 			}
 		case *ast.AssignExpression:
@@ -76,13 +77,13 @@ func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.Str
 	bodies := map[ast.Node]unistring.String{}
 	var functions []ast.Node
 
+	// enclosing returns the innermost function around n, and forgets those that the walk has left.
 	enclosing := func(n ast.Node) ast.Node {
 		for len(functions) > 1 && !spanOf(functions[len(functions)-1]).contains(n.Idx0()) {
 			functions = functions[:len(functions)-1]
 		}
 		return functions[len(functions)-1]
 	}
-	// enclosing, above, returns the innermost function around a node, and forgets those that the walk has left.
 
 	var withSuper []*ast.Expression
 	walk(program, func(node any) {
@@ -100,7 +101,8 @@ func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.Str
 				functions = append(functions, block)
 			}
 		case *ast.CallExpression:
-			if id, ok := n.Callee.(*ast.Identifier); ok && awaitHelpers[id.Name] != "" && len(n.ArgumentList) == 3 { // __asyncGenerator(this, arguments, function* () {…})
+			// Match __asyncGenerator(this, arguments, function* () {…}).
+			if id, ok := n.Callee.(*ast.Identifier); ok && awaitHelpers[id.Name] != "" && len(n.ArgumentList) == 3 {
 				if body, ok := n.ArgumentList[2].(*ast.FunctionLiteral); ok && body.Generator {
 					bodies[body] = awaitHelpers[id.Name]
 					if methods[enclosing(n)] && strings.Contains(body.Source, "super") {

@@ -188,7 +188,8 @@ func (g *globals) unguardedUses(limit int) (found []Reference) {
 		if !ok || tested[Reference{Name: r.Name, File: r.File}] {
 			continue
 		}
-		if i, _ := slices.BinarySearch(tests, m.at); i > 0 && m.at < guardedUntil[i-1] { // inside a branch that an earlier test guards
+		// Skip a use inside a branch that an earlier test guards.
+		if i, _ := slices.BinarySearch(tests, m.at); i > 0 && m.at < guardedUntil[i-1] {
 			continue
 		}
 		g.defined[m.name] = true // skip later uses, so that each global is reported once

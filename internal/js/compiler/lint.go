@@ -53,9 +53,10 @@ func (s *Script) Lint(src Source, o Options) Findings {
 // lint returns the findings for a parsed bundle. It walks the tree once, and shows each node to every check.
 func (t *tree) lint(entry Source, o Options) (found Findings) {
 	g := &globals{
-		tree:    t,
-		exists:  o.HasGlobal,
-		defined: map[string]bool{"arguments": true, "require": true, "module": true, "exports": true}, // CommonJS and built-in names
+		tree:   t,
+		exists: o.HasGlobal,
+		// CommonJS and built-in names.
+		defined: map[string]bool{"arguments": true, "require": true, "module": true, "exports": true},
 	}
 	worker := newWorkerChecker(t)
 

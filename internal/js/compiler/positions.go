@@ -38,7 +38,8 @@ func FindName(src Source, name string) (line, column int) {
 			}
 			context = mentioned
 		case s.tok == tokKeyword: // a keyword such as "default", "async" or "as"
-		case s.tok == tokOperator && (s.firstByte == '.' || s.firstByte == '*'): // as in "exports.name" or "function* name"
+		// As in "exports.name" or "function* name".
+		case s.tok == tokOperator && (s.firstByte == '.' || s.firstByte == '*'):
 		case s.tok == tokOpen && s.firstByte == '{':
 			braces++
 		case context == exported && braces == 1 && (s.tok == tokOperand || s.tok == tokComma): // export { other, name }

@@ -11,7 +11,8 @@ func (s *scanner) scanSlash() {
 	end, risky := regexEnd(s.src[s.pos:])
 	divide := s.operand
 	mayStartStatement := s.operand && s.newline
-	mayFollowOperand := s.firstByte == '>' || s.firstByte == '+' || s.firstByte == '-' || s.tok == tokPostfix // as in f<T> or i++
+	// As in f<T> or i++.
+	mayFollowOperand := s.firstByte == '>' || s.firstByte == '+' || s.firstByte == '-' || s.tok == tokPostfix
 	couldBeEither := s.ambiguous || mayStartStatement || mayFollowOperand
 
 	if end > 0 && risky && couldBeEither {
@@ -36,7 +37,7 @@ func (s *scanner) takeDivision() {
 	if s.pos < len(s.src) && s.src[s.pos] == '=' {
 		s.pos++
 	}
-	s.setToken(tokOperator, false, false)
+	s.setToken(tokOperator, endsNoOperand, unambiguous)
 }
 
 // takeRegex consumes a regular expression literal of length end, and its flags.
@@ -45,7 +46,7 @@ func (s *scanner) takeRegex(end int) {
 	for s.pos < len(s.src) && isWordByte(s.src[s.pos]) && s.src[s.pos] < utf8.RuneSelf {
 		s.pos++
 	}
-	s.setToken(tokOperand, true, false)
+	s.setToken(tokOperand, endsOperand, unambiguous)
 	s.regex = true
 	s.text = s.src[s.start:s.pos]
 }
@@ -150,5 +151,5 @@ func operatorLen(s string) int {
 // take consumes a token of n bytes that does not end an operand.
 func (s *scanner) take(tok token, n int) {
 	s.pos += n
-	s.setToken(tok, false, false)
+	s.setToken(tok, endsNoOperand, unambiguous)
 }

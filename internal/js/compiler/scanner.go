@@ -199,9 +199,9 @@ func (s *scanner) scanWord() {
 	word := s.src[s.start:s.pos]
 	previousWord := s.lastWord
 	if reserved, ok := keywords[word]; ok && !s.afterDot {
-		s.setToken(tokKeyword, false, !reserved) // a word that is not reserved may be an identifier
+		s.setToken(tokKeyword, endsNoOperand, !reserved) // a word that is not reserved may be an identifier
 	} else {
-		s.setToken(tokOperand, true, false)
+		s.setToken(tokOperand, endsOperand, unambiguous)
 	}
 
 	s.text = word
@@ -232,7 +232,7 @@ func (s *scanner) scanNumber() {
 			s.skipAlnum()
 		}
 	}
-	s.setToken(tokOperand, true, false)
+	s.setToken(tokOperand, endsOperand, unambiguous)
 }
 
 // skipAlnum skips letters and digits, and the sign of an exponent.
@@ -261,15 +261,15 @@ func (s *scanner) scanString(quote byte) {
 			}
 		case quote:
 			s.pos++
-			s.setToken(tokOperand, true, false)
+			s.setToken(tokOperand, endsOperand, unambiguous)
 			return
 		case '\n', '\r':
-			s.setToken(tokOperand, true, false)
+			s.setToken(tokOperand, endsOperand, unambiguous)
 			return
 		}
 	}
 	s.pos = len(s.src)
-	s.setToken(tokOperand, true, false)
+	s.setToken(tokOperand, endsOperand, unambiguous)
 }
 
 // scanTemplate skips the text of a template up to its end or to a substitution.
@@ -280,7 +280,7 @@ func (s *scanner) scanTemplate() {
 			s.pos++
 		case '`':
 			s.pos++
-			s.setToken(tokOperand, true, false)
+			s.setToken(tokOperand, endsOperand, unambiguous)
 			return
 		case '$':
 			if s.pos+1 < len(s.src) && s.src[s.pos+1] == '{' {
@@ -291,7 +291,7 @@ func (s *scanner) scanTemplate() {
 		}
 	}
 	s.pos = len(s.src)
-	s.setToken(tokOperand, true, false)
+	s.setToken(tokOperand, endsOperand, unambiguous)
 }
 
 // isControl reports whether a "(" at the current position follows if, while, for or with. If so, a slash after the
@@ -310,7 +310,7 @@ func (s *scanner) scanOpen(c byte, control bool) {
 	s.pos++
 	s.controlOpens = append(s.controlOpens, control)
 	s.templateOpens = append(s.templateOpens, c == '$')
-	s.setToken(tokOpen, false, false)
+	s.setToken(tokOpen, endsNoOperand, unambiguous)
 }
 
 // scanClose reads a closing bracket. If it ends a substitution, the rest of the template is read too.

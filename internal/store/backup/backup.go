@@ -107,7 +107,8 @@ func (s *Scheduler) Run(ctx context.Context) {
 	for {
 		var timer <-chan time.Time
 		if options := s.Status().Options; options.Dir != "" {
-			if files := (series{dir: options.Dir, node: s.source.ID()}); files != currentSeries { // a new directory or node ID
+			// A new directory or node ID.
+			if files := (series{dir: options.Dir, node: s.source.ID()}); files != currentSeries {
 				currentSeries = files
 				s.loadLastBackup(files)
 			}

@@ -159,7 +159,7 @@ func idConflict(index uint64) *Outcome {
 }
 
 // rememberOutcome stores a command's outcome under its ID, so that a retry is recognized as a duplicate. It evicts the
-// oldest IDs once there are more than b.window.
+// oldest IDs once there are more than b.dedupeWindow.
 func (b *batch) rememberOutcome(id [16]byte, outcome *Outcome) error {
 	if id == [16]byte{} {
 		return nil

@@ -289,7 +289,7 @@ func getStored(tx *bolt.Tx, key resource.Key) (*storedValue, error) {
 		return nil, nil
 	}
 
-	s, err := decodeStored(value, true)
+	s, err := decodeStored(value, withLinks)
 	if err != nil {
 		return nil, damagedError(key, err)
 	}

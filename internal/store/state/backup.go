@@ -78,7 +78,7 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 			return nil
 		}
 
-		s, err := decodeStored(value, false)
+		s, err := decodeStored(value, withoutLinks)
 		if err == nil {
 			level = max(level, levelOfData(key, s.data), levelOfExpiry(s.expires))
 			_, err = s.record(key).Object()
@@ -107,7 +107,7 @@ func ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(Record) e
 		if !wanted(key.Kind) {
 			return nil
 		}
-		s, err := decodeStored(value, false)
+		s, err := decodeStored(value, withoutLinks)
 		if err != nil {
 			return err
 		}

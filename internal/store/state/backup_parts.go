@@ -120,7 +120,7 @@ func (p *partReader) Read(b []byte) (int, error) {
 			return 0, io.EOF
 		}
 
-		s, err := decodeStored(p.value, false)
+		s, err := decodeStored(p.value, withoutLinks)
 		if err != nil {
 			p.err = damagedError(resource.Key{Kind: Part, Name: string(p.next)}, err)
 			return 0, p.err

@@ -169,7 +169,7 @@ func (r *replacement) verifyBackup(tx *bolt.Tx) (backup meta, rejection, err err
 	in := newPartReader(tx, r.restore.ID)
 	var highestVersion uint64
 	backup, err = readBackup(in, func(_ resource.Key, value []byte) error {
-		s, err := decodeStored(value, false)
+		s, err := decodeStored(value, withoutLinks)
 		if err == nil {
 			highestVersion = max(highestVersion, s.version)
 		}
@@ -267,14 +267,15 @@ func (r *replacement) putResource(l *loader, tx *bolt.Tx, key resource.Key, valu
 	var same bool
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind)); kind != nil {
 		current := kind.Get(itemKey(key))
-		if current != nil && key.Kind == Instances && r.cmd.KeepInstances { // Instances: a service's registered addresses
+		// Instances are the lists of addresses that services use by name.
+		if current != nil && key.Kind == Instances && r.cmd.KeepInstances {
 			return nil // copySurviving copies the current list instead
 		}
 		same = bytes.Equal(current, value)
 	}
 
 	if !same {
-		s, err := decodeStored(value, true)
+		s, err := decodeStored(value, withLinks)
 		if err != nil {
 			return damagedError(key, err)
 		}
@@ -298,7 +299,8 @@ func (r *replacement) copySurviving(l *loader, tx *bolt.Tx) error {
 
 	for _, name := range kinds {
 		kind := resources.Bucket([]byte(name))
-		if kind == nil || name == Part || name == PendingSchema { // uploaded backups and pending schema changes do not survive
+		// Uploaded backups and pending schema changes do not survive.
+		if kind == nil || name == Part || name == PendingSchema {
 			continue
 		}
 		err := kind.ForEach(func(k, v []byte) error {

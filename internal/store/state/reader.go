@@ -106,7 +106,7 @@ func (r *Reader) Get(key resource.Key) (Record, bool, error) {
 		return Record{}, false, nil
 	}
 
-	s, err := decodeStored(value, false)
+	s, err := decodeStored(value, withoutLinks)
 	if err != nil {
 		return Record{}, false, damagedError(key, err)
 	}
@@ -221,7 +221,7 @@ func (r *Reader) list(
 				yield(Record{}, damagedError(resource.Key{Kind: kind}, errMalformed))
 				return
 			}
-			s, err := decodeStored(v, false)
+			s, err := decodeStored(v, withoutLinks)
 			if err != nil {
 				yield(Record{}, damagedError(key, err))
 				return

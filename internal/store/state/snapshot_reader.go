@@ -181,7 +181,7 @@ func decodeResource(recordKey, value []byte) (resource.Key, *storedValue, error)
 		return key, nil, errMalformed
 	}
 
-	s, err := decodeStored(value, true)
+	s, err := decodeStored(value, withLinks)
 	if err == nil {
 		err = change{typ: putResource, key: key, refs: s.refs, claims: s.claims}.check()
 	}

@@ -64,7 +64,8 @@ func (b *Bootstrapper) Round(ctx context.Context, survey Survey) (string, error)
 	switch {
 	case promised == nil && survey.Exists != "":
 		return "", nil // the caller joins that cluster
-	case promised != nil && promised.Proposer == self.ID && survey.Exists != "" && survey.Exists != promised.Cluster: // ours is too late
+	// Our proposal is too late, because another cluster exists.
+	case promised != nil && promised.Proposer == self.ID && survey.Exists != "" && survey.Exists != promised.Cluster:
 		why := fmt.Sprintf("cluster %s already exists; not bootstrapping another", survey.Exists)
 		return why, b.withdraw(ctx, *promised)
 	case promised == nil: // propose a cluster, if it is this server's turn

@@ -45,7 +45,7 @@ func (m *Manager) deleteSession(ctx context.Context, s *session) error {
 		}
 
 		// The local state was stale. Catch up, and try again unless the session is gone by now.
-		if err := m.group.Current(ctx); err != nil {
+		if err := m.group.CatchUp(ctx); err != nil {
 			return err
 		}
 		if _, found, err := m.group.Database().Get(s.key); err != nil || !found {

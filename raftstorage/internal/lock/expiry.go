@@ -32,7 +32,7 @@ func (m *Manager) Watch(stop <-chan struct{}) {
 // tracks the records, but only the leader deletes them. Each deletion requires the version that this node saw, so a
 // session that was renewed meanwhile survives. Failures are retried at the next tick.
 func (m *Manager) expireUnrenewed(now time.Time) {
-	usesKeepAlive := m.group.Calls()
+	usesKeepAlive := m.group.NeedsKeepAlive()
 	stored := map[string]sighting{}
 	ops, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {
 		seen := m.seen[rec.Key.Name]

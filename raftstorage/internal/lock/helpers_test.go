@@ -108,7 +108,7 @@ func (s *side) Change(ctx context.Context, ops ...state.Op) (state.Outcome, erro
 	return o, err
 }
 
-func (s *side) Current(context.Context) error {
+func (s *side) CatchUp(context.Context) error {
 	if s.cut.Load() {
 		return resource.Errorf(resource.NoLeader, "cut off")
 	}
@@ -119,7 +119,7 @@ func (s *side) Database() *state.DB { return s.db }
 
 func (s *side) Leads() bool { return true }
 
-func (s *side) Calls() bool { return s.older.Load() }
+func (s *side) NeedsKeepAlive() bool { return s.older.Load() }
 
 func (s *side) KeepAlive(context.Context, string) error {
 	s.kept.Add(1)

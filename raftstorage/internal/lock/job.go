@@ -59,7 +59,7 @@ func (m *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool,
 		}
 
 		// Catch up, so that the next round sees whose claim was stored.
-		if catchUpErr := m.group.Current(ctx); catchUpErr != nil {
+		if catchUpErr := m.group.CatchUp(ctx); catchUpErr != nil {
 			if outcomeUnknown {
 				return false, fmt.Errorf("job %s: %w", job, err)
 			}

@@ -185,7 +185,7 @@ func (m *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, e
 		case held:
 			err = m.waitForRelease(ctx, name)
 		default:
-			err = m.group.Current(ctx) // the local state is stale
+			err = m.group.CatchUp(ctx) // the local state is stale
 		}
 		if err != nil {
 			return nil, fmt.Errorf("lock %s: %w", name, err)

@@ -34,7 +34,7 @@ func (m *Manager) Reclaim() {
 			if err == nil {
 				return
 			}
-			if isStaleStateError(err) && m.group.Current(m.ctx) == nil {
+			if isStaleStateError(err) && m.group.CatchUp(m.ctx) == nil {
 				continue // the local state has caught up, so try again at once
 			}
 

@@ -39,15 +39,15 @@ func DefaultTiming() *Timing {
 type Group interface {
 	// Change commits ops atomically and waits until they are applied locally.
 	Change(ctx context.Context, ops ...state.Op) (state.Outcome, error)
-	// Current waits until everything committed before the call is applied locally.
-	Current(ctx context.Context) error
+	// CatchUp waits until everything committed before the call is applied locally.
+	CatchUp(ctx context.Context) error
 	Database() *state.DB
 	// Leads reports whether this node is the leader, which alone expires sessions.
 	Leads() bool
-	// Calls reports whether sessions must be renewed with KeepAlive in addition to rewriting their records. Members at
-	// feature level 1 (the oldest protocol version) require that. KeepAlive fails with the code not_found if the
-	// session has ended.
-	Calls() bool
+	// NeedsKeepAlive reports whether sessions must be renewed with KeepAlive in addition to rewriting their records.
+	// Members at feature level 1 (the oldest protocol version) require that. KeepAlive fails with the code not_found if
+	// the session has ended.
+	NeedsKeepAlive() bool
 	KeepAlive(ctx context.Context, session string) error
 }
 
@@ -205,7 +205,7 @@ func (m *Manager) createSession() (*session, error) {
 		_, err = m.group.Change(m.ctx, append(ops, put)...)
 		// The old sessions have changed since they were read, so catch up with the leader and list them again.
 		if len(ops) > 0 && isStaleStateError(err) {
-			if err := m.group.Current(m.ctx); err != nil {
+			if err := m.group.CatchUp(m.ctx); err != nil {
 				return nil, err
 			}
 			continue
@@ -272,7 +272,7 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 	if err == nil {
 		_, err = m.group.Change(ctx, state.Op{Key: s.key, Data: data, If: state.Condition{Mode: state.Present}})
 	}
-	if err == nil && m.group.Calls() {
+	if err == nil && m.group.NeedsKeepAlive() {
 		err = m.group.KeepAlive(ctx, s.key.Name)
 	}
 
@@ -281,7 +281,8 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 		s.overdue.Reset(time.Until(sent.Add(m.timing.TTL - m.timing.Margin)))
 		m.releaseUnsettled(ctx, s)
 		return interval
-	case resource.CodeOf(err) == resource.PreconditionFailed, resource.CodeOf(err) == resource.NotFound: // the record is gone
+	// The record is gone.
+	case resource.CodeOf(err) == resource.PreconditionFailed, resource.CodeOf(err) == resource.NotFound:
 		s.end(errSessionGone)
 	}
 	return interval / 6 // retry soon after a failure

@@ -159,7 +159,7 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse
 	for id, known := range res.Known {
 		ms.contacts.recordAddress(id, known.Address, now.Add(-time.Duration(known.Age)*time.Millisecond))
 		// Remember each server's applied index. If this node becomes leader, it needs the index to detect a server that
-		// restarts on a stale data directory; see [confirmed].
+		// restarts on a stale data directory; see [appliedByProcess].
 		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.with(known.Nonce, known.Applied) })
 	}
 
