@@ -240,13 +240,13 @@ func (r *reader) readPath(path string, n node) {
 // drafts. template is its path in the description.
 func (r *reader) completeRoute(place, template string, route *resource.Route, op *openapi3.Operation, a access) {
 	var pathParams map[string]bool
-	route.Paths, pathParams = r.patterns(template, op)
+	route.Paths, pathParams = r.routePatterns(template, op)
 	if err := route.Validate(); err != nil {
 		r.warnNotImported(place, "cannot be a route: "+err.Error())
 		return
 	}
 
-	steps, credentials := r.authentication(place, op)
+	steps, credentials := r.authenticationSteps(place, op)
 	r.found.openToEveryone[route] = a.open
 	r.found.hasRequirements[route] = a.hasRequirements
 	if a.hasKongGuard {

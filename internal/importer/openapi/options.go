@@ -73,13 +73,13 @@ func (r *reader) validateOptions(
 // addParameter adds the schema and the style of a parameter to the checks. option is that of its location.
 func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parameter) {
 	s, _ := r.sourceOf(p.Extensions)
-	schema := r.convert(s.schema, nil) // nil: it is not a named definition
+	schema := r.convertSchema(s.schema, nil) // nil: it is not a named definition
 	var style object
 	// The parameter has a media type instead of a style. Only the first one counts.
 	if len(p.Content) > 0 {
 		media := slices.Min(slices.Collect(maps.Keys(p.Content)))
 		inner, _ := r.sourceOf(p.Content[media].Schema.Value.Extensions)
-		schema = r.convert(inner.schema, nil)
+		schema = r.convertSchema(inner.schema, nil)
 		if isJSON(mediaType(media)) {
 			style = object{"style": "json"}
 		} else if !allowsType(schema, "string") {
@@ -121,7 +121,7 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	case option == "headers" && required &&
 		slices.Contains([]string{"connection", "content-length", "trailer", "transfer-encoding"}, name):
 		r.warn(lint.OpenAPIUnchecked, s.place, "is not required: the header depends on the HTTP version")
-	case required && schema == true && isNestedArray(r.convert(s.schema, nil)): // its fields can have any names
+	case required && schema == true && isNestedArray(r.convertSchema(s.schema, nil)): // its fields can have any names
 	case required:
 		names, _ := locationSchema["required"].([]any)
 		locationSchema["required"] = append(names, name)

@@ -33,14 +33,14 @@ type nameSet map[string]int
 
 // unique reserves and returns a name, or a numbered form of it if it is taken.
 func (n nameSet) unique(name string) string {
-	candidate := name
-	for n[candidate] > 0 {
+	free := name
+	for n[free] > 0 {
 		n[name]++
 		suffix := "-" + strconv.Itoa(n[name])
-		candidate = name[:min(len(name), resource.MaxNameLength-len(suffix))] + suffix
+		free = name[:min(len(name), resource.MaxNameLength-len(suffix))] + suffix
 	}
-	n[candidate] = 1
-	return candidate
+	n[free] = 1
+	return free
 }
 
 // withoutQuery removes a query, which some descriptions have in a path template.
@@ -51,17 +51,17 @@ func withoutQuery(template string) string {
 	return template // the question mark is part of a regular expression
 }
 
-// patterns returns the route patterns for a path template, and the parameters that are left for validate to check.
+// routePatterns returns the route patterns for a path template, and the parameters that are left for validate to check.
 //
 // A parameter such as {name=shelves/*} spans several segments, which the pattern then spells out. If only its schema
 // says so, generated clients encode the slashes, and the template is a second pattern.
-func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []string, checked map[string]bool) {
+func (r *reader) routePatterns(template string, op *openapi3.Operation) (patterns []string, pathParams map[string]bool) {
 	template, _, _ = strings.Cut(template, "#") // a suffix that only distinguishes operations
 	template = withoutQuery(template)
 
 	taken := nameSet{}
-	fallback := false
-	checked = map[string]bool{}
+	needsSecondPattern := false
+	pathParams = map[string]bool{}
 	var pattern strings.Builder
 	end := 0
 	for _, span := range templateParameter.FindAllStringIndex(template, -1) {
@@ -72,32 +72,32 @@ func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []s
 		pattern.WriteString(before)
 		end = span[1]
 
-		name, form, _ := strings.Cut(template[span[0]+1:end-1], "=")
+		name, segments, _ := strings.Cut(template[span[0]+1:end-1], "=")
 		if plain := strings.Trim(name, "+*"); plain != name {
 			name = plain
-			form = "**"
+			segments = "**"
 		}
 
 		bySchema := false
-		if p := op.Parameters.GetByInAndName("path", name); p != nil && form == "" {
+		if p := op.Parameters.GetByInAndName("path", name); p != nil && segments == "" {
 			s, _ := r.sourceOf(p.Extensions)
 			expression := s.schema.member("pattern").text()
-			form = wildcards.Replace(strings.Trim(expression, "^$"))
-			if !strings.Contains(form, "/") {
-				form = ""
+			segments = wildcards.Replace(strings.Trim(expression, "^$"))
+			if !strings.Contains(segments, "/") {
+				segments = ""
 			}
 			bySchema = true
 		}
 
-		innerWildcard := strings.HasSuffix(form, "**") && end < len(template)
-		if form == "*" || !multiSegmentValue.MatchString(form) || innerWildcard {
-			checked[name] = true
+		innerWildcard := strings.HasSuffix(segments, "**") && end < len(template)
+		if segments == "*" || !multiSegmentValue.MatchString(segments) || innerWildcard {
+			pathParams[name] = true
 			pattern.WriteString("{" + taken.unique(name) + "}")
 			continue
 		}
 
-		fallback = fallback || bySchema
-		parts := strings.Split(form, "/")
+		needsSecondPattern = needsSecondPattern || bySchema
+		parts := strings.Split(segments, "/")
 		for i, part := range parts {
 			switch part {
 			case "*":
@@ -110,11 +110,11 @@ func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []s
 	}
 
 	patterns = []string{pattern.String() + template[end:]}
-	if fallback && !strings.Contains(template, "=") {
+	if needsSecondPattern && !strings.Contains(template, "=") {
 		patterns = append(patterns, template)
 		for _, name := range templateParameter.FindAllString(template, -1) {
-			checked[strings.Trim(name, "{}")] = true
+			pathParams[strings.Trim(name, "{}")] = true
 		}
 	}
-	return patterns, checked
+	return patterns, pathParams
 }

@@ -45,15 +45,15 @@ func (d *definition) ref() string {
 // MarshalJSON implements [json.Marshaler].
 func (d *definition) MarshalJSON() ([]byte, error) { return json.Marshal(d.ref()) }
 
-// variant is a definition, or the part of it that its subtypes inherit.
-type variant struct {
+// definitionKey is a definition, or the part of it that its subtypes inherit.
+type definitionKey struct {
 	target
-	base bool
+	inheritedOnly bool
 }
 
 // schemas is the state of their conversion. Each definition is converted once, whichever operations use it.
 type schemas struct {
-	defs     map[variant]*definition
+	defs     map[definitionKey]*definition
 	named    map[string]int      // how many definitions have a name
 	prefix   string              // of references to the named schemas of the main file
 	subtypes map[target][]string // the named schemas that include a schema with allOf
@@ -63,7 +63,7 @@ type schemas struct {
 // indexSchemas initializes r.schemas, and records which named schemas include which others with allOf.
 func (r *reader) indexSchemas(root node) {
 	r.schemas = schemas{
-		defs: map[variant]*definition{}, named: map[string]int{}, prefix: "#/components/schemas/",
+		defs: map[definitionKey]*definition{}, named: map[string]int{}, prefix: "#/components/schemas/",
 		subtypes: map[target][]string{}, patterns: map[string]error{},
 	}
 
@@ -99,7 +99,7 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 
 	keywords := n.object()
 	listsSubtypes := keywords["oneOf"] != nil || keywords["anyOf"] != nil
-	key := variant{target: at, base: inherits && keywords["discriminator"] != nil && !listsSubtypes}
+	key := definitionKey{target: at, inheritedOnly: inherits && keywords["discriminator"] != nil && !listsSubtypes}
 	if d := r.schemas.defs[key]; d != nil {
 		return d
 	}
@@ -114,18 +114,18 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 	r.schemas.named[d.name] = 1
 	r.schemas.defs[key] = d // before the conversion, because a schema may refer to itself
 
-	if key.base {
+	if key.inheritedOnly {
 		keywords = maps.Clone(keywords)
 		delete(keywords, "discriminator")
 		n.value = keywords
 	}
-	d.schema = r.convert(n, &at)
+	d.schema = r.convertSchema(n, &at)
 	return d
 }
 
-// convert returns a schema in the dialect of validate. at is set for a definition. What cannot be checked is left out,
-// with a warning.
-func (r *reader) convert(n node, at *target) any {
+// convertSchema returns a schema in the dialect of validate. at is set for a definition. What cannot be checked is left
+// out, with a warning.
+func (r *reader) convertSchema(n node, definedAt *target) any {
 	from := n.object()
 	if from == nil {
 		if allowed, ok := n.value.(bool); ok || n.value == nil {
@@ -161,10 +161,10 @@ func (r *reader) convert(n node, at *target) any {
 			strings.HasPrefix(keyword, "x-"),
 			slices.Contains(annotations, keyword), value.value == nil && keyword != "const":
 		case slices.Contains(schemaKeywords, keyword):
-			to[keyword] = r.convert(value, nil)
+			to[keyword] = r.convertSchema(value, nil)
 		case slices.Contains(schemaListKeywords, keyword) && len(value.items()) > 0:
 			hasSeveralParts := len(value.items()) > 1 || from["properties"] != nil
-			to[keyword] = r.convertList(value, keyword == "allOf" && at != nil && hasSeveralParts)
+			to[keyword] = r.convertList(value, keyword == "allOf" && definedAt != nil && hasSeveralParts)
 		case keyword == "properties" && value.member("$ref").text() != "":
 			r.warn(
 				lint.OpenAPIUnchecked,
@@ -175,7 +175,7 @@ func (r *reader) convert(n node, at *target) any {
 		case slices.Contains(schemaMapKeywords, keyword) && value.object() != nil:
 			to[keyword] = r.convertMap(value, keyword, to)
 		case keyword == "discriminator":
-			r.convertDiscriminator(n, at, to)
+			r.convertDiscriminator(n, definedAt, to)
 		default:
 			if problem := r.convertAssertion(keyword, from, to); problem != "" {
 				r.warn(lint.OpenAPIUnchecked, value.place, "is not checked: "+problem)
@@ -207,7 +207,7 @@ func (r *reader) convertReference(n node, inherits bool) any {
 			return object{"$ref": d}
 		}
 	}
-	return r.convert(n, nil)
+	return r.convertSchema(n, nil)
 }
 
 func (r *reader) convertMap(n node, keyword string, parent object) object {
@@ -220,7 +220,7 @@ func (r *reader) convertMap(n node, keyword string, parent object) object {
 				continue
 			}
 		}
-		members[name] = r.convert(n.member(name), nil)
+		members[name] = r.convertSchema(n.member(name), nil)
 	}
 	return members
 }

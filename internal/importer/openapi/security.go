@@ -11,17 +11,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// authentication returns the steps for the security requirements of an operation, and the fields that they take out of
-// requests. It fails closed: a requirement that no policy can express admits nobody. If none is left, the route
+// authenticationSteps returns the steps for the security requirements of an operation, and the fields that they take
+// out of requests. It fails closed: a requirement that no policy can express admits nobody. If none is left, the route
 // responds 501: without it, a wider route could take the requests.
-func (r *reader) authentication(place string, op *openapi3.Operation) (steps []object, credentials map[string]bool) {
+func (r *reader) authenticationSteps(place string, op *openapi3.Operation) (steps []object, credentials map[string]bool) {
 	requirements := *cmp.Or(op.Security, &r.doc.Security)
 	var alternatives [][]object
 	optional := len(requirements) == 0
 	for _, requirement := range requirements {
 		var combination []object
 		for _, name := range slices.Sorted(maps.Keys(requirement)) {
-			combination = append(combination, r.schemeStep(name, requirement[name]))
+			combination = append(combination, r.stepForScheme(name, requirement[name]))
 		}
 		switch {
 		case combination == nil:
@@ -46,7 +46,7 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 		}
 	}
 
-	used := single
+	enforced := single
 	switch {
 	case optional && single != nil:
 		steps = []object{{"auth": object{"any": single, "optional": true}}}
@@ -57,7 +57,7 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 		steps = single
 	case alternatives != nil:
 		steps = alternatives[0]
-		used = alternatives[0]
+		enforced = alternatives[0]
 	default:
 		r.warnNotImported(
 			place, "responds 501: no policy can enforce its security requirements; replace the first step of its route",
@@ -66,7 +66,7 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 	}
 
 	credentials = map[string]bool{}
-	for _, step := range used {
+	for _, step := range enforced {
 		options, _ := step["key-auth"].(object)
 		for option, part := range map[string]string{
 			"key_header": "headers", "key_query": "query", "key_cookie": "cookies",
@@ -80,8 +80,8 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 	return steps, credentials
 }
 
-// schemeStep returns the step for a security scheme, or nil.
-func (r *reader) schemeStep(name string, scopes []string) object {
+// stepForScheme returns the step for a security scheme, or nil.
+func (r *reader) stepForScheme(name string, scopes []string) object {
 	place := "components.securitySchemes." + name
 	if r.swagger {
 		place = "securityDefinitions." + name
@@ -98,9 +98,9 @@ func (r *reader) schemeStep(name string, scopes []string) object {
 	switch {
 	case scheme.Type == "apiKey" && scheme.Name != "" &&
 		slices.Contains([]string{"header", "query", "cookie"}, scheme.In):
-		return r.keyAuth(place, "key_"+scheme.In, scheme.Name, scopes)
+		return r.keyAuthStep(place, "key_"+scheme.In, scheme.Name, scopes)
 	case bearer && r.options.Issuer == "" && !strings.Contains(strings.ToUpper(scheme.BearerFormat), "JWT"):
-		return r.keyAuth(place, "key_header", "Authorization", scopes)
+		return r.keyAuthStep(place, "key_header", "Authorization", scopes)
 	case !bearer && scheme.Type != "oauth2" && scheme.Type != "openIdConnect":
 		r.warn(lint.OpenAPISecurity, place, "is not imported: only API keys and bearer tokens have a policy")
 		return nil
@@ -127,8 +127,8 @@ func (r *reader) schemeStep(name string, scopes []string) object {
 	return object{"jwt": options}
 }
 
-// keyAuth returns a key-auth step, or nil. A role becomes a tag of the consumer.
-func (r *reader) keyAuth(place, option, name string, roles []string) object {
+// keyAuthStep returns a key-auth step, or nil. A role becomes a tag of the consumer.
+func (r *reader) keyAuthStep(place, option, name string, roles []string) object {
 	options := object{option: name}
 	if len(roles) > 1 {
 		r.warn(

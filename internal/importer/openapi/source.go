@@ -138,7 +138,7 @@ const maxReferences = 32
 
 // follow resolves the references of an object other than a schema. If it reports a problem, the result's value is nil.
 // If optional is true, a reference to the network causes only a warning.
-func (r *reader) follow(n node, optional bool) node {
+func (r *reader) follow(n node, tolerateRemote bool) node {
 	place := n.place
 	for range maxReferences {
 		ref, isRef := n.object()["$ref"].(string)
@@ -152,7 +152,7 @@ func (r *reader) follow(n node, optional bool) node {
 
 		var err error
 		n, _, err = r.lookup(n.file, ref)
-		if optional && errors.Is(err, errRemote) {
+		if tolerateRemote && errors.Is(err, errRemote) {
 			r.warn(lint.OpenAPIUnchecked, place, "is not checked: it "+err.Error())
 			return node{}
 		}

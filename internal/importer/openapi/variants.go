@@ -42,15 +42,15 @@ func (c routeDraft) conditions() (conditions []string) {
 
 // separateVariants gives conditions to the operations that differ only by a query. The most specific query wins.
 func (r *reader) separateVariants() {
-	variants := map[string][][]string{}
+	conditionsByClaim := map[string][][]string{}
 	for _, c := range r.drafts {
 		token := c.Claims()[0].Token
-		variants[token] = append(variants[token], c.conditions())
+		conditionsByClaim[token] = append(conditionsByClaim[token], c.conditions())
 	}
 
 	for _, c := range r.drafts {
 		own := c.conditions()
-		siblings := variants[c.Claims()[0].Token]
+		siblings := conditionsByClaim[c.Claims()[0].Token]
 		if own == nil || len(siblings) == 1 || len(siblings) > maxVariants {
 			if c.query != "" {
 				r.warn(lint.OpenAPIUnchecked, c.place, "has a query in its path, which is not checked")
@@ -82,7 +82,7 @@ const isPreflight = "header({'Origin': '*', 'Access-Control-Request-Method': '*'
 // AddPreflights adds, for each path, a route that passes CORS preflight requests to the upstream. These routes have no
 // guard, because such requests have no credentials.
 func (f *Found) AddPreflights(existing []*resource.Route) {
-	stored := map[string]*resource.Route{}
+	routesByClaim := map[string]*resource.Route{}
 	taken := nameSet{}
 	done := map[string]bool{}
 
@@ -93,13 +93,13 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 		}
 	}
 
-	services := map[string]string{} // before the import, by route
+	previousServices := map[string]string{} // before the import, by route
 	for _, route := range existing {
-		services[route.Name] = route.Service
+		previousServices[route.Name] = route.Service
 	}
 
 	for _, route := range slices.Concat(existing, f.Routes) {
-		stored[route.Claims()[0].Token] = route
+		routesByClaim[route.Claims()[0].Token] = route
 		taken[route.Name] = 1
 		if indexOfPolicy(stepsOf(route.Use), "cors") >= 0 { // the cors step responds to preflights itself
 			done[preflight(route).Claims()[0].Token] = true
@@ -114,9 +114,9 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 		}
 		done[token] = true
 
-		if stored[token] != nil {
-			added = new(*stored[token])
-			if added.Service == services[route.Name] {
+		if routesByClaim[token] != nil {
+			added = new(*routesByClaim[token])
+			if added.Service == previousServices[route.Name] {
 				added.Service = route.Service
 			}
 		} else {

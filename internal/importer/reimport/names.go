@@ -18,10 +18,10 @@ func (p *planner) checkNames(imported []resource.Object) error {
 				"%s belongs to the project %s; pass --project, or use another name", old.Key(), old.Metadata().Project,
 			)
 		}
-		if key := obj.Key(); p.format == Kong && p.Foreign(key) && p.displaces(obj) {
+		if key := obj.Key(); p.format == Kong && p.Foreign(key) && p.conflictsWithStored(obj) {
 			return fmt.Errorf(
 				"%s would replace a different one of the import %s; pass the files of both to one import, "+
-					"or use other names or another namespace", key, ownerOf(p.byKey[key]),
+					"or use other names or another namespace", key, importNameOf(p.byKey[key]),
 			)
 		}
 	}
@@ -40,9 +40,9 @@ func (p *planner) checkNames(imported []resource.Object) error {
 	return nil
 }
 
-// displaces reports whether an imported resource differs so much from the stored one of its name that it cannot replace
-// it.
-func (p *planner) displaces(obj resource.Object) bool {
+// conflictsWithStored reports whether an imported resource differs so much from the stored one of its name that it
+// cannot replace it.
+func (p *planner) conflictsWithStored(obj resource.Object) bool {
 	switch old := p.byKey[obj.Key()].(type) {
 	case *resource.Route:
 		return slices.ContainsFunc(old.Claims(), func(c resource.Claim) bool { return p.claimed[c.Token] == nil })

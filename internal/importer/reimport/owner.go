@@ -66,33 +66,33 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	im.findShared(imported)
 	// A member of a project may still have a mark, if it was exported.
 	stored = slices.DeleteFunc(slices.Clone(stored), func(o resource.Object) bool { return o.Metadata().Project != "" })
-	owners := groupBy(stored, ownerOf)
+	byImportName := groupBy(stored, importNameOf)
 	sourceName := im.name
-	for n := 2; owners[im.name] != nil; n++ {
+	for n := 2; byImportName[im.name] != nil; n++ {
 		im.name = fmt.Sprintf("%s-%d", sourceName, n)
 	}
 
 	isOurs := map[string]bool{} // by the name of an earlier import
-	for owner, objects := range owners {
-		shared, total := im.overlap(objects)
+	for owner, objects := range byImportName {
+		shared, total := im.countShared(objects)
 		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(owner, label) // another checkout, or another team
 		halfShared := shared > 0 && 2*shared >= min(total, len(imported))
 		repeated := 2*shared > total || (sameLabel && halfShared)
-		edited := strings.HasPrefix(owner, sourceName) && continues(objects, imported)
+		edited := strings.HasPrefix(owner, sourceName) && keepsMostOf(objects, imported)
 		isOurs[owner] = strings.HasPrefix(owner, format+":") && (repeated || edited)
 	}
 
 	if len(imported) == 0 { // an empty file removes an import, if no other has had its path
-		isOurs[sourceName] = owners[sourceName+"-2"] == nil
+		isOurs[sourceName] = byImportName[sourceName+"-2"] == nil
 	}
 
 	// Releases before 0.4.0 did not mark what they imported.
-	meetsUnmarked := slices.ContainsFunc(owners[""], func(obj resource.Object) bool {
+	meetsUnmarked := slices.ContainsFunc(byImportName[""], func(obj resource.Object) bool {
 		return im.shared[obj.Key()] && (format == Kong || obj.Key().Kind == "route")
 	})
 
 	for _, obj := range stored {
-		if owner := ownerOf(obj); isOurs[owner] {
+		if owner := importNameOf(obj); isOurs[owner] {
 			im.name = owner
 			im.owned[obj.Key()] = true
 		} else {
@@ -102,9 +102,9 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	return im
 }
 
-// continues reports whether the files still have most services or most routes of an earlier import. Consumers count
+// keepsMostOf reports whether the files still have most services or most routes of an earlier import. Consumers count
 // only if it has no routes, because teams share them.
-func continues(previous, imported []resource.Object) bool {
+func keepsMostOf(previous, imported []resource.Object) bool {
 	named := indexByKey(imported)
 	claimed := indexByClaim(imported)
 	balance := map[string]int{} // by kind, those that remain minus those that are gone
@@ -133,7 +133,7 @@ func continues(previous, imported []resource.Object) bool {
 
 // findShared sets im.shared, which has the stored resources that the files also have.
 func (im *Import) findShared(imported []resource.Object) {
-	named := indexByKey(imported)
+	importedByKey := indexByKey(imported)
 	claimed := indexByClaim(imported)
 	hashes := groupBy(
 		All[*resource.APIKey](imported), func(k *resource.APIKey) string { return k.Hash },
@@ -141,12 +141,12 @@ func (im *Import) findShared(imported []resource.Object) {
 
 	im.shared = map[resource.Key]bool{}
 	for _, obj := range im.stored {
-		shared := named[obj.Key()] != nil
+		shared := importedByKey[obj.Key()] != nil
 		switch old := obj.(type) {
 		case *resource.Route:
 			// A name identifies a route only for Kong. In OpenAPI, versions of an API have the same operation IDs.
 			sameRoute := (shared && im.format == Kong) || claimed[old.Claims()[0].Token] != nil
-			shared = sameRoute && (old.Service == "" || named[serviceOf(old)] != nil)
+			shared = sameRoute && (old.Service == "" || importedByKey[serviceOf(old)] != nil)
 		case *resource.APIKey:
 			shared = hashes[old.Hash] != nil
 		}
@@ -154,9 +154,9 @@ func (im *Import) findShared(imported []resource.Object) {
 	}
 }
 
-// overlap counts the resources of an earlier import that the files also have, and all of its resources. If it has
+// countShared counts the resources of an earlier import that the files also have, and all of its resources. If it has
 // routes, common consumers alone do not count.
-func (im *Import) overlap(previous []resource.Object) (shared, total int) {
+func (im *Import) countShared(previous []resource.Object) (shared, total int) {
 	related := All[*resource.Route](previous) == nil
 	for _, obj := range previous {
 		route, isRoute := obj.(*resource.Route)
@@ -180,7 +180,7 @@ func (im *Import) Owns(key resource.Key) bool { return im.owned[key] }
 
 // Foreign reports whether another import has made a stored resource.
 func (im *Import) Foreign(key resource.Key) bool {
-	return !im.owned[key] && ownerOf(im.byKey[key]) != ""
+	return !im.owned[key] && importNameOf(im.byKey[key]) != ""
 }
 
 // Disown makes the import treat a resource like one that it has not made.
@@ -192,7 +192,7 @@ func (im *Import) Stored(key resource.Key) resource.Object { return im.byKey[key
 // Others names the other imports of the same format in the namespace.
 func (im *Import) Others() (sources []string) {
 	for _, obj := range im.stored {
-		if source, ok := strings.CutPrefix(ownerOf(obj), im.format+":"); ok && !im.owned[obj.Key()] {
+		if source, ok := strings.CutPrefix(importNameOf(obj), im.format+":"); ok && !im.owned[obj.Key()] {
 			sources = append(sources, source)
 		}
 	}
@@ -217,8 +217,8 @@ func tagsOf(obj resource.Object) *[]string {
 	return new([]string)
 }
 
-// ownerOf returns the name of the import that has marked a resource, or "".
-func ownerOf(obj resource.Object) string {
+// importNameOf returns the name of the import that has marked a resource, or "".
+func importNameOf(obj resource.Object) string {
 	var data struct{ Import string }
 	if consumer, ok := obj.(*resource.Consumer); ok {
 		_ = json.Unmarshal(consumer.Data, &data) // other data has no mark
@@ -236,7 +236,7 @@ func (im *Import) Mark(obj resource.Object) {
 	if consumer, ok := obj.(*resource.Consumer); ok {
 		setData(consumer, "import", im.name)
 	}
-	if tags := tagsOf(obj); ownerOf(obj) != im.name {
+	if tags := tagsOf(obj); importNameOf(obj) != im.name {
 		*tags = append(
 			slices.DeleteFunc(slices.Clone(*tags), func(tag string) bool { return strings.HasPrefix(tag, tagPrefix) }),
 			tagPrefix+im.name,

@@ -61,7 +61,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 	}
 
 	p.nameKeys(imported)
-	p.keepSettings(imported)
+	p.copyStoredSettings(imported)
 	p.imported = indexByKey(imported)
 	if err := p.checkNames(imported); err != nil {
 		return nil, err
@@ -76,14 +76,14 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		if p.Foreign(obj.Key()) && p.format == Kong {
 			p.warn(
 				lint.ImportConflict, obj.Key(), "is taken over from the import %s, whose other resources stay",
-				ownerOf(old),
+				importNameOf(old),
 			)
 		}
 		if old == nil || p.owned[obj.Key()] || p.format == Kong { // OpenAPI also edits routes that it has not made
 			p.Mark(obj)
 		}
 		p.markUsed(obj)
-		p.noteEffects(old, obj)
+		p.recordEffectsOnLeftovers(old, obj)
 	}
 
 	for _, route := range All[*resource.Route](p.stored) {
@@ -130,7 +130,7 @@ func (p *planner) warn(rule lint.Rule, key resource.Key, format string, args ...
 func (p *planner) nameKeys(imported []resource.Object) {
 	byHash := map[string]string{}
 	taken := map[string]bool{}
-	last := map[string]int{}
+	lastNumber := map[string]int{}
 	for _, k := range All[*resource.APIKey](p.stored) {
 		byHash[k.Hash] = k.Name
 		taken[k.Name] = true
@@ -142,8 +142,8 @@ func (p *planner) nameKeys(imported []resource.Object) {
 			continue
 		}
 		for taken[k.Name] {
-			last[k.Consumer]++
-			k.Name = k.Consumer + "-" + strconv.Itoa(last[k.Consumer]+1)
+			lastNumber[k.Consumer]++
+			k.Name = k.Consumer + "-" + strconv.Itoa(lastNumber[k.Consumer]+1)
 		}
 		taken[k.Name] = true
 	}
@@ -155,8 +155,8 @@ const revokedAt = 1
 
 const staysExpired = "stays expired; remove it from the file, or clear its expiresAt"
 
-// keepSettings copies the fields of stored keys and consumers that no file can set.
-func (p *planner) keepSettings(imported []resource.Object) {
+// copyStoredSettings copies the fields of stored keys and consumers that no file can set.
+func (p *planner) copyStoredSettings(imported []resource.Object) {
 	reassigned := map[string]bool{} // a numbered name can pass to another username
 	for _, k := range All[*resource.APIKey](imported) {
 		if old, ok := p.byKey[k.Key()].(*resource.APIKey); ok && old.ExpiresAt.Unix() != revokedAt {
@@ -189,8 +189,9 @@ func (p *planner) keepSettings(imported []resource.Object) {
 	}
 }
 
-// noteEffects records how an imported resource affects leftovers. old is its stored version, and may be nil.
-func (p *planner) noteEffects(old, obj resource.Object) {
+// recordEffectsOnLeftovers records how an imported resource affects leftovers. old is its stored version, and may be
+// nil.
+func (p *planner) recordEffectsOnLeftovers(old, obj resource.Object) {
 	switch obj := obj.(type) {
 	case *resource.APIKey:
 		before, ok := old.(*resource.APIKey)
@@ -242,7 +243,7 @@ func (p *planner) protectForeignRoute(route *resource.Route) {
 // keepLeftover warns about a leftover that stays, and changes it so that it admits no more than before.
 func (p *planner) keepLeftover(obj resource.Object) {
 	state := ""
-	changed := ownerOf(obj) != p.name
+	changed := importNameOf(obj) != p.name
 	switch obj := obj.(type) {
 	case *resource.APIKey: // it would be valid for every new route
 		state = ", and is revoked"

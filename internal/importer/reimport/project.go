@@ -17,14 +17,14 @@ var derivedKeyName = regexp.MustCompile(`-[0-9a-f]{8}(-\d+)?$`)
 // suspension of a consumer. An import for a project needs nothing else from them, because the server knows the members.
 // usernames is like [Options.Usernames].
 func Inherit(stored, imported []resource.Object, usernames map[string]string) (warnings lint.Findings) {
-	keys := map[string]*resource.APIKey{}
-	consumers := map[string]*resource.Consumer{}
+	keysByHash := map[string]*resource.APIKey{}
+	consumersByUsername := map[string]*resource.Consumer{}
 	for _, old := range All[*resource.APIKey](stored) {
-		keys[old.Hash] = old
+		keysByHash[old.Hash] = old
 	}
 
 	for _, k := range All[*resource.APIKey](imported) {
-		old := keys[k.Hash]
+		old := keysByHash[k.Hash]
 		if old == nil {
 			continue
 		}
@@ -41,25 +41,25 @@ func Inherit(stored, imported []resource.Object, usernames map[string]string) (w
 
 	for _, old := range All[*resource.Consumer](stored) {
 		if username := usernameOf(old); username != "" {
-			consumers[username] = old // without a project, it got another name
+			consumersByUsername[username] = old // without a project, it got another name
 		}
 	}
 	byKey := indexByKey(stored)
 	for _, c := range All[*resource.Consumer](imported) {
 		named, _ := byKey[c.Key()].(*resource.Consumer)
-		if old := cmp.Or(named, consumers[usernames[c.Name]]); old != nil {
+		if old := cmp.Or(named, consumersByUsername[usernames[c.Name]]); old != nil {
 			c.Plan = old.Plan
-			c.Data = withoutMark(old)
+			c.Data = dataWithoutImportMark(old)
 			c.Suspended = old.Suspended
 		}
 	}
 	return warnings
 }
 
-// withoutMark returns the data of a consumer without what an import has recorded there.
-func withoutMark(consumer *resource.Consumer) json.RawMessage {
+// dataWithoutImportMark returns the data of a consumer without what an import has recorded there.
+func dataWithoutImportMark(consumer *resource.Consumer) json.RawMessage {
 	var members map[string]json.RawMessage
-	if ownerOf(consumer) == "" || json.Unmarshal(consumer.Data, &members) != nil {
+	if importNameOf(consumer) == "" || json.Unmarshal(consumer.Data, &members) != nil {
 		return consumer.Data
 	}
 
