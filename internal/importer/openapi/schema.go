@@ -87,6 +87,12 @@ func (r *reader) refToNamed(name string) string {
 	return r.schemas.prefix + url.PathEscape(strings.NewReplacer("~", "~0", "/", "~1").Replace(name))
 }
 
+// Values of the parameter inherits of [reader.define].
+const (
+	wholeSchema   = false
+	inheritedPart = true
+)
+
 // define converts the target of a reference, once. If the reference is broken, it warns and returns nil. inherits is
 // true for a subtype that inherits from the target. That does not need the discriminator, which would bring all other
 // subtypes along.

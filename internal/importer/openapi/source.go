@@ -136,8 +136,14 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 // maxReferences bounds a chain of references to references.
 const maxReferences = 32
 
+// Values of the parameter tolerateRemote of [reader.follow].
+const (
+	remoteIsError   = false
+	remoteIsWarning = true
+)
+
 // follow resolves the references of an object other than a schema. If it reports a problem, the result's value is nil.
-// If optional is true, a reference to the network causes only a warning.
+// With tolerateRemote, a reference to the network causes only a warning.
 func (r *reader) follow(n node, tolerateRemote bool) node {
 	place := n.place
 	for range maxReferences {
