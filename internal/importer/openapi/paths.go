@@ -25,7 +25,7 @@ var (
 // nameFrom makes a resource name of a text.
 func nameFrom(text, fallback string) string {
 	name := strings.Trim(nonNameCharacters.ReplaceAllString(text, "-"), "-_")
-	return cmp.Or(name[:min(len(name), resource.MaxNameLength-4)], fallback)
+	return cmp.Or(name[:min(len(name), resource.MaxNameLength-4)], fallback) // leaves room for a number
 }
 
 // nameSet has the names that are taken, each with the last number that was appended to it.
@@ -72,6 +72,8 @@ func (r *reader) routePatterns(template string, op *openapi3.Operation) (pattern
 		pattern.WriteString(before)
 		end = span[1]
 
+		// segments is what the parameter's value looks like, such as shelves/*. {+name} and {name*} take any number of
+		// them.
 		name, segments, _ := strings.Cut(template[span[0]+1:end-1], "=")
 		if plain := strings.Trim(name, "+*"); plain != name {
 			name = plain
@@ -89,6 +91,8 @@ func (r *reader) routePatterns(template string, op *openapi3.Operation) (pattern
 			bySchema = true
 		}
 
+		// A route's pattern can have a wildcard for several segments only at its end. Such a parameter, and any
+		// ordinary one, stands for a single segment.
 		innerWildcard := strings.HasSuffix(segments, "**") && end < len(template)
 		if segments == "*" || !multiSegmentValue.MatchString(segments) || innerWildcard {
 			pathParams[name] = true

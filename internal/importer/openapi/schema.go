@@ -45,7 +45,7 @@ func (d *definition) ref() string {
 // MarshalJSON implements [json.Marshaler].
 func (d *definition) MarshalJSON() ([]byte, error) { return json.Marshal(d.ref()) }
 
-// definitionKey is a definition, or the part of it that its subtypes inherit.
+// definitionKey identifies a definition, or the part of it that its subtypes inherit.
 type definitionKey struct {
 	target
 	inheritedOnly bool
@@ -110,6 +110,7 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 		return d
 	}
 
+	// The name is the last segment of the pointer, or else the file's name. A number in front makes it unique.
 	d := &definition{name: strings.TrimSuffix(path.Base(at.file), path.Ext(at.file))}
 	if at.pointer != "" {
 		d.name = pointerEscapes.Replace(at.pointer[strings.LastIndexByte(at.pointer, '/')+1:])
@@ -129,8 +130,8 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 	return d
 }
 
-// convertSchema returns a schema in the dialect of validate. at is set for a definition. What cannot be checked is left
-// out, with a warning.
+// convertSchema returns a schema in the dialect of validate. definedAt is where a definition is, and nil for an inline
+// schema. What cannot be checked is left out, with a warning.
 func (r *reader) convertSchema(n node, definedAt *target) any {
 	from := n.object()
 	if from == nil {
@@ -155,7 +156,7 @@ func (r *reader) convertSchema(n node, definedAt *target) any {
 		} else {
 			to[lossyKeyword] = true
 		}
-		if !r.isVersion31 {
+		if !r.isVersion31 { // before 3.1, keywords beside $ref do not count
 			return to
 		}
 	}
@@ -163,12 +164,14 @@ func (r *reader) convertSchema(n node, definedAt *target) any {
 	for _, keyword := range slices.Sorted(maps.Keys(from)) {
 		value := n.member(keyword)
 		switch {
+		// These are handled above, or reject nothing.
 		case keyword == "$ref" && value.text() != "", keyword == "nullable", keyword == "readOnly",
 			strings.HasPrefix(keyword, "x-"),
 			slices.Contains(annotations, keyword), value.value == nil && keyword != "const":
 		case slices.Contains(schemaKeywords, keyword):
 			to[keyword] = r.convertSchema(value, nil)
 		case slices.Contains(schemaListKeywords, keyword) && len(value.items()) > 0:
+			// A definition that combines a reference with more in allOf is a subtype, and inherits from that reference.
 			hasSeveralParts := len(value.items()) > 1 || from["properties"] != nil
 			to[keyword] = r.convertList(value, keyword == "allOf" && definedAt != nil && hasSeveralParts)
 		case keyword == "properties" && value.member("$ref").text() != "":

@@ -16,6 +16,8 @@ import (
 // responds 501: without it, a wider route could take the requests.
 func (r *reader) authenticationSteps(place string, op *openapi3.Operation) (steps []object, credentials map[string]bool) {
 	requirements := *cmp.Or(op.Security, &r.doc.Security)
+	// Each requirement is an alternative, and may combine several schemes. One with a scheme that has no step is
+	// dropped.
 	var alternatives [][]object
 	optional := len(requirements) == 0
 	for _, requirement := range requirements {
@@ -24,7 +26,7 @@ func (r *reader) authenticationSteps(place string, op *openapi3.Operation) (step
 			combination = append(combination, r.stepForScheme(name, requirement[name]))
 		}
 		switch {
-		case combination == nil:
+		case combination == nil: // an empty requirement admits everyone
 			optional = true
 		case !slices.ContainsFunc(combination, func(step object) bool { return step == nil }):
 			alternatives = append(alternatives, combination)
@@ -65,6 +67,7 @@ func (r *reader) authenticationSteps(place string, op *openapi3.Operation) (step
 		steps = []object{{"caddy": closedByScheme}}
 	}
 
+	// key-auth removes the key from a request, so validate must not require it.
 	credentials = map[string]bool{}
 	for _, step := range enforced {
 		options, _ := step["key-auth"].(object)
@@ -80,7 +83,8 @@ func (r *reader) authenticationSteps(place string, op *openapi3.Operation) (step
 	return steps, credentials
 }
 
-// stepForScheme returns the step for a security scheme, or nil.
+// stepForScheme returns the step for a security scheme: key-auth for an API key or an opaque bearer token, and jwt for
+// other tokens. If no policy fits, it reports that and returns nil.
 func (r *reader) stepForScheme(name string, scopes []string) object {
 	place := "components.securitySchemes." + name
 	if r.swagger {

@@ -48,6 +48,7 @@ func (r *reader) firstServer(list node) (origin, base string) {
 			origin = cmp.Or(u.Scheme, "https") + "://" + u.Host
 		}
 	} else {
+		// The path may still be usable: it is what follows the host.
 		r.warn(lint.OpenAPIServer, servers[0].member("url").place, "is not a valid URL")
 		_, text, _ = strings.Cut(text, "//")
 		_, base, _ = strings.Cut(text, "/")
@@ -84,7 +85,7 @@ func (r *reader) addMainService(root node) {
 func (r *reader) serverOf(lists ...node) (service, base string) {
 	main := r.found.Service.Name
 	i := slices.IndexFunc(lists, func(list node) bool { return len(list.items()) > 0 })
-	if i < 0 {
+	if i < 0 { // no list has a server
 		return main, r.base
 	}
 
@@ -95,7 +96,7 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 	case r.options.Service != "":
 		r.warn(lint.OpenAPIServer, lists[i].place, "has another host, but its routes lead to the service "+main)
 		return main, base
-	case r.services[origin] == "":
+	case r.services[origin] == "": // the first operation of another host creates its service
 		_, host, _ := strings.Cut(origin, "://")
 		r.services[origin] = r.serviceNames.unique(nameFrom(main[:min(len(main), 64)]+"-"+host, main))
 		r.found.Others = append(r.found.Others, &resource.Service{

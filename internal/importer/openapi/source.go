@@ -71,7 +71,8 @@ func decode(data json.RawMessage) (root any, err error) {
 	return root, err
 }
 
-// lookup returns what a reference in the file from points to. It loads other files as needed, each only once.
+// lookup returns what a reference points to. from is the file that has the reference, and "" stands for the main file.
+// It loads other files as needed, each only once.
 func (r *reader) lookup(from, ref string) (node, target, error) {
 	name, pointer, _ := strings.Cut(ref, "#")
 	for _, part := range []*string{&name, &pointer} {

@@ -40,11 +40,12 @@ func (c routeDraft) conditions() (conditions []string) {
 	return conditions
 }
 
-// separateVariants gives conditions to the operations that differ only by a query. The most specific query wins.
+// separateVariants gives conditions to variants: operations that differ only by a query in their path templates. The
+// most specific query wins.
 func (r *reader) separateVariants() {
 	conditionsByClaim := map[string][][]string{}
 	for _, c := range r.drafts {
-		token := c.Claims()[0].Token
+		token := c.Claims()[0].Token // equal for routes that match the same requests
 		conditionsByClaim[token] = append(conditionsByClaim[token], c.conditions())
 	}
 
@@ -60,7 +61,7 @@ func (r *reader) separateVariants() {
 
 		c.When = strings.Join(own, " && ")
 		for _, other := range siblings {
-			if implies(other, own) && !implies(own, other) {
+			if implies(other, own) && !implies(own, other) { // other is more specific
 				c.When += " && !(" + strings.Join(other, " && ") + ")"
 			}
 		}
@@ -82,6 +83,7 @@ const isPreflight = "header({'Origin': '*', 'Access-Control-Request-Method': '*'
 // AddPreflights adds, for each path, a route that passes CORS preflight requests to the upstream. These routes have no
 // guard, because such requests have no credentials.
 func (f *Found) AddPreflights(existing []*resource.Route) {
+	// The token of a route's claim is equal for routes that match the same requests.
 	routesByClaim := map[string]*resource.Route{}
 	taken := nameSet{}
 	done := map[string]bool{}
@@ -93,7 +95,7 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 		}
 	}
 
-	previousServices := map[string]string{} // before the import, by route
+	previousServices := map[string]string{} // by the name of the route
 	for _, route := range existing {
 		previousServices[route.Name] = route.Service
 	}
@@ -114,6 +116,7 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 		}
 		done[token] = true
 
+		// An existing preflight route is kept. It follows the operation's route if that moves to another service.
 		if routesByClaim[token] != nil {
 			added = new(*routesByClaim[token])
 			if added.Service == previousServices[route.Name] {

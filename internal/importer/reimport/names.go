@@ -26,6 +26,8 @@ func (p *planner) checkNames(imported []resource.Object) error {
 		}
 	}
 
+	// A key that this import does not manage must not end up with another person, because its consumer's name is
+	// reused.
 	for _, k := range All[*resource.APIKey](p.stored) {
 		consumer := resource.Key{Kind: "consumer", Namespace: k.Namespace, Name: k.Consumer}
 		if p.imported[k.Key()] == nil && !p.owned[k.Key()] && p.changesUsername(consumer) {

@@ -1,5 +1,9 @@
 // Package reimport records which import made a resource, and decides what becomes of leftovers: the resources of an
 // import that its files no longer have.
+//
+// owner.go marks resources, and recognizes those of an earlier import of the same files. plan.go decides what to store,
+// keep, revoke or delete (--prune), and names.go refuses to take names from other imports. project.go has what an
+// import with --project needs instead. The remaining file keeps leftover routes from admitting more than before.
 package reimport
 
 import (
@@ -29,7 +33,7 @@ var notInNames = regexp.MustCompile(`[^\w./-]+`)
 
 // Import is one import into a namespace.
 type Import struct {
-	format, name string
+	format, name string // name is what the import marks its resources with
 	stored       []resource.Object
 	byKey        map[resource.Key]resource.Object
 	owned        map[resource.Key]bool
@@ -38,9 +42,11 @@ type Import struct {
 }
 
 // New starts an import, and finds the stored resources that belong to it. stored must be valid and in the order of
-// [Kinds]. The resources of an earlier import belong to it if the files mostly repeat that import. An equal source is
-// not enough, because one path can hold the files of several teams in turn. source is an absolute path, or a word for a
-// channel that can carry any file.
+// [Kinds]. source is an absolute path, or a word such as stdin for a channel that can carry any file.
+//
+// Each import marks its resources with its name. The resources of an earlier import belong to this one if the files
+// mostly repeat that import. An equal source is not enough, because one path can hold the files of several teams in
+// turn.
 func New(format, source string, stored, imported []resource.Object) *Import {
 	// A path identifies an import by itself. For a channel such as stdin, the content has to.
 	label := source
@@ -67,6 +73,7 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	// A member of a project may still have a mark, if it was exported.
 	stored = slices.DeleteFunc(slices.Clone(stored), func(o resource.Object) bool { return o.Metadata().Project != "" })
 	byImportName := groupBy(stored, importNameOf)
+	// Until an earlier import turns out to be this one, it has a name that none of them has.
 	sourceName := im.name
 	for n := 2; byImportName[im.name] != nil; n++ {
 		im.name = fmt.Sprintf("%s-%d", sourceName, n)
@@ -91,6 +98,7 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		return im.shared[obj.Key()] && (format == Kong || obj.Key().Kind == "route")
 	})
 
+	// Adopt the name and the resources of such an import. Others are doubtful if they have the same source, or no mark.
 	for _, obj := range stored {
 		if owner := importNameOf(obj); isOurs[owner] {
 			im.name = owner
@@ -284,7 +292,7 @@ func All[T resource.Object](objs []resource.Object) (all []T) {
 	return all
 }
 
-// indexByClaim indexes routes by the requests that they claim.
+// indexByClaim indexes routes by the tokens of their claims, which are equal for patterns that match the same requests.
 func indexByClaim(objs []resource.Object) map[string]*resource.Route {
 	claimed := map[string]*resource.Route{}
 	for _, route := range All[*resource.Route](objs) {

@@ -49,8 +49,9 @@ type planner struct {
 	revoked      map[login]bool
 }
 
-// Plan marks the imported resources, and adds the changes to stored ones, which it modifies. Afterwards, no leftover
-// admits a request that was rejected before.
+// Plan marks the imported resources as this import's, and returns what to store and delete. It modifies stored
+// resources that have to change. Afterwards, no leftover (a resource of an earlier import that the files no longer
+// have) admits a request that was rejected before.
 func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, error) {
 	p := &planner{
 		Import:  im,
@@ -86,6 +87,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		p.recordEffectsOnLeftovers(old, obj)
 	}
 
+	// Leftover routes that stay give up the paths that imported routes now have.
 	for _, route := range All[*resource.Route](p.stored) {
 		if p.imported[route.Key()] == nil && p.owned[route.Key()] && !p.Prune {
 			p.cedePaths(route)
@@ -155,7 +157,8 @@ const revokedAt = 1
 
 const staysExpired = "stays expired; remove it from the file, or clear its expiresAt"
 
-// copyStoredSettings copies the fields of stored keys and consumers that no file can set.
+// copyStoredSettings gives imported keys and consumers the fields of the stored ones that no file can set. A consumer
+// whose name now stands for someone else does not inherit the plan and data.
 func (p *planner) copyStoredSettings(imported []resource.Object) {
 	reassigned := map[string]bool{} // a numbered name can pass to another username
 	for _, k := range All[*resource.APIKey](imported) {
@@ -252,7 +255,7 @@ func (p *planner) keepLeftover(obj resource.Object) {
 			changed = true
 		}
 	case *resource.Route:
-		if len(obj.Paths) == 0 {
+		if len(obj.Paths) == 0 { // imported routes have taken all its paths
 			p.plan.Delete = append(p.plan.Delete, obj.Key())
 			return
 		}

@@ -31,7 +31,7 @@ func Inherit(stored, imported []resource.Object, usernames map[string]string) (w
 		if !derivedKeyName.MatchString(old.Name) { // keep the name to adopt it, since two keys cannot share a hash
 			k.Name = old.Name
 		}
-		if old.ExpiresAt.Unix() != revokedAt {
+		if old.ExpiresAt.Unix() != revokedAt { // revokedAt is an import's own revocation, which ends here
 			k.ExpiresAt = old.ExpiresAt
 		}
 		if k.ExpiresAt.Passed(time.Now()) {
