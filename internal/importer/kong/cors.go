@@ -49,7 +49,7 @@ func convertCORS(p *plugin, result *conversion) {
 		with("expose_headers", config.texts("exposed_headers")).
 		with("credentials", credentials)
 	if age := config.number("max_age", 0); age > 0 {
-		o.set("max_age", seconds(age))
+		o.set("max_age", formatSeconds(age))
 	}
 	if origins != nil {
 		result.steps = []step{{policy: "cors", options: o}}

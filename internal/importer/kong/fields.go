@@ -28,9 +28,9 @@ const metadata = "id tags created_at updated_at ws_id _comment _ignore"
 
 // These are parts of the names in kongFields. Each begins with the space that separates names.
 const (
-	active     = " healthchecks.active."
-	passive    = " healthchecks.passive."
-	principals = " principals.directory principals.error_on_miss"
+	activePrefix = " healthchecks.active."
+	passive      = " healthchecks.passive."
+	principals   = " principals.directory principals.error_on_miss"
 )
 
 // kongFields has the schemas of Kong Gateway 3.4 to 3.15, with older names and decK's additions, by the kind of entity.
@@ -59,16 +59,16 @@ var kongFields = map[string][]fieldRow{
 		{
 			equivalent,
 			"name targets algorithm hash_on hash_on_header hash_on_query_arg sticky_sessions_cookie host_header" +
-				active + "type" + active + "http_path" + active + "timeout" + active + "healthy.interval" + active +
+				activePrefix + "type" + activePrefix + "http_path" + activePrefix + "timeout" + activePrefix + "healthy.interval" + activePrefix +
 				"healthy.successes" +
-				active + "unhealthy.interval" + active + "unhealthy.http_failures" + active + "unhealthy.tcp_failures" +
-				active + "unhealthy.timeouts", "",
+				activePrefix + "unhealthy.interval" + activePrefix + "unhealthy.http_failures" + activePrefix + "unhealthy.tcp_failures" +
+				activePrefix + "unhealthy.timeouts", "",
 		},
 		// Most of these only refine a setting that is reported.
 		{
 			noEffect,
 			"slots hash_on_cookie hash_on_cookie_path hash_on_uri_capture hash_fallback_header hash_fallback_query_arg hash_fallback_uri_capture" +
-				active + "concurrency" + passive + "type" + passive + "healthy.http_statuses" + passive +
+				activePrefix + "concurrency" + passive + "type" + passive + "healthy.http_statuses" + passive +
 				"healthy.successes" + passive + "unhealthy.http_statuses",
 			"",
 		},
@@ -77,9 +77,9 @@ var kongFields = map[string][]fieldRow{
 		{omitted, "use_srv_name=false", "set discovery to srv"},
 		{
 			omitted,
-			active + "headers" + active + "https_sni" + active + "https_verify_certificate=true" + active +
+			activePrefix + "headers" + activePrefix + "https_sni" + activePrefix + "https_verify_certificate=true" + activePrefix +
 				"healthy.http_statuses=200,302|200" +
-				active + "unhealthy.http_statuses=404,429,500,501,502,503,504,505", noActiveChecks,
+				activePrefix + "unhealthy.http_statuses=404,429,500,501,502,503,504,505", noActiveChecks,
 		},
 		{
 			omitted,

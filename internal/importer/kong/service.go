@@ -179,7 +179,7 @@ func (s *service) ensureVariant(path string, preserveHost bool) *serviceVariant 
 		v.URLs = append(v.URLs, s.scheme+"://"+host+path)
 	}
 	if u != nil {
-		v.Proxy = u.proxy(s.scheme, preserveHost)
+		v.Proxy = u.proxyField(s.scheme, preserveHost)
 	}
 
 	s.variants = append(s.variants, v)

@@ -55,8 +55,8 @@ func (u *upstream) addTarget(o *object) {
 	}
 }
 
-// proxy returns the field proxy of a service, or nil.
-func (u *upstream) proxy(scheme string, preserveHost bool) json.RawMessage {
+// proxyField returns the field proxy of a service, or nil.
+func (u *upstream) proxyField(scheme string, preserveHost bool) json.RawMessage {
 	var proxy, host options
 	selection := u.selectionPolicy()
 	if slices.Min(u.weights) != slices.Max(u.weights) {
@@ -153,7 +153,7 @@ func (u *upstream) activeChecks(scheme string) options {
 	switch {
 	case interval <= 0 || max(fails, unhealthy.integer("tcp_failures", 0), unhealthy.integer("timeouts", 0)) <= 0,
 		slices.ContainsFunc(u.omitted, func(path string) bool {
-			return strings.HasPrefix(path, strings.TrimSpace(active))
+			return strings.HasPrefix(path, strings.TrimSpace(activePrefix))
 		}):
 		return nil
 	case cmp.Or(o.text("type"), "http") != scheme || fails <= 0:
@@ -181,14 +181,14 @@ func (u *upstream) activeChecks(scheme string) options {
 	u.conv.report(Differs, o.start, "%s: a check fails unless http_path responds with 2xx", o.label)
 	return options{
 		{"uri", cmp.Or(o.text("http_path"), "/")},
-		{"interval", seconds(max(interval, 0.1))},
-		{"timeout", seconds(o.number("timeout", 1))},
+		{"interval", formatSeconds(max(interval, 0.1))},
+		{"timeout", formatSeconds(o.number("timeout", 1))},
 		{"fails", fails},
 	}.with("passes", healthy.integer("successes", 0))
 }
 
-// seconds formats a duration without trailing zero units.
-func seconds(n float64) string {
+// formatSeconds formats a duration without trailing zero units.
+func formatSeconds(n float64) string {
 	text := time.Duration(min(n, math.MaxInt32) * float64(time.Second)).String()
 	for _, zero := range []string{"m0s", "h0m"} {
 		if strings.HasSuffix(text, zero) {

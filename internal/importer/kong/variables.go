@@ -50,7 +50,7 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 		plain := variableReference.ReplaceAllFunc(line, c.markVariable)
 		line = plain
 		if hasContent.Match(line) {
-			line = marker.ReplaceAllFunc(line, func(found []byte) []byte { return c.render(found, offset+lines) })
+			line = marker.ReplaceAllFunc(line, func(found []byte) []byte { return c.renderDeckTemplate(found, offset+lines) })
 		}
 
 		rendered = append(rendered, line...)
@@ -104,8 +104,9 @@ func (c *converter) markVariable(found []byte) []byte {
 	return []byte(markerStart + strconv.Itoa(len(c.variables)-1) + markerEnd)
 }
 
-// render replaces the marker of a decK template whose variable is set. As in decK, the value becomes part of the YAML.
-func (c *converter) render(found []byte, line int) []byte {
+// renderDeckTemplate replaces the marker of a decK template whose variable is set. As in decK, the value becomes part
+// of the YAML.
+func (c *converter) renderDeckTemplate(found []byte, line int) []byte {
 	i, err := strconv.Atoi(strings.Trim(string(found), markerStart+markerEnd))
 	isTemplate := err == nil && i < len(c.variables) && c.variables[i].pipeline != nil
 	if !isTemplate || c.Getenv(c.variables[i].name) == "" {

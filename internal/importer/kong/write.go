@@ -127,7 +127,7 @@ func (l *layout) compactResource(item *yaml.Node) {
 		case key.Value == "methods" && len(value.Content) == 1 && value.Content[0].Value == "*":
 			continue
 		case strings.HasSuffix(key.Value, "Timeout") && err == nil:
-			value.Value = seconds(d.Seconds())
+			value.Value = formatSeconds(d.Seconds())
 		case key.Value == "use":
 			for _, s := range value.Content {
 				l.compactStep(s)
