@@ -55,7 +55,8 @@ func (u *upstream) addTarget(o *object) {
 	}
 }
 
-// proxyField returns the field proxy of a service, or nil.
+// proxyField returns the field proxy of a service, with the upstream's load balancing, health checks and Host header,
+// or nil if it needs none.
 func (u *upstream) proxyField(scheme string, preserveHost bool) json.RawMessage {
 	var proxy, host options
 	selection := u.selectionPolicy()
@@ -129,6 +130,7 @@ func (u *upstream) selectionPolicy() options {
 func (u *upstream) weightedPolicy() options {
 	// Caddy sends as many consecutive requests to an upstream as its weight, so small weights spread them better.
 	divisor := 0
+	// Euclid's algorithm.
 	for _, w := range u.weights {
 		for w != 0 {
 			divisor, w = w, divisor%w
@@ -142,7 +144,8 @@ func (u *upstream) weightedPolicy() options {
 	return options{{"policy", "weighted_round_robin"}, {"weights", weights}}
 }
 
-// activeChecks converts active health checks, unless Kong would never mark a target as unhealthy with them.
+// activeChecks converts active health checks. It returns nil if Kong would never mark a target as unhealthy with them,
+// or if one of their settings has no equivalent.
 func (u *upstream) activeChecks(scheme string) options {
 	o := u.child("healthchecks").child("active")
 	healthy := o.child("healthy")
@@ -164,6 +167,8 @@ func (u *upstream) activeChecks(scheme string) options {
 		return nil
 	}
 
+	// Kong has separate values for unhealthy targets and for each kind of failure. Report those that differ from the
+	// ones used here.
 	for i, name := range []string{"interval", "tcp_failures", "timeouts"} {
 		used := float64(fails)
 		if i == 0 {
@@ -187,7 +192,7 @@ func (u *upstream) activeChecks(scheme string) options {
 	}.with("passes", healthy.integer("successes", 0))
 }
 
-// formatSeconds formats a duration without trailing zero units.
+// formatSeconds formats a number of seconds as a duration without trailing zero units, such as 1m.
 func formatSeconds(n float64) string {
 	text := time.Duration(min(n, math.MaxInt32) * float64(time.Second)).String()
 	for _, zero := range []string{"m0s", "h0m"} {

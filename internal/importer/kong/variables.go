@@ -40,8 +40,8 @@ var (
 	vaultEnv          = regexp.MustCompile(`^\{vault://env/([\w-]+)\}$`)
 )
 
-// parse returns the root of the only document in a text, and the number of its lines. Nodes have the lines of the text
-// before substitution, plus offset.
+// parse replaces the variables in a text, and returns the root of its only document, and the number of its lines. Nodes
+// have the line numbers of the text before substitution, plus offset.
 func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, err error) {
 	var rendered, marked []byte // with and without the values of decK's templates
 	origins := []int{0}         // the original line of each line of rendered
@@ -94,6 +94,7 @@ func (c *converter) markVariable(found []byte) []byte {
 		return found[1:]
 	}
 	m := variableReference.FindStringSubmatch(string(found))
+	// The groups are the name in ${NAME}, an operator such as :-, its argument, and the name in $NAME.
 	v := variable{name: cmp.Or(m[1], m[4]), fallback: m[3], hasDefault: strings.HasSuffix(m[2], "-")}
 	if deck := deckEnv.FindStringSubmatch(string(found)); deck != nil {
 		v.name = deck[1]
@@ -196,11 +197,13 @@ type expanded struct {
 
 // expand returns the value of a scalar, with its variables and references to Kong's vault env replaced.
 func (c *converter) expand(node *yaml.Node) (e expanded) {
+	// The whole value comes from a decK template, which was replaced before parsing.
 	if name := c.rendered[node.Value]; name != "" && c.renderedLines[node.Line] &&
 		!strings.HasPrefix(node.Value, "{vault://") {
 		return expanded{text: node.Value, variable: name}
 	}
 
+	// The whole value may be a reference of another form: {vault://env/name}, or $name, for which $$name is the escape.
 	name := ""
 	if m := vaultEnv.FindStringSubmatch(node.Value); m != nil {
 		name = strings.ToUpper(strings.ReplaceAll(m[1], "-", "_"))
@@ -221,6 +224,7 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 		c.addError(node.Line, "only the vault env can be read; replace the reference with a variable such as ${NAME}")
 	}
 
+	// Any other variables are markers by now, each with its index in c.variables.
 	e.text = marker.ReplaceAllStringFunc(node.Value, func(found string) string {
 		i, err := strconv.Atoi(strings.Trim(found, markerStart+markerEnd))
 		if err != nil || i >= len(c.variables) {

@@ -45,7 +45,7 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 
 	root := document.Content[0]
 	layout := &layout{seen: map[string]*yaml.Node{}, anchors: map[string]int{}}
-	reasons := map[string][]string{}
+	reasons := map[string][]string{} // why a route responds 501, by its name
 	for _, f := range r.Findings {
 		for _, name := range f.Routes {
 			reasons[name] = append(
@@ -149,6 +149,7 @@ func (l *layout) compactStep(s *yaml.Node) {
 		options.Style = yaml.LiteralStyle
 	}
 
+	// Options that are worth sharing get an anchor, which is named after policy.
 	text := flowText(options)
 	switch {
 	case options.Value == clearIdentity:
@@ -167,7 +168,7 @@ func (l *layout) compactStep(s *yaml.Node) {
 
 	if first.Anchor == "" {
 		l.anchors[policy]++
-		first.Anchor = strings.TrimSuffix(policy+"-"+strconv.Itoa(l.anchors[policy]), "-1")
+		first.Anchor = strings.TrimSuffix(policy+"-"+strconv.Itoa(l.anchors[policy]), "-1") // the first anchor has no number
 	}
 	s.Content[1] = &yaml.Node{Kind: yaml.AliasNode, Alias: first, Value: first.Anchor}
 }
