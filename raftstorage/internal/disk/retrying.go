@@ -55,7 +55,7 @@ type failure struct {
 	since     time.Time
 }
 
-// Start enables retries, and is called just before raft starts its goroutines. Before Start, a failed log or stable
+// Start enables retries, and is called just before raft starts its goroutines. Before that, a failed log or stable
 // store operation returns its error immediately.
 func (s *RetryingStore) Start() { s.running.Store(true) }
 
@@ -185,8 +185,8 @@ func Safely(op func() error) (err error) {
 	return op()
 }
 
-// callForRaft runs op for raft and, after Start, retries until op succeeds. If s.Stop is closed first, call ends the
-// calling goroutine with runtime.Goexit. That goroutine belongs to raft, which is shutting down and would panic if call
+// callForRaft runs op for raft and, once raft runs, retries until op succeeds. If s.Stop is closed first, it ends the
+// calling goroutine with runtime.Goexit. That goroutine belongs to raft, which is shutting down and would panic if this
 // returned the error.
 func (s *RetryingStore) callForRaft(operation string, op func() error) error {
 	if !s.running.Load() {

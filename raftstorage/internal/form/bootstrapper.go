@@ -27,7 +27,7 @@ type Host interface {
 type Bootstrapper struct {
 	host         Host
 	pledge       *Pledge
-	failedRounds int // number of Round calls in which not all servers accepted our proposal
+	failedRounds int // number of rounds in which not all servers accepted our proposal
 }
 
 // New returns a Bootstrapper for host, whose promises are kept in pledge.
@@ -57,7 +57,7 @@ const (
 )
 
 // Round runs one step of the bootstrap protocol. It returns the reason why this server must keep waiting, or "" if
-// there is a cluster to join or the bootstrap has begun. Round is not safe for concurrent use.
+// there is a cluster to join or the bootstrap has begun. It is not safe for concurrent use.
 func (b *Bootstrapper) Round(ctx context.Context, survey Survey) (string, error) {
 	promised := b.pledge.Promises().Promised
 	self, _ := b.host.Self()

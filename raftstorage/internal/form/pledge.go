@@ -109,7 +109,7 @@ func (p *Pledge) Promises() Promises {
 }
 
 // Bound returns the ID of the cluster that this server is in or has promised to join, or "". id is the cluster ID in
-// the server's state. While a recovery is pending, Bound returns the recovery's new ID instead of id.
+// the server's state. While a recovery is pending, it returns the recovery's new ID instead of id.
 func (p *Pledge) Bound(id string) string {
 	v := p.Promises()
 	return cmp.Or(v.Recovering, id, v.Cluster())
@@ -222,7 +222,7 @@ func (p *Pledge) Join(cluster string) error {
 	})
 }
 
-// CancelJoin undoes Join after the cluster has rejected this server.
+// CancelJoin withdraws the promise to join after the cluster has rejected this server.
 func (p *Pledge) CancelJoin(cluster string) error {
 	if p.Promises().Joining != cluster {
 		return nil

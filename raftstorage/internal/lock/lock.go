@@ -239,8 +239,8 @@ func (m *Manager) tryAcquireOnce(ctx context.Context, s *session, name string) (
 	return nil, false, err
 }
 
-// proposeLockRecord proposes op, which creates a lock record. If ctx is done first, put returns while the proposal
-// continues in the background. A lock that is acquired after put has returned is released again.
+// proposeLockRecord proposes op, which creates a lock record. If ctx is done first, it returns while the proposal
+// continues in the background. A lock that is acquired after that is released again.
 func (m *Manager) proposeLockRecord(ctx context.Context, s *session, attempt string, op state.Op) (state.Outcome, error) {
 	type result struct {
 		outcome state.Outcome

@@ -8,7 +8,7 @@ import (
 )
 
 // Reclaim releases, in the background, the locks that this node held before it restarted, so that other nodes need not
-// wait for them to expire. Call Reclaim before this node takes any lock.
+// wait for them to expire. Call it before this node takes any lock.
 func (m *Manager) Reclaim() {
 	earlier := map[string]bool{}
 	server := m.serverID()

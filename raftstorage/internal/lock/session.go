@@ -68,7 +68,7 @@ type Manager struct {
 	openErr error         // error of the last attempt to open a session
 	queues  map[string][]*ticket
 
-	seen map[string]sighting // sessions of all nodes; used only by Watch
+	seen map[string]sighting // sessions of all nodes; used only to expire them
 }
 
 // New returns a Manager. The server function returns this node's ID. errClosed is the error that operations return

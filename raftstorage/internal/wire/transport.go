@@ -152,7 +152,7 @@ func (t *Transport) sendAsLeader(
 	}
 
 	if err = send(target); err != nil {
-		t.approvedTerms.Store(id, nil) // the key stays for Retain
+		t.approvedTerms.Store(id, nil) // the key stays while the server is a member
 	}
 	return err
 }
