@@ -68,7 +68,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		return nil, err
 	}
 
-	p.findRevoked(imported)
+	p.recordRevokedLogins(imported)
 	p.markUsed(p.Namespace)
 
 	// Record what the imported resources use, and how they differ from the stored ones.
@@ -90,7 +90,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 	// Leftover routes that stay give up the paths that imported routes now have.
 	for _, route := range All[*resource.Route](p.stored) {
 		if p.imported[route.Key()] == nil && p.owned[route.Key()] && !p.Prune {
-			p.cedePaths(route)
+			p.dropReplacedPaths(route)
 		}
 	}
 
@@ -100,7 +100,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		switch key := obj.Key(); {
 		case p.imported[key] != nil:
 		case !p.owned[key]:
-			if route, ok := obj.(*resource.Route); ok && p.usesImport(route) {
+			if route, ok := obj.(*resource.Route); ok && p.usesImportedService(route) {
 				p.protectForeignRoute(route)
 			}
 			p.markUsed(obj)
@@ -205,7 +205,7 @@ func (p *planner) recordEffectsOnLeftovers(old, obj resource.Object) {
 		p.grantsAccess = p.grantsAccess || (ok && !slices.Equal(before.Tags, obj.Tags))
 	case *resource.Route:
 		if before, ok := old.(*resource.Route); ok {
-			p.noteVacated(before, before.Paths)
+			p.recordVacatedPaths(before, before.Paths)
 
 			// The server takes public for an acknowledgment, so the warning has to come from here.
 			if obj.Public && !before.Public {
@@ -228,7 +228,7 @@ func (p *planner) protectForeignRoute(route *resource.Route) {
 		)
 	}
 
-	if p.admitsRevoked(route) && !bytes.Contains(route.Use, []byte(closedMessage)) {
+	if p.admitsRevokedLogin(route) && !bytes.Contains(route.Use, []byte(closedMessage)) {
 		changed = true
 		p.plan.Closes = true
 		p.closeRoute(route)

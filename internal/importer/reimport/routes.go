@@ -15,8 +15,8 @@ import (
 // closedMessage is in the first step of a leftover route that an import would have weakened.
 const closedMessage = "left over from an import"
 
-// claimedOn counts how many of a route's claims on one path the imported routes have, and how many there are.
-func (p *planner) claimedOn(route resource.Route, path string) (taken, total int) {
+// countClaimsOn counts how many of a route's claims on one path the imported routes have, and how many there are.
+func (p *planner) countClaimsOn(route resource.Route, path string) (taken, total int) {
 	route.Paths = []string{path}
 	for _, claim := range route.Claims() {
 		total++
@@ -27,22 +27,22 @@ func (p *planner) claimedOn(route resource.Route, path string) (taken, total int
 	return taken, total
 }
 
-// cedePaths removes from a leftover route the paths on which an imported route replaces it, as after a change of its
-// name.
-func (p *planner) cedePaths(route *resource.Route) {
+// dropReplacedPaths removes from a leftover route the paths on which an imported route replaces it, as after a change
+// of its name.
+func (p *planner) dropReplacedPaths(route *resource.Route) {
 	route.Paths = slices.DeleteFunc(slices.Clone(route.Paths), func(path string) bool {
-		taken, _ := p.claimedOn(*route, path)
+		taken, _ := p.countClaimsOn(*route, path)
 		if taken > 0 {
-			p.noteVacated(route, []string{path})
+			p.recordVacatedPaths(route, []string{path})
 		}
 		return taken > 0
 	})
 }
 
-// noteVacated records those of the paths on which requests of a stored route may now fall to another route.
-func (p *planner) noteVacated(route *resource.Route, paths []string) {
+// recordVacatedPaths records those of the paths on which requests of a stored route may now fall to another route.
+func (p *planner) recordVacatedPaths(route *resource.Route, paths []string) {
 	for _, path := range paths {
-		if taken, total := p.claimedOn(*route, path); taken < total {
+		if taken, total := p.countClaimsOn(*route, path); taken < total {
 			p.vacated = append(p.vacated, literalPrefix(path))
 		}
 	}
@@ -56,7 +56,7 @@ func (p *planner) weakeningReason(obj resource.Object) string {
 	changed := p.ChangedSecrets[obj.Key()]
 	switch old := obj.(type) {
 	case *resource.Route:
-		if p.admitsRevoked(old) {
+		if p.admitsRevokedLogin(old) {
 			return revokedReason
 		}
 		for _, path := range old.Paths {
@@ -129,8 +129,8 @@ func loginsOf(obj resource.Object) (logins []login) {
 	return logins
 }
 
-// findRevoked notes the logins that only an earlier import of Kong files has. Unlike keys, they cannot expire.
-func (p *planner) findRevoked(imported []resource.Object) {
+// recordRevokedLogins notes the logins that only an earlier import of Kong files has. Unlike keys, they cannot expire.
+func (p *planner) recordRevokedLogins(imported []resource.Object) {
 	p.revoked = map[login]bool{}
 	for _, obj := range p.stored {
 		for _, l := range loginsOf(obj) {
@@ -144,10 +144,10 @@ func (p *planner) findRevoked(imported []resource.Object) {
 	}
 }
 
-// admitsRevoked reports whether a route still accepts a password or JWT credential that the files have dropped.
-func (p *planner) admitsRevoked(route *resource.Route) bool {
+// admitsRevokedLogin reports whether a route still accepts a password or JWT credential that the files have dropped.
+func (p *planner) admitsRevokedLogin(route *resource.Route) bool {
 	if route.Split != nil {
-		return slices.ContainsFunc(sharesOf(route), p.admitsRevoked)
+		return slices.ContainsFunc(splitEntriesAsRoutes(route), p.admitsRevokedLogin)
 	}
 
 	logins := loginsOf(cmp.Or(p.imported[serviceOf(route)], p.byKey[serviceOf(route)]))
@@ -163,8 +163,9 @@ var consumerList = regexp.MustCompile(`^"(basic_auth|request_header X-Consumer-[
 // hidesCredentials matches a directive, in JSON, that removes what basic_auth or jwt verifies.
 var hidesCredentials = regexp.MustCompile(`(?i)request_header -(Authorization|Cookie)(\\n|")`)
 
-// narrowIdentity updates the directive, in JSON, with which imports up to 0.5.0 removed Kong's identity headers.
-var narrowIdentity = strings.NewReplacer(
+// modernizeIdentityDirective updates the directive, in JSON, with which imports up to 0.5.0 removed Kong's identity
+// headers.
+var modernizeIdentityDirective = strings.NewReplacer(
 	`"request_header -X-Consumer-*\n`,
 	`"request_header -X-Consumer-ID\nrequest_header -X-Consumer-Custom-ID\n`+
 		`request_header -X-Consumer-Username\nrequest_header -X-Consumer-Groups\n`,
@@ -184,14 +185,14 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	lostCount := 0
 	remaining := slices.Concat(route.Steps(), next.Steps())
 	for i, step := range old.Steps() {
-		list := consumerList.Find(step.Options)
-		adjustable := step.Policy == "rate-limit" || step.Policy == "cors" || list != nil
-		mapsConsumerIDs := bytes.Contains(list, []byte("-ID"))
+		consumerDirective := consumerList.Find(step.Options)
+		adjustable := step.Policy == "rate-limit" || step.Policy == "cors" || consumerDirective != nil
+		mapsConsumerIDs := bytes.Contains(consumerDirective, []byte("-ID"))
 		mayChange := (!p.owned[route.Key()] && adjustable) || mapsConsumerIDs
 		if !slices.ContainsFunc(remaining, func(s resource.Step) bool {
 			sameStep := s.Policy == step.Policy && s.Module == step.Module && s.When == step.When
-			updated := mayChange && bytes.HasPrefix(s.Options, list)
-			equal := narrowIdentity.Replace(string(s.Options)) == narrowIdentity.Replace(string(step.Options))
+			updated := mayChange && bytes.HasPrefix(s.Options, consumerDirective)
+			equal := modernizeIdentityDirective.Replace(string(s.Options)) == modernizeIdentityDirective.Replace(string(step.Options))
 			return sameStep && (updated || equal)
 		}) {
 			lostCount = i + 1
@@ -199,13 +200,14 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	}
 
 	if lostCount > 0 {
-		route.Use = joinSteps(splitSteps(route.Use), leaveCredentials(splitSteps(old.Use)[:lostCount], next))
+		route.Use = joinSteps(splitSteps(route.Use), withoutCredentialRemoval(splitSteps(old.Use)[:lostCount], next))
 	}
 	return lostCount > 0
 }
 
-// leaveCredentials returns steps that do not remove the credentials which a service verifies and then removes itself.
-func leaveCredentials(steps []json.RawMessage, service *resource.Service) []json.RawMessage {
+// withoutCredentialRemoval returns steps that do not remove the credentials which a service verifies and then removes
+// itself.
+func withoutCredentialRemoval(steps []json.RawMessage, service *resource.Service) []json.RawMessage {
 	for i, step := range steps {
 		steps[i] = hidesCredentials.ReplaceAllFunc(step, func(line []byte) []byte {
 			directive := bytes.TrimSuffix(line, []byte(`"`))

@@ -7,8 +7,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// sharesOf returns each entry of a route's split as a route with that service, whose steps end with the entry's.
-func sharesOf(route *resource.Route) (shares []*resource.Route) {
+// splitEntriesAsRoutes returns each entry of a route's split as a route with that service, whose steps end with the
+// entry's.
+func splitEntriesAsRoutes(route *resource.Route) (shares []*resource.Route) {
 	var entries []struct {
 		Service string            `json:"service"`
 		Use     []json.RawMessage `json:"use"`
@@ -33,7 +34,7 @@ func (p *planner) keepLostSteps(route *resource.Route) (services []string) {
 
 	var entries []map[string]json.RawMessage
 	_ = json.Unmarshal(route.Split, &entries) // it is valid or empty
-	for i, share := range sharesOf(route) {
+	for i, share := range splitEntriesAsRoutes(route) {
 		if !p.keepServiceSteps(share) {
 			continue
 		}
@@ -47,7 +48,7 @@ func (p *planner) keepLostSteps(route *resource.Route) (services []string) {
 	return services
 }
 
-// usesImport reports whether a route sends requests to an imported service.
-func (p *planner) usesImport(route *resource.Route) bool {
-	return p.imported[serviceOf(route)] != nil || slices.ContainsFunc(sharesOf(route), p.usesImport)
+// usesImportedService reports whether a route sends requests to an imported service.
+func (p *planner) usesImportedService(route *resource.Route) bool {
+	return p.imported[serviceOf(route)] != nil || slices.ContainsFunc(splitEntriesAsRoutes(route), p.usesImportedService)
 }
