@@ -15,7 +15,8 @@ import (
 // closedMessage is in the first step of a leftover route that an import would have weakened.
 const closedMessage = "left over from an import"
 
-// countClaimsOn counts how many of a route's claims on one path the imported routes have, and how many there are.
+// countClaimsOn counts how many of a route's claims on one path the imported routes have, and how many there are. A
+// claim stands for the requests that a route matches with one pattern.
 func (p *planner) countClaimsOn(route resource.Route, path string) (taken, total int) {
 	route.Paths = []string{path}
 	for _, claim := range route.Claims() {
@@ -51,7 +52,8 @@ func (p *planner) recordVacatedPaths(route *resource.Route, paths []string) {
 // literalPrefix returns the part of a pattern before its first wildcard, parameter or escape.
 func literalPrefix(pattern string) string { return pattern[:strings.IndexAny(pattern+"*", "*{%")] }
 
-// weakeningReason says why a leftover route, or a resource that it uses, may admit more than before, or returns "".
+// weakeningReason says why a leftover route, which is from an earlier import but no longer in the files, or a resource
+// that it uses, may admit more than before. It returns "" if it does not.
 func (p *planner) weakeningReason(obj resource.Object) string {
 	changed := p.ChangedSecrets[obj.Key()]
 	switch old := obj.(type) {
@@ -86,6 +88,7 @@ func (p *planner) weakeningReason(obj resource.Object) string {
 		return "it would admit new keys or groups"
 	}
 
+	// Resources of the same kind are skipped, so that modules that import each other cannot cause endless recursion.
 	for _, key := range dependenciesOf(obj) {
 		if used := p.byKey[key]; used != nil && used.Key().Kind != obj.Key().Kind {
 			if reason := p.weakeningReason(used); reason != "" {
@@ -182,6 +185,7 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 		return false
 	}
 
+	// lostCount ends up as the number of old steps up to and including the last one that has no counterpart.
 	lostCount := 0
 	remaining := slices.Concat(route.Steps(), next.Steps())
 	for i, step := range old.Steps() {
@@ -205,14 +209,14 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	return lostCount > 0
 }
 
-// withoutCredentialRemoval returns steps that do not remove the credentials which a service verifies and then removes
-// itself.
+// withoutCredentialRemoval deletes from steps the directives that remove a credential header, if the service has the
+// same directive: it verifies that credential, and then removes it itself. Steps that become empty are dropped.
 func withoutCredentialRemoval(steps []json.RawMessage, service *resource.Service) []json.RawMessage {
 	for i, step := range steps {
 		steps[i] = hidesCredentials.ReplaceAllFunc(step, func(line []byte) []byte {
 			directive := bytes.TrimSuffix(line, []byte(`"`))
 			if bytes.Contains(service.Use, bytes.TrimSuffix(directive, []byte(`\n`))) {
-				return line[len(directive):]
+				return line[len(directive):] // only the closing quote, if the match has one
 			}
 			return line
 		})
