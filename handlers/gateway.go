@@ -10,7 +10,8 @@
 //   - explain.go and unservedhost.go explain how a request would be routed.
 //   - The files site*.go warn about sites whose directives let requests bypass a guard or a rule.
 //
-// Proxying is in internal/proxy, the order of steps in internal/chain, and canaries and rehearsals in internal/rollout.
+// The packages below handlers/internal do the rest: proxy sends requests upstream, chain runs the steps of a route, and
+// rollout applies canaries and rehearsals.
 package handlers
 
 import (

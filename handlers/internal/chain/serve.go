@@ -182,7 +182,8 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		next := &l.links[i+1]
 		applies, ambiguity, err := st.runsForAnyReading(&l.chain, r)
 
-		reliesOnStep := applies && progress.Denied(l.route) && next.followsGuard // passing this step would admit the request
+		// Passing this step would admit the request.
+		reliesOnStep := applies && progress.Denied(l.route) && next.followsGuard
 		// The step runs only as a precaution, so passing it must not count as being accepted.
 		if reliesOnStep && (ambiguity != nil || !st.countsAsGuard(&l.chain, r)) {
 			next.followsGuard = false
@@ -215,7 +216,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 // [step.runsForAnyReading].
 func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *request.State, ambiguity error) error {
 	if st.handler == nil { // the step is a module
-		// denied is the error to which the module's response is subject while no guard has accepted the request.
+		// If no guard has accepted the request yet, denied is returned in place of running a requestHandler.
 		var denied error
 		if !l.followsGuard && !st.admission.Public {
 			denied = l.chain.Match.Denied(&state.Trace)
@@ -249,7 +250,7 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 	return preferAmbiguityError(err, ambiguity)
 }
 
-// serve runs a policy. For one that may respond with content, it preserves the response headers that modules have set.
+// serve runs a policy. If that may respond without the proxy, it keeps the response headers that hooks have set.
 func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.State, next caddyhttp.Handler) error {
 	if !st.traits.Caches && !st.traits.MayReachUpstream {
 		return st.handler.ServeHTTP(w, r, next)

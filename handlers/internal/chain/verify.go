@@ -32,7 +32,7 @@ func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, ne
 		return ambiguity.Err
 	}
 
-	request.StateOf(r).MarkPersonal()
+	request.StateOf(r).MarkPersonal() // the result depends on the client, so no cache may store it
 	identity := http.Header{}
 	for _, other := range ambiguity.Routes {
 		if passed, err := s.verifyForRoute(gateway.RouteOf(other), m, w, r, identity); !passed {

@@ -196,7 +196,8 @@ func decodeStrict(field string, data json.RawMessage, to any) error {
 	}
 
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		if t := reflect.TypeOf(to).Elem(); t.String() == sizeType { // the message should ask for a size, not for its underlying type
+		// The message should ask for a size, not for its underlying type.
+		if t := reflect.TypeOf(to).Elem(); t.String() == sizeType {
 			typeErr.Type = t
 		}
 		return resource.Invalid(

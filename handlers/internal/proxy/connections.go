@@ -163,8 +163,8 @@ func newConnPool(
 		rt.TLS.HandshakeTimeout = rt.DialTimeout
 	}
 
-	// Choose the HTTP versions. Those in base take precedence over key.HTTP2, except for a target with a scheme of its
-	// own. An upgrade, as to a WebSocket, uses HTTP/1.1 if that is allowed.
+	// Choose the HTTP versions. Those in base take precedence over key.HTTP2, except for a health check that chooses
+	// its own protocol (OwnScheme). An upgrade, as to a WebSocket, uses HTTP/1.1 if that is allowed.
 	if key.OwnScheme {
 		rt.Versions = nil
 	}

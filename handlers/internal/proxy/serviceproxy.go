@@ -20,8 +20,9 @@ import (
 
 // serviceProxy holds the selection policy, the connections and the reverse proxy of a service with a `proxy` object.
 type serviceProxy struct {
-	handler            *reverseproxy.Handler
-	streamHandler      *reverseproxy.Handler    // handler without request_buffers, which would wait for the end of a stream
+	handler *reverseproxy.Handler
+	// streamHandler is handler without request_buffers, which would wait for the end of a stream.
+	streamHandler      *reverseproxy.Handler
 	responseBufferSize int64                    // response_buffers, which handler would also apply to streams
 	selector           atomic.Pointer[selector] // for the targets of the last request
 	transports         *transports

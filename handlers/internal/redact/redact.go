@@ -52,7 +52,8 @@ func Server(ctx caddy.Context) error {
 	}
 
 	app := found.(*caddyhttp.App)
-	err = wrapLoggerField(app, "logger", redactingCore{}) // servers that are provisioned later derive their loggers from it
+	// Servers that are provisioned later derive their loggers from it.
+	err = wrapLoggerField(app, "logger", redactingCore{})
 	for _, server := range app.Servers {
 		err = cmp.Or(
 			err,

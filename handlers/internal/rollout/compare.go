@@ -117,7 +117,8 @@ func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecid
 	respondsItself := cand.undecided == "" && cand.upstream == ""
 	if live.undecided != "" && respondsItself && cand.status != c.status {
 		// The candidate rejects a request that was served.
-		return describeDifference(&outcome{Names: live.Names, status: c.status}, cand, nil), "" // nil: no parts are known to vary
+		// No parts are known to vary (nil).
+		return describeDifference(&outcome{Names: live.Names, status: c.status}, cand, nil), ""
 	}
 
 	undecided = cmp.Or(cand.undecided, live.undecided)

@@ -5,7 +5,7 @@
 // upstreamcalls.go counts what only a canary can show. For a rehearsal, recording.go records the request, queue.go
 // schedules its replays, and replay.go and replayproxy.go run them. compare.go compares their parts (parts.go), with
 // these special cases:
-//   - cold.go: replays as if dgate/storage had expired
+//   - expiredstorage.go: replays as if dgate/storage had expired
 //   - undecided.go: why equal replays may prove nothing
 //   - responseform.go: requests for ranges or other encodings
 //   - bodydiff.go: the excerpts of bodies that differ
@@ -150,8 +150,8 @@ func countedRoute(first, second MatchResult) candidate.Route {
 	return candidate.Route{}
 }
 
-// affected reports whether the request counts for the candidate: it has used a change, or run a module that may read
-// one.
+// affected reports whether the request counts for the candidate: it has used a change, or run a module that has read a
+// changed resource for an earlier request.
 func (req *Request) affected() bool { return req.usesChange() || req.view.RanReader() }
 
 // mayHideChange reports whether a rehearsed request got a cached value, whose computation may use a change.

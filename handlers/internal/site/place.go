@@ -147,7 +147,8 @@ func (p position) extendedOutward(routes caddyhttp.RouteList, routeIndex, handle
 		}
 	}
 
-	if _, proxied := own.Handlers[handlerIndex].(*reverseproxy.Handler); proxied { // the position is in its handle_response
+	// If the handler is a reverse proxy, the position is in its handle_response, so the proxy comes earlier.
+	if _, proxied := own.Handlers[handlerIndex].(*reverseproxy.Handler); proxied {
 		handlerIndex++
 	}
 	// The earlier routes end with this one, cut off before the handler. A subroute in its place holds the earlier

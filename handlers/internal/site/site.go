@@ -89,7 +89,8 @@ func (p *patterns) addRoutes(t tree, routes caddyhttp.RouteList, stripped string
 			if h, ok := handler.(*rewrite.Rewrite); ok && h.StripPathPrefix != "" {
 				prefix := stripped + "/" + strings.Trim(h.StripPathPrefix, "/")
 				p.prefixes = append(p.prefixes, prefix)
-				if len(route.MatcherSets) == 0 { // every request loses the prefix, so later matchers see the path without it
+				// Every request loses the prefix, so later matchers see the path without it.
+				if len(route.MatcherSets) == 0 {
 					stripped = prefix
 				}
 			}

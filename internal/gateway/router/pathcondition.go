@@ -111,7 +111,8 @@ func (c *pathCondition) recase(p string) string {
 	var recased []byte
 	for _, word := range c.words {
 		for i := 0; i+len(word) <= len(p); i++ {
-			if found := p[i : i+len(word)]; strings.EqualFold(found, word) && !slices.Contains(c.words, found) { // a word that the condition names in this case stays
+			// A word that the condition names in this case stays.
+			if found := p[i : i+len(word)]; strings.EqualFold(found, word) && !slices.Contains(c.words, found) {
 				if recased == nil {
 					recased = []byte(p)
 				}

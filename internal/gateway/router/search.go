@@ -131,7 +131,8 @@ func (s *search) bestEntry(method, path string) *Entry {
 func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 	slices.SortFunc(s.conditional, Compare)
 	for _, entry := range s.conditional {
-		if fallback != nil && compareSpecificity(fallback, entry) < 0 { // this entry and all later ones are less specific
+		// This entry and all later ones are less specific.
+		if fallback != nil && compareSpecificity(fallback, entry) < 0 {
 			break
 		}
 		if !entry.serves(method) || !s.matches(entry.matcher, path) {

@@ -69,7 +69,7 @@ type Record struct {
 	telemetry.Names
 	Script hook.State
 
-	uncacheableCount uint32 // see MarkUncacheable
+	uncacheableCount uint32 // how often the request has been marked as uncacheable
 }
 
 // MarkPersonal records that another request for the same URL may get another response, or be rejected.

@@ -114,7 +114,8 @@ func (rn *Runner) recordDecisions(host string) {
 		d.OwnHost = true
 		d.ClientHost = host
 	}
-	if rn.destination != nil && rn.scope.PathChanged() { // after a step, the gateway compares the path with the client's
+	// After a step, the gateway compares the path with the client's.
+	if rn.destination != nil && rn.scope.PathChanged() {
 		rn.state.Decide().OwnPath = true
 	}
 	rn.recordHookHeaders()

@@ -105,7 +105,8 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 	}
 
 	if c.MaxPasswords > 0 && len(c.hashes) >= c.MaxPasswords {
-		c.addError(0, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords) // 0: no line
+		// The error has no line (0).
+		c.addError(0, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords)
 		return ""
 	}
 	if resource.Unexpanded(password) {

@@ -196,7 +196,8 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	steps := map[string][]step{}
 	for _, p := range ch.consumerPlugins[name] {
 		p.used = p.used || ch.identity != identity{} || ch.blocks != nil
-		indistinguishable := ch.identity.lacksPlaceholder || name == "pre-function" // no condition can select the consumer
+		// No condition can select the consumer.
+		indistinguishable := ch.identity.lacksPlaceholder || name == "pre-function"
 		anonymous := ch.identity.namePlaceholder == "" && !indistinguishable
 		if anonymous || p.consumer == ch.identity.rejected {
 			continue // no request has this consumer

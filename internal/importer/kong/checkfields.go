@@ -64,7 +64,8 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 		case isEmpty(value):
 		case !known || strings.Contains(key.Value, "."):
 			hint := didYouMean(path, slices.Sorted(maps.Keys(schema)))
-			if hint != "" && prefix == "" && !strings.HasPrefix(kind, "plugin ") { // probably a typo, in an entity whose fields are all known
+			// In an entity whose fields are all known, a near miss is probably a typo.
+			if hint != "" && prefix == "" && !strings.HasPrefix(kind, "plugin ") {
 				o.conv.addError(key.Line, "%s: unknown field %.64q%s", o.label, path, hint)
 			}
 			o.blocks = append(o.blocks, o.conv.report(
@@ -73,7 +74,8 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 			))
 		case f.record:
 			o.checkRecordFields(kind, record.child(key.Value), path+".")
-		case f.class < omitted || slices.Contains(f.covered, o.conv.canonicalValue(value)): // it is converted, or has no effect
+		// This field is converted, or its value has no effect.
+		case f.class < omitted || slices.Contains(f.covered, o.conv.canonicalValue(value)):
 		case f.class == omitted:
 			o.conv.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.label, path, advice)
 			o.omitted = append(o.omitted, path)

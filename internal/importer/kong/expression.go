@@ -135,7 +135,8 @@ func (ps *exprParser) expression() alternatives {
 		default:
 			return result
 		}
-		if len(result) > maxAlternatives || len(operators) > 1 { // && and || are mixed, for which Kong's documentation defines no precedence
+		// Give up if there are too many alternatives, or if && and || are mixed: Kong defines no precedence.
+		if len(result) > maxAlternatives || len(operators) > 1 {
 			result = alternatives{{{}}}
 		}
 	}

@@ -28,9 +28,9 @@ const metadata = "id tags created_at updated_at ws_id _comment _ignore"
 
 // These are parts of the names in kongFields. Each begins with the space that separates names.
 const (
-	activePrefix = " healthchecks.active."
-	passive      = " healthchecks.passive."
-	principals   = " principals.directory principals.error_on_miss"
+	activePrefix  = " healthchecks.active."
+	passivePrefix = " healthchecks.passive."
+	principals    = " principals.directory principals.error_on_miss"
 )
 
 // kongFields has the schemas of Kong Gateway 3.4 to 3.15, with older names and decK's additions, by the kind of entity.
@@ -68,8 +68,8 @@ var kongFields = map[string][]fieldRow{
 		{
 			noEffect,
 			"slots hash_on_cookie hash_on_cookie_path hash_on_uri_capture hash_fallback_header hash_fallback_query_arg hash_fallback_uri_capture" +
-				activePrefix + "concurrency" + passive + "type" + passive + "healthy.http_statuses" + passive +
-				"healthy.successes" + passive + "unhealthy.http_statuses",
+				activePrefix + "concurrency" + passivePrefix + "type" + passivePrefix + "healthy.http_statuses" + passivePrefix +
+				"healthy.successes" + passivePrefix + "unhealthy.http_statuses",
 			"",
 		},
 		{omitted, "hash_fallback=none sticky_sessions_cookie_path=/ healthchecks.threshold=0", ""},
@@ -83,7 +83,7 @@ var kongFields = map[string][]fieldRow{
 		},
 		{
 			omitted,
-			passive + "unhealthy.http_failures=0" + passive + "unhealthy.tcp_failures=0" + passive +
+			passivePrefix + "unhealthy.http_failures=0" + passivePrefix + "unhealthy.tcp_failures=0" + passivePrefix +
 				"unhealthy.timeouts=0",
 			"passive checks count failures in a period here, not in a row; unreachable upstreams are skipped without them",
 		},

@@ -135,7 +135,8 @@ func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool)
 		if publicLiteral.MatchString(text) {
 			return string(toJSON(text))
 		}
-		return "secret(" + string(toJSON(c.ensureSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, ""))) + ")" // "": it comes from no variable
+		// The secret comes from no environment variable ("").
+		return "secret(" + string(toJSON(c.ensureSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, ""))) + ")"
 	}
 	return l.template(e.value.text)
 }
@@ -176,7 +177,8 @@ func (l *luaCompiler) binary(level int) string {
 	}
 	code := l.binary(level + 1)
 	for {
-		i := slices.IndexFunc(luaOperators[level], func(op [2]string) bool { return l.accept(op[0]) }) // op[0] is Lua's, op[1] TypeScript's
+		// Each pair has Lua's operator first, and TypeScript's second.
+		i := slices.IndexFunc(luaOperators[level], func(op [2]string) bool { return l.accept(op[0]) })
 		if i < 0 {
 			return code
 		}

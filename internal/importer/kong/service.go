@@ -145,7 +145,8 @@ func (s *service) readSettings() {
 
 	if cert, ok := resolveRefField[*object](s.object, "client_certificate", "certificate"); ok {
 		pair := strings.TrimSpace(cert.text("cert")) + "\n" + strings.TrimSpace(cert.text("key"))
-		s.settings.ClientCertificate = s.conv.ensureSecret(cert.start, s.name+"-client", pair, "") // "": it comes from no variable
+		// The secret comes from no environment variable ("").
+		s.settings.ClientCertificate = s.conv.ensureSecret(cert.start, s.name+"-client", pair, "")
 	}
 }
 

@@ -71,7 +71,8 @@ func readURI(p *plugin, result *conversion, section *object) {
 	if node == nil {
 		return
 	}
-	if unset := p.conv.expand(node).unset; unset != strings.ToUpper(unset) { // a variable in lower case is a common misspelling of a capture
+	// A variable in lower case is a common misspelling of a capture.
+	if unset := p.conv.expand(node).unset; unset != strings.ToUpper(unset) {
 		result.blocks = append(result.blocks, p.conv.report(
 			Blocked, node.Line, "%s: uri has ${%s}, which Kong does not replace; write $(uri_captures.%[2]s)",
 			section.label, unset,
@@ -155,7 +156,8 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		case e.action == "add" && i == firstAdd && slices.ContainsFunc(edits, editsSameHeader("remove", false)),
 			e.action == "replace" && firstAdd >= 0 && edits[firstAdd].value.text == e.value.text:
 			lines = append(lines, "request_header "+e.name+" "+value)
-		case e.action == "add" && slices.ContainsFunc(edits, editsSameHeader("replace", true)) && i == firstAdd: // the replace has set it
+		// The replace with the same value has set it.
+		case e.action == "add" && slices.ContainsFunc(edits, editsSameHeader("replace", true)) && i == firstAdd:
 		case e.action == "add":
 			flush()
 			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(not(present)))

@@ -168,7 +168,8 @@ func (l *layout) compactStep(s *yaml.Node) {
 
 	if first.Anchor == "" {
 		l.anchors[policy]++
-		first.Anchor = strings.TrimSuffix(policy+"-"+strconv.Itoa(l.anchors[policy]), "-1") // the first anchor has no number
+		// The first anchor has no number.
+		first.Anchor = strings.TrimSuffix(policy+"-"+strconv.Itoa(l.anchors[policy]), "-1")
 	}
 	s.Content[1] = &yaml.Node{Kind: yaml.AliasNode, Alias: first, Value: first.Anchor}
 }

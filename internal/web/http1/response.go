@@ -84,7 +84,8 @@ func parseFields(lines string) (_ http.Header, length int64) {
 		var line string
 		line, lines, _ = strings.Cut(lines, "\r\n")
 		name, value, _ := strings.Cut(line, ":")
-		if len(name) == len(line) || !httpguts.ValidHeaderFieldName(name) || !isPrintableASCII(value) { // the first test finds a line without a colon
+		// The first test finds a line without a colon.
+		if len(name) == len(line) || !httpguts.ValidHeaderFieldName(name) || !isPrintableASCII(value) {
 			return nil, -1
 		}
 
