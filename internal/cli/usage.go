@@ -69,7 +69,8 @@ func formatAmounts(row []byte) []byte {
 	var q ratelimit.Quota
 	_ = json.Unmarshal(row, &q) // any other row stays as it is
 	for memberPrefix, amount := range map[string]int64{`"limit":`: int64(q.Limit), `"used":`: q.Used, `"remaining":`: q.Remaining} {
-		row = bytes.Replace(row, fmt.Append(nil, memberPrefix, amount), []byte(memberPrefix+ratelimit.Format(q.Count, amount)), 1) // Count says what the quota counts
+		// Count says what the quota counts, such as requests or cost.
+		row = bytes.Replace(row, fmt.Append(nil, memberPrefix, amount), []byte(memberPrefix+ratelimit.Format(q.Count, amount)), 1)
 	}
 	return row
 }

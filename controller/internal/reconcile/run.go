@@ -1,5 +1,10 @@
 // Package reconcile is the running controller. It watches the API server, configures DGate from the objects there, and
 // writes Services, statuses and events back.
+//
+// run.go starts a replica, elects the leader and follows a rotated admin token. cluster.go caches the objects, and
+// leader.go decides when to reconcile. services.go keeps a Service, and so a load balancer, for each Gateway. status.go
+// computes statuses, statuswriter.go writes them, and events.go reports warnings. Package translate turns objects into
+// DGate resources, and package dgate stores those.
 package reconcile
 
 import (

@@ -154,7 +154,8 @@ func (s *services) apply(
 	request, err := json.Marshal(s.serviceFor(g, ref.Name, admin))
 	last := s.applied[ref]
 	untouched := current != nil && last.result != nil && current.ResourceVersion == last.result.ResourceVersion
-	if err != nil || (untouched && bytes.Equal(request, last.request)) { // nobody has changed the Service, and the request is the same
+	// The request is skipped if it equals the last one, and nobody has changed the Service since.
+	if err != nil || (untouched && bytes.Equal(request, last.request)) {
 		return current, err
 	}
 

@@ -128,7 +128,8 @@ func (a *action) weightedBackends(refs []gatewayv1.HTTPBackendRef, ruleForwardin
 		if backend.Service == "" {
 			backend.Use = append(backend.Use, errorStep(http.StatusInternalServerError))
 		} else {
-			a.backends = append(a.backends, a.needs[len(a.needs)-1].Source) // resolveService has just appended the service
+			// resolveService has just appended the service to a.needs.
+			a.backends = append(a.backends, a.needs[len(a.needs)-1].Source)
 		}
 
 		if backend.Weight > 0 {

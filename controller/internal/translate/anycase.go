@@ -55,7 +55,8 @@ func (g *gateway) addCopiesForOtherCases() {
 
 		other := *c
 		other.rank = rankByLength(start) + c.rank
-		other.patterns = slices.DeleteFunc(shorter, func(pattern string) bool { return pattern == c.patterns[0] }) // the draft has that one itself
+		// The original draft already covers its own pattern.
+		other.patterns = slices.DeleteFunc(shorter, func(pattern string) bool { return pattern == c.patterns[0] })
 		if len(other.patterns) > 0 {
 			g.drafts = append(g.drafts, &other)
 		}

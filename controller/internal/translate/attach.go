@@ -109,8 +109,8 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 	return a
 }
 
-// scopesOf returns the hosts and ports on which the listeners serve a group of rules. It also requests the automatic
-// certificates that they need.
+// resolveScopes returns the hosts and ports on which the listeners serve a group of rules. It also requests the
+// automatic certificates that they need.
 func (g *gateway) resolveScopes(r *route, s ruleGroup, listeners []*listener) (scopes []scope) {
 	var hosts []string
 	ports := map[string]portSet{}

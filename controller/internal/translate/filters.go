@@ -106,7 +106,8 @@ func (f *forwarding) takeProxyHeaders(
 	rest := filter.DeepCopy()
 	rest.Set = slices.DeleteFunc(rest.Set, moveIfProxyOwn)
 	rest.Remove = slices.DeleteFunc(rest.Remove, func(name string) bool {
-		return moveIfProxyOwn(gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name)}) // an empty value removes the header
+		// An empty value removes the header.
+		return moveIfProxyOwn(gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name)})
 	})
 
 	for _, h := range rest.Add {

@@ -41,9 +41,9 @@ func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 
 	portsByCondition := map[string]portSet{} // the ports that earlier drafts serve; "" is no condition
 	var conditional []*routeDraft
-	var used, shared portSet // the ports of at least one, and of several, conditional candidates
+	var used, shared portSet // the ports of at least one, and of several, conditional drafts
 	for _, c := range competitors {
-		// On all its ports, an earlier candidate has the same condition or none.
+		// On all its ports, an earlier draft has the same condition or none.
 		if c.ports&^(portsByCondition[""]|portsByCondition[c.when]) == 0 {
 			c.lost = append(c.lost, at)
 			continue
@@ -61,7 +61,7 @@ func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 	}
 }
 
-// addRoutesOfDraft adds one DGate route for a candidate, or one for each pattern if these differ in their hosts or
+// addRoutesOfDraft adds one DGate route for a draft, or one for each pattern if these differ in their hosts or
 // rewrites.
 func (g *gateway) addRoutesOfDraft(c *routeDraft) {
 	if c.lost == nil && c.action.rewrite == nil {
@@ -87,7 +87,7 @@ func (g *gateway) addRoutesOfDraft(c *routeDraft) {
 	}
 }
 
-// addDGateRoute adds the DGate route for some hosts and patterns of a candidate, with the resources that it needs.
+// addDGateRoute adds the DGate route for some hosts and patterns of a draft, with the resources that it needs.
 func (g *gateway) addDGateRoute(c *routeDraft, hosts, patterns []string) {
 	if hosts[0] == "" { // all hosts
 		hosts = nil

@@ -84,7 +84,8 @@ func checkNodeReady(cmd *cobra.Command, client *adminclient.Client) error {
 		return explainUnavailable(err)
 	}
 
-	// A degraded node responds with a success status, so only the body tells that it is not ready.
+	// A node with faults passes this probe as "degraded" if no other node is healthier. Only the body tells that, and
+	// this command counts it as not ready.
 	var body struct{ Status, Error string }
 	if json.Unmarshal(response.Body, &body) == nil && body.Status == adminapi.Degraded {
 		return fmt.Errorf(

@@ -171,7 +171,8 @@ func (e *exporter) readResources(ctx context.Context, client *adminclient.Client
 			if code := resource.CodeOf(err); code == resource.Unauthorized || code == resource.NotFound {
 				err = nil
 			}
-		case kind.Scope == resource.Global && e.namespace != session.AllNamespaces: // only the selected namespace itself
+		// With -n, the only namespace to export is the selected one.
+		case kind.Scope == resource.Global && e.namespace != session.AllNamespaces:
 			var data json.RawMessage
 			if data, err = client.Get(ctx, kind.KeyOf(e.namespace)); err == nil {
 				err = visit(data)

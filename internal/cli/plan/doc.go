@@ -5,7 +5,7 @@
 // namespaces that they need. prune.go and scopes.go implement --prune, and adopt.go implements --adopt. stored.go lists
 // what the server has.
 //
-// parts.go sends a plan to the server and applies it, in several transactions if it is too large for one, and show.go
+// batches.go sends a plan to the server and applies it, in several transactions if it is too large for one, and show.go
 // prints it. The commands apply, diff and deploy are in package rollouts, and the confirmation prompt is in package
 // session.
 package plan

@@ -1,7 +1,8 @@
 // Package rollouts has the commands that put resource files into effect: diff, apply, deploy and candidate.
 //
 // apply.go has diff and apply. trial.go starts a rehearsal or a canary, and trialwait.go waits for its end.
-// candidate.go manages running candidates and prints their reports. replace.go aborts an earlier one.
+// candidate.go manages running candidates and prints their reports. replace.go aborts an earlier one (--replace).
+// Package plan reads the files and makes the plan, and package session asks for confirmation.
 //
 // deploy.go has deploy, and deployrollout.go takes it through the rehearsal and the canary. deployfindings.go,
 // deployrehearsal.go and deploydropped.go find reasons to stop, which deployaccept.go compares with --accept.

@@ -1,12 +1,9 @@
 package session
 
 import (
-	"bufio"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"golang.org/x/term"
 
@@ -34,26 +31,6 @@ type Session struct {
 	Terminal bool // whether Stdout is a terminal
 
 	ReadAhead map[string][]byte // files that were read to detect their format; a pipe cannot be read twice
-}
-
-// Confirm asks the user to confirm a change, and returns an error unless the answer is yes. It does not ask, and
-// returns nil, if yesFlag (--yes) is set or standard input is not a terminal.
-func (s *Session) Confirm(yesFlag bool) error {
-	if yesFlag || !IsTerminal(s.Stdin) {
-		return nil
-	}
-
-	fmt.Fprint(s.Stderr, "apply this? [y/N] ")
-	line, err := bufio.NewReader(s.Stdin).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("read response: %w", err)
-	}
-
-	switch strings.ToLower(strings.TrimSpace(line)) {
-	case "y", "yes":
-		return nil
-	}
-	return errors.New("nothing was applied")
 }
 
 // IsTerminal reports whether a reader or writer is a terminal.

@@ -20,8 +20,7 @@ func (r *reader) convertDiscriminator(schema node, definedAt *target, to object)
 
 	mapping := object{}
 	for _, entry := range r.mappingOf(schema) {
-		// The argument false of define means that the whole schema is wanted, and not only what a subtype inherits.
-		d := r.define(entry.node, entry.ref, false)
+		d := r.define(entry.node, entry.ref, wholeSchema)
 		if d == nil { // the reference is broken
 			to[lossyKeyword] = true
 			return
@@ -41,7 +40,7 @@ func (r *reader) convertDiscriminator(schema node, definedAt *target, to object)
 			subtype, where, _ := r.lookup("", r.refToNamed(name))
 			queue = append(queue, r.schemas.subtypes[where]...)
 			if value := discriminatorValue(subtype, name); mapping[value] == nil {
-				mapping[value] = r.define(subtype, r.refToNamed(name), false)
+				mapping[value] = r.define(subtype, r.refToNamed(name), wholeSchema)
 			}
 		}
 	}
@@ -102,7 +101,7 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 			return
 		}
 
-		d := r.define(alternative, ref, false) // false: the whole schema, not only its inherited part
+		d := r.define(alternative, ref, wholeSchema)
 		property = discriminatorProperty(parent)
 		subtypeName := d.name[strings.LastIndexByte(d.name, '/')+1:]
 		if value := discriminatorValue(subtype, subtypeName); mapping[value] == nil {

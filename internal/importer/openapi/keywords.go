@@ -106,7 +106,8 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		}
 		problem = problemUnless(isNumber, "it must be a number")
 	case "minimum", "maximum":
-		if exclusive := "exclusiveM" + keyword[1:]; from[exclusive] == true { // exclusiveMinimum or exclusiveMaximum, as a flag before 3.1
+		// Before version 3.1, exclusiveMinimum and exclusiveMaximum are flags that modify these limits.
+		if exclusive := "exclusiveM" + keyword[1:]; from[exclusive] == true {
 			keyword = exclusive
 		}
 		problem = problemUnless(isNumber, "it must be a number")

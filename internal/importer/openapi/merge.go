@@ -66,7 +66,8 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 				if nameInUse[route.Name] {
 					old.Name = takenNames.unique(route.Name)
 				}
-				if base.When != "" && !variantCondition.MatchString(base.When) { // keep a condition that the user has written
+				// A condition that the user has written is kept.
+				if base.When != "" && !variantCondition.MatchString(base.When) {
 					old.When += " && (" + base.When + ")"
 				}
 			}

@@ -113,7 +113,7 @@ func (r *reader) readSecurityAndServer(root node) (*openapi3.T, error) {
 	if r.options.Security {
 		security = root.member("security").value
 		for _, name := range slices.Sorted(maps.Keys(schemesNode.object())) {
-			scheme := r.pickFields(r.follow(schemesNode.member(name), true), schemeFields)
+			scheme := r.pickFields(r.follow(schemesNode.member(name), remoteIsWarning), schemeFields)
 			scheme["flow"] = "implicit" // the flow does not matter, but the library needs one
 			schemes[name] = scheme
 		}
@@ -176,7 +176,7 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 			r.warn(lint.OpenAPIIgnored, list.place, "is ignored: it must be a list")
 		}
 		for _, n := range list.items() {
-			p := r.parameterOutline(r.follow(n, true))
+			p := r.parameterOutline(r.follow(n, remoteIsWarning))
 			if p == nil {
 				continue
 			}
@@ -197,7 +197,7 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 		return r.swaggerOperation(op, outline)
 	}
 	if body := op.member("requestBody"); body.value != nil {
-		body = r.follow(body, true)
+		body = r.follow(body, remoteIsWarning)
 		if body.value != nil {
 			outline["requestBody"] = r.requestBodyOutline(body)
 		}

@@ -149,7 +149,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 
 	paths := root.member("paths")
 	if paths.member("$ref").value != nil {
-		paths = r.follow(paths, false)
+		paths = r.follow(paths, remoteIsError)
 	}
 	if len(paths.object()) == 0 {
 		r.addError("paths", "is missing or empty, so there is nothing to import")
@@ -192,7 +192,7 @@ func (r *reader) warn(rule lint.Rule, place, problem string) {
 
 // readPath makes a route for each operation of a path item.
 func (r *reader) readPath(path string, n node) {
-	item := r.follow(n, false)
+	item := r.follow(n, remoteIsError)
 	// Fields beside $ref take precedence.
 	field := func(name string) node {
 		if own := n.member(name); own.value != nil {
@@ -212,7 +212,7 @@ func (r *reader) readPath(path string, n node) {
 		if field(method).value == nil {
 			continue
 		}
-		op := r.follow(field(method), false)
+		op := r.follow(field(method), remoteIsError)
 		if op.value == nil {
 			continue
 		}

@@ -151,7 +151,7 @@ func (r *reader) convertSchema(n node, definedAt *target) any {
 	}
 
 	if ref, ok := from["$ref"].(string); ok {
-		if d := r.define(n, ref, false); d != nil {
+		if d := r.define(n, ref, wholeSchema); d != nil {
 			to["$ref"] = d
 		} else {
 			to[lossyKeyword] = true
@@ -212,7 +212,7 @@ func (r *reader) convertList(list node, inherits bool) (converted []any) {
 // convertReference is like convert. With inherits, a plain reference leads to what a subtype inherits.
 func (r *reader) convertReference(n node, inherits bool) any {
 	if ref := n.member("$ref").text(); inherits && ref != "" && len(n.object()) == 1 {
-		if d := r.define(n, ref, true); d != nil {
+		if d := r.define(n, ref, inheritedPart); d != nil {
 			return object{"$ref": d}
 		}
 	}

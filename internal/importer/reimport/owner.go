@@ -3,7 +3,8 @@
 //
 // owner.go marks resources, and recognizes those of an earlier import of the same files. plan.go decides what to store,
 // keep, revoke or delete (--prune), and names.go refuses to take names from other imports. project.go has what an
-// import with --project needs instead. The remaining file keeps leftover routes from admitting more than before.
+// import with --project needs instead. routes.go keeps leftover routes from admitting more than before,
+// and shares.go does so for the entries of a split.
 package reimport
 
 import (

@@ -88,7 +88,7 @@ func (p *planner) weakeningReason(obj resource.Object) string {
 		return "it would admit new keys or groups"
 	}
 
-	// Resources of the same kind are skipped, so that modules that import each other cannot cause endless recursion.
+	// Follow what it uses, such as a route's service, but not resources of its own kind.
 	for _, key := range dependenciesOf(obj) {
 		if used := p.byKey[key]; used != nil && used.Key().Kind != obj.Key().Kind {
 			if reason := p.weakeningReason(used); reason != "" {

@@ -21,8 +21,8 @@ type routeDraft struct {
 	fault     *problem // why it only responds with 500
 
 	// The results of the comparison:
-	lost      []cell // where other candidates take all its requests
-	contested bool   // whether its name must decide between it and another candidate
+	lost      []cell // where other drafts take all its requests
+	contested bool   // whether its name must decide between it and another draft
 }
 
 // addRule adds a draft for each match of the rule at index in a group, in each scope, and adds the rule's problems to
