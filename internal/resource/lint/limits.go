@@ -73,19 +73,16 @@ func (l RateLimit) Findings() (f Findings) {
 
 	readByKey := policyinfo.ReadsOf(l.By)
 	const unsetMessage = "ignores %s in by, because no request sets it: check its spelling"
-	sharingAdvice := ", with a name to share the counters"
+	missingMessage := "ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes, " +
+		"with a name to share the counters"
 	if l.Nameless {
-		sharingAdvice = ""
+		missingMessage = "ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes"
 	}
 	for _, name := range readByKey.Params {
 		f.addIf(l.Place.Site, unknownPlaceholder, "by", unsetMessage, "{path."+name+"}")
-		f.addIf(
-			!l.Place.Site && l.Place.Routed == nil,
-			missingParameter,
-			"by", // routes.go checks the steps of a route
-			"ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes%s",
-			name, sharingAdvice,
-		)
+
+		// routes.go checks the steps of a route.
+		f.addIf(!l.Place.Site && l.Place.Routed == nil, missingParameter, "by", missingMessage, name)
 	}
 
 	for _, name := range l.Unset { // a site can define placeholders outside "http."
